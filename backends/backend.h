@@ -33,8 +33,6 @@
  *                  Uses the cheapest of hard link, server-side copy, and copy.
  *     CHMOD        path has this mode (NOT_FOUND if path is missing). A kind may also
  *                  give a directory the time mtime_ns, if not 0.
- *     STUB         path is a stub: a file with this size, mode and time whose content
- *                  is stored elsewhere. Only some kinds support STUB (backends/tiered/tiered.h).
  *
  * With `whole`, the content of a PUT or LINK is only the tail of the file, and the head stays. The
  * result is NOT_FOUND if the file lacks the head. A crash may leave a part of the tail. An error
@@ -72,7 +70,7 @@
 
 #define BACKEND_TEMPORARY ".knarr~" /* followed by hexadecimal digits */
 
-#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/store/staging.h */
+#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/staging.c */
 
 #define SIZE_UNKNOWN UINT64_MAX
 
@@ -81,7 +79,7 @@ struct backend_kind;
 struct fiber;
 struct proxy_route;
 
-enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, STUB, CHANGE_KINDS };
+enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, CHANGE_KINDS };
 
 const char *change_name(enum change_kind); /* "put" */
 
@@ -91,20 +89,13 @@ struct change {
     const char *path;
     const char *to;    /* RENAME and LINK, else NULL */
     uint64_t seq;      /* identifies the attempt; unique among the changes in progress here */
-    uint64_t size;     /* PUT: bytes that follow in write(), or SIZE_UNKNOWN; STUB: of the file */
-    uint32_t mode;     /* permission bits: PUT, MKDIR, CHMOD, STUB */
-    uint64_t mtime_ns; /* PUT: since the epoch; 0: now; STUB: of the file */
-    /*
-     * STUB: the content id, which names the content at the remote location. REMOVE: if not 0,
-     * remove only the leftover that a crash left below the stub, and only if the stub still has
-     * this content id. 0: remove the file.
-     */
-    uint64_t content_id;
-    uint64_t whole; /* PUT, LINK, if the kind EXTENDS: the file's size with this tail; else 0 */
-    bool clear;     /* MKDIR: first remove anything at path */
-    bool has_left;  /* result of STUB, or RENAME of a stub: the file below could not be removed */
-    bool yields;    /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
-    bool is_aside;  /* PUT: do not create the directory again if it was removed meanwhile */
+    uint64_t size;     /* PUT: bytes that follow in write(), or SIZE_UNKNOWN */
+    uint32_t mode;     /* permission bits: PUT, MKDIR, CHMOD */
+    uint64_t mtime_ns; /* PUT: since the epoch; 0: now */
+    uint64_t whole;    /* PUT, LINK, if the kind EXTENDS: the file's size with this tail; else 0 */
+    bool clear;        /* MKDIR: first remove anything at path */
+    bool yields;   /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
+    bool is_aside; /* PUT: do not create the directory again if it was removed meanwhile */
     /* PUT with encryption: see backends/encrypted/encrypted.h. */
     bool is_encrypted; /* the bytes are encrypted, and `size` is the encrypted size */
     const char *owner; /* the file belongs to the account of this path instead; or NULL */
@@ -116,7 +107,7 @@ struct change {
     uint64_t as_of;      /* the file is at least as new as this change of the journal; or 0 */
     const uint8_t *hash; /* SHA-256 of the content, CONTENT_HASH_BYTES long; or NULL */
 
-    struct view attributes; /* PUT, LINK, STUB, and CHMOD with `sets_attributes`; may be empty */
+    struct view attributes; /* PUT, LINK, and CHMOD with `sets_attributes`; may be empty */
     bool sets_attributes;
 
     void (*ended)(struct change *, enum outcome, const struct report *);
@@ -143,9 +134,8 @@ struct entry {
      * of read(). Directory: identifies the directory, whatever the content, also after a RENAME.
      */
     uint64_t version;
-    uint64_t content_id; /* content id of content stored elsewhere; 0: the content is here */
-    bool is_odd;         /* not encrypted the way a new file would be */
-    bool is_dated_late;  /* in a listing: mtime_ns is the upload time; a lookup has the real time */
+    bool is_odd;        /* not encrypted the way a new file would be */
+    bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     /* Limits of the place, see entry_difference. */
     bool has_no_mode;           /* all files have the same mode */
     uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
@@ -174,10 +164,8 @@ struct reading {
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
     struct attributes *attributes; /* as in a lookup */
-    unsigned served_by; /* 1 + serial of the backup that served the fallback reader; else 0 */
-    bool shows_damage;  /* compare no checksums; ask no fallback reader after a failure */
-    bool is_unchecked;  /* a result: a local file has no checksums */
-    enum { PROVE_UNCHECKED, PROVE_ALWAYS, PROVE_NEVER } proof; /* by fallback.check */
+    bool shows_damage;             /* compare no checksums */
+    bool is_unchecked;             /* a result: a local file has no checksums */
     /* With encryption: see backends/encrypted/encrypted.h. */
     const char *owner;    /* as in a PUT */
     bool takes_encrypted; /* the caller accepts the encrypted bytes as stored */
@@ -207,18 +195,6 @@ struct space {
     uint64_t free_bytes;
     uint64_t total_bytes;
     uint64_t free_files;
-};
-
-/* The fallback reader of a tiered place. Fetches content that is elsewhere or unreadable. */
-struct fallback {
-    /*
-     * Like backend_kind.read. The reading's entry holds the place's metadata of the file. `why` is
-     * the place's own failure; the reading ends with this failure if no backup has the file. `why`
-     * is NULL if the content is stored elsewhere.
-     */
-    void (*read)(struct fallback *, struct reading *, enum outcome, const struct report *why);
-    /* The reading has its bytes. Compare the file with its hash, and end. */
-    void (*check)(struct fallback *, struct reading *);
 };
 
 enum backend_trait {
@@ -278,8 +254,6 @@ struct backend_args {
     struct bucket *bucket;     /* s3 */
     struct proxy_route *route; /* proxy: see actors/prover/proxy.h; or NULL */
     struct encrypted_args encrypted;
-    const struct backend_kind *wraps; /* tiered: the kind that stores the files that are here */
-    struct fallback *fallback;        /* tiered: if NULL, reads of stubs end with ELSEWHERE */
 };
 
 struct backend_kind {

@@ -36,7 +36,6 @@ static const char *const change_names[CHANGE_KINDS] = {
     [RENAME] = "rename",
     [LINK] = "link",
     [CHMOD] = "chmod",
-    [STUB] = "stub",
 };
 
 const char *

@@ -43,8 +43,5 @@ change_check(const char *backend_name, const struct change *change, struct repor
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "%s: cannot %s %s: one of the two paths is inside the other", backend_name,
             change_name(change->kind), path_excerpt(change->path).text);
-    if (change->kind == STUB)
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "%s: no content of its files can be elsewhere", backend_name);
     return DONE;
 }

@@ -3,7 +3,7 @@
  *
  * The file is in WAL mode, so a commit is one append and one fsync of the catalog's own write-ahead
  * file. Pages move into the database when that file reaches a few megabytes. The file is opened
- * exclusively: it has one user and needs no shared-memory file.
+ * exclusively: one connection serves all threads (files.c), and needs no shared-memory file.
  *
  * A full disk must not fail a commit. So the write-ahead file keeps its blocks, also after a close,
  * and has room for a transaction that changes every page. If the database itself cannot grow, the
@@ -83,18 +83,11 @@ static const char schema[] =
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
     "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
     " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"
-    " is_stub INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"
+    " is_released INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE INDEX redirected_by_kept ON redirected (kept);"
     "CREATE INDEX redirected_open ON redirected (kept) WHERE is_open;"
-    "CREATE TABLE attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"
-    "CREATE TRIGGER redirected_gone AFTER DELETE ON redirected"
-    " BEGIN DELETE FROM attributes WHERE kept = old.kept; END;"
     "CREATE TABLE garbage (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"
     " commits INTEGER NOT NULL);";
-
-/* A replaced row of `redirected` does not fire the trigger, so every open cleans up. */
-static const char tidying[] =
-    "DELETE FROM attributes WHERE kept NOT IN (SELECT kept FROM redirected);";
 
 /* ---- failures ----------------------------------------------------------------- */
 
@@ -134,9 +127,11 @@ break_down(struct catalog *self, enum outcome outcome, const struct report *repo
 {
     if (self->is_broken)
         return;
+    catalog_lock(self);
     self->is_broken = true;
     self->broken_outcome = outcome;
     self->broken_report = *report;
+    catalog_unlock(self);
 }
 
 static enum outcome
@@ -156,6 +151,7 @@ catalog_begin(struct catalog *self, enum statement statement)
 {
     sqlite3_stmt *prepared = self->statements[statement];
 
+    catalog_lock(self);
     assert(!sqlite3_stmt_busy(prepared)); /* `each` must not run the same query again */
     return prepared;
 }
@@ -173,6 +169,7 @@ catalog_end(struct catalog *self, sqlite3_stmt *statement, struct report *report
     enum outcome outcome = error == SQLITE_OK ? DONE : failed(self, error, report);
 
     sqlite3_clear_bindings(statement);
+    catalog_unlock(self);
     if (self->is_broken) {
         *report = self->broken_report;
         return self->broken_outcome;
@@ -278,7 +275,9 @@ file_of(struct catalog *self, int which)
 {
     sqlite3_file *file = NULL;
 
+    catalog_lock(self);
     sqlite3_file_control(self->db, "main", which, &file);
+    catalog_unlock(self);
     return file && file->pMethods ? file : NULL;
 }
 
@@ -420,8 +419,6 @@ open_all(struct catalog *self, struct report *report)
         outcome = identify(self, report);
     if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
-    if (outcome == DONE && !self->is_index)
-        outcome = execute(self, tidying, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)
@@ -445,6 +442,9 @@ open_in(struct catalog **catalog, const char *directory, bool is_index, struct r
 
     self->file = directory ? memory_print("%s/catalog.db", directory) : memory_print(IN_MEMORY);
     self->is_index = is_index;
+    mutex_init(&self->sharing.lock);
+    mutex_init(&self->sharing.turnstile);
+    self->sharing.changed = condition_new();
     outcome = open_all(self, report);
     if (outcome != DONE)
         catalog_close(&self);
@@ -485,6 +485,7 @@ catalog_close(struct catalog **catalog)
         empty_log(self);
     sqlite3_close(self->db);
     catalog_free_sums(self);
+    condition_free(&self->sharing.changed);
     keys_free(&self->keys);
     free(self->keepers);
     free(self->file);
@@ -500,12 +501,16 @@ catalog_commit(struct catalog *self, struct report *report)
     enum outcome outcome;
 
     catalog_save_positions(self);
+    catalog_change_begin(self, "/", NULL);
+    self->locks++; /* no other thread reads now, and none must wait for the lock during a sync */
     outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
     if (outcome == DONE) {
         self->commits++;
         keep_room(self);
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     }
+    self->locks--;
+    catalog_change_end(self);
     return outcome;
 }
 

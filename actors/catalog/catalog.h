@@ -13,14 +13,13 @@
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
  *     held        (backup id, path) -> size       files that a backup has and the primary does not
  *     redirected  path -> content id, keepers     keepers: the backups with the content
- *     attributes  content id -> text              the attributes of stubs
  *     garbage     content id -> keepers           content that is no longer needed
  *     item        path -> a packed ITEM           only in a backup's index of its manifest
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
  * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
- * redoes the later changes. So the hot path never syncs the catalog. The journal actor is the only
- * user, on one thread.
+ * redoes the later changes. So the hot path never syncs the catalog. The journal actor owns the
+ * catalog. Other threads use only files.h.
  *
  * The catalog is "broken" after SQLite fails in a function without a report, or abandons the
  * transaction. Then every call with a report returns that failure, and no commit happens. Close and
@@ -103,8 +102,8 @@ struct catalog_redirected {
     struct view keepers; /* stable ids, 4 bytes each, little-endian; valid until the next get */
     uint64_t size, mtime_ns;
     uint32_t mode;
-    bool is_stub; /* the primary has only a stub */
-    bool is_open; /* work remains for this file */
+    bool is_released; /* the primary no longer has the content */
+    bool is_open;     /* work remains for this file */
 };
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
@@ -182,6 +181,8 @@ void catalog_outline_below(struct catalog *, const char *path, uint64_t position
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
 bool catalog_has_doubts(struct catalog *);
+/* True if a path below exists, whatever the doubts about the primary turn out to be. */
+bool catalog_has_certain_below(struct catalog *, const char *path);
 /* The number of rows below a path, and the bytes of their longest path. */
 uint64_t catalog_tree_size(struct catalog *, const char *path, size_t *longest);
 /* False: no file or directory. The result is then the tombstone, or a tombstone with seq 0. */
@@ -202,7 +203,14 @@ struct catalog_tree {
 void catalog_tree_remove(struct catalog *, const struct catalog_tree *);
 /* Doubt the rows. With `to`, also doubt the paths that the rename would have made. */
 void catalog_tree_doubt(struct catalog *, const struct catalog_tree *);
+/* Released files keep their rows, without seq and hash: no scan could find their attributes. */
 void catalog_rows_clear(struct catalog *);
+
+/* files.h shows the rows at and below these paths only before or after the change. `to` may be NULL. */
+void catalog_change_begin(struct catalog *, const char *path, const char *to);
+void catalog_change_end(struct catalog *);
+/* files.h leaves out the rows up to this position. */
+void catalog_hide_lost(struct catalog *, uint64_t position);
 
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
 /* Undo the newest rename of `path` before `*seq`: set both to the former values. False: none. */
@@ -276,7 +284,7 @@ bool catalog_redirected_find(struct catalog *, uint64_t content_id, struct catal
 void catalog_redirected_forget(struct catalog *, const char *path); /* with its subtree */
 /* Move the rows at and below `path` to `to`. No rows may exist at or below `to`. */
 void catalog_redirected_move(struct catalog *, const char *path, const char *to);
-/* The stubs directly in one directory, ordered by name. */
+/* The released files directly in one directory, ordered by name. */
 void catalog_redirected_in(struct catalog *, const char *directory,
     void (*each)(void *context, const struct catalog_redirected *), void *context);
 /*
@@ -285,9 +293,6 @@ void catalog_redirected_in(struct catalog *, const char *directory,
 size_t catalog_redirected_files(struct catalog *, bool are_open, uint64_t after, size_t limit,
     void (*each)(void *context, const struct catalog_redirected *), void *context);
 
-/* The attributes of a stub, as the primary would store them. They go with the row of the stub. */
-void catalog_attributes_put(struct catalog *, uint64_t content_id, struct view);
-void catalog_attributes_get(struct catalog *, uint64_t content_id, struct attributes *);
 /* True if the catalog has a redirected file, or garbage that a backup must remove. */
 bool catalog_has_redirected(struct catalog *);
 

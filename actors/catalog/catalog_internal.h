@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/system/thread.h"
 
 #include <sqlite3.h>
 #define uthash_malloc(bytes) memory_new(bytes)
@@ -24,7 +25,10 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IS_TOMBSTONE "kind = 2"
 #define IS_UNSETTLED "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
 #define MAY_EXIST "(kind <> 2 OR is_doubted)"
+#define SHOWN \
+    "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_doubted, hash, attributes"
 #define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
+#define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
 
@@ -55,7 +59,15 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_UNSETTLED,                                                                      \
         "SELECT * FROM file INDEXED BY file_unsettled"                                             \
         " WHERE path > ?1 AND " IS_UNSETTLED " ORDER BY path")                                     \
-    STATEMENT(FILE_CLEAR, "DELETE FROM file")                                                      \
+    STATEMENT(FILE_CLEAR, "DELETE FROM file WHERE NOT " IS_RELEASED)                               \
+    STATEMENT(FILE_UNHASH, "UPDATE file SET seq = 0, hash = NULL")                                 \
+    STATEMENT(FILE_CERTAIN,                                                                        \
+        "SELECT 1 FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE                   \
+        " AND (NOT is_doubted OR " IS_RELEASED ")")                                                \
+    STATEMENT(SHOWN_GET,                                                                           \
+        SHOWN                                                                                      \
+        ", (SELECT kept * is_released FROM redirected WHERE path = ?1) FROM file WHERE path = ?1") \
+    STATEMENT(SHOWN_RANGE, SHOWN " FROM file WHERE path >= ?1 AND path < ?2 ORDER BY path")        \
     STATEMENT(BATCH_END,                                                                           \
         "SELECT max(path) FROM"                                                                    \
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
@@ -148,7 +160,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(REDIRECTED_OPEN,                                                                     \
         "SELECT * FROM redirected WHERE is_open AND kept > ?1 ORDER BY kept LIMIT ?2")             \
     STATEMENT(REDIRECTED_IN,                                                                       \
-        "SELECT * FROM redirected WHERE path > ?1 AND path < ?2 AND is_stub"                       \
+        "SELECT * FROM redirected WHERE path > ?1 AND path < ?2 AND is_released"                   \
         " AND instr(substr(path, ?3), x'2f') = 0 ORDER BY path")                                   \
     STATEMENT(REDIRECTED_FORGET, "DELETE FROM redirected WHERE path = ?1")                         \
     STATEMENT(REDIRECTED_FORGET_BELOW, "DELETE FROM redirected WHERE path > ?1 AND path < ?2")     \
@@ -156,9 +168,6 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(REDIRECTED_MOVE_BELOW,                                                               \
         "UPDATE redirected SET path = CAST(?3 || substr(path, ?4) AS BLOB)"                        \
         " WHERE path > ?1 AND path < ?2")                                                          \
-    STATEMENT(ATTRIBUTES_PUT, "INSERT OR REPLACE INTO attributes VALUES (?1, ?2)")                 \
-    STATEMENT(ATTRIBUTES_GET, "SELECT text FROM attributes WHERE kept = ?1")                       \
-    STATEMENT(ATTRIBUTES_DELETE, "DELETE FROM attributes WHERE kept = ?1")                         \
     STATEMENT(GARBAGE_OF,                                                                          \
         "INSERT OR REPLACE INTO garbage"                                                           \
         " SELECT kept, keepers, ?2 FROM redirected WHERE path = ?1 AND keepers <> x''")            \
@@ -190,7 +199,7 @@ struct held_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 7 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 8 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {
@@ -217,6 +226,16 @@ struct catalog {
     struct attributes attributes;   /* of the last row that was read */
     struct keys *keys;              /* or NULL */
     bool encrypts;
+
+    /* For the threads of files.h. */
+    struct sharing {
+        struct mutex lock;      /* for `db` and the following fields */
+        struct mutex turnstile; /* held while waiting for `lock`, so that threads take turns */
+        struct condition *changed;
+        const char *path, *to; /* of the change in progress; or NULL */
+        uint64_t lost_position;
+    } sharing;
+    unsigned locks; /* nested locks of the owner */
 
     /*
      * A change failed without a report, or SQLite abandoned the transaction. The transaction must
@@ -268,6 +287,10 @@ void catalog_save_positions(struct catalog *);
 void catalog_run_batches(struct catalog *, enum statement, const struct catalog_tree *);
 /* catalog_secrets.c: the SQL function rekey(). Its user data is the catalog. */
 void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
+
+/* files.c: for the owner. Calls may nest. */
+void catalog_lock(struct catalog *);
+void catalog_unlock(struct catalog *);
 
 /* catalog_held.c */
 enum outcome catalog_load_held(struct catalog *, struct report *);

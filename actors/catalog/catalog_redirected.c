@@ -28,7 +28,7 @@ get_redirected(sqlite3_stmt *statement, struct catalog_redirected *redirected, c
     redirected->size = catalog_column_number(statement, 3);
     redirected->mtime_ns = catalog_column_number(statement, 4);
     redirected->mode = (uint32_t) catalog_column_number(statement, 5);
-    redirected->is_stub = catalog_column_number(statement, 6);
+    redirected->is_released = catalog_column_number(statement, 6);
     redirected->is_open = catalog_column_number(statement, 7);
 }
 
@@ -190,7 +190,7 @@ catalog_redirected_put(struct catalog *self, const struct catalog_redirected *re
     catalog_bind_number(statement, 4, redirected->size);
     catalog_bind_number(statement, 5, redirected->mtime_ns);
     catalog_bind_number(statement, 6, redirected->mode);
-    catalog_bind_number(statement, 7, redirected->is_stub);
+    catalog_bind_number(statement, 7, redirected->is_released);
     catalog_bind_number(statement, 8, redirected->is_open);
     return catalog_run(self, statement, report);
 }
@@ -237,30 +237,6 @@ catalog_redirected_move(struct catalog *self, const char *path, const char *to)
     catalog_bind_path(statement, 3, to);
     catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
     catalog_run_untold(self, statement);
-}
-
-/* ---- attributes --------------------------------------------------------------------- */
-
-void
-catalog_attributes_put(struct catalog *self, uint64_t content_id, struct view text)
-{
-    sqlite3_stmt *statement = catalog_begin(self, text.length ? ATTRIBUTES_PUT : ATTRIBUTES_DELETE);
-
-    catalog_bind_number(statement, 1, content_id);
-    if (text.length)
-        bind_view(statement, 2, text);
-    catalog_run_untold(self, statement);
-}
-
-void
-catalog_attributes_get(struct catalog *self, uint64_t content_id, struct attributes *into)
-{
-    sqlite3_stmt *statement = catalog_begin(self, ATTRIBUTES_GET);
-
-    catalog_bind_number(statement, 1, content_id);
-    attributes_fill(into,
-        catalog_step(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
-    catalog_end_untold(self, statement);
 }
 
 /* ---- garbage ------------------------------------------------------------------------- */

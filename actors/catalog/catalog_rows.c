@@ -197,13 +197,16 @@ visit_outline(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
     struct catalog_row row;
 
     catalog_bind_number(statement, 1, position);
-    for (bool goes_on = true; goes_on && catalog_step(statement); goes_on = each(context, &row))
+    for (bool goes_on = true; goes_on && catalog_step(statement); goes_on = each(context, &row)) {
+        catalog_unlock(self); /* a long count must not keep the other threads out */
+        catalog_lock(self);
         row = (struct catalog_row){ .path = catalog_column_path(statement, 0, path),
             .position = catalog_column_number(statement, 1),
             .seq = catalog_column_number(statement, 2),
             .kind = (enum change_kind) catalog_column_number(statement, 3),
             .size = catalog_column_number(statement, 4),
             .mtime_ns = catalog_column_number(statement, 5) };
+    }
     catalog_end_untold(self, statement);
 }
 
@@ -240,6 +243,18 @@ catalog_has_doubts(struct catalog *self)
     sqlite3_stmt *statement = catalog_begin(self, FILE_DOUBTED);
     const bool is_found = catalog_step(statement);
 
+    return catalog_end_untold(self, statement) && is_found;
+}
+
+bool
+catalog_has_certain_below(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_CERTAIN);
+    struct catalog_range range;
+    bool is_found;
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    is_found = catalog_step(statement);
     return catalog_end_untold(self, statement) && is_found;
 }
 
@@ -332,6 +347,7 @@ void
 catalog_rows_clear(struct catalog *self)
 {
     catalog_run_untold(self, catalog_begin(self, FILE_CLEAR));
+    catalog_run_untold(self, catalog_begin(self, FILE_UNHASH));
 }
 
 /* ---- the past ---------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 #include "actors/encryption/encryption.h"
 
-#include "actors/store/store.h"
+#include "actors/journal/kinds.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 

@@ -11,7 +11,7 @@
 #include "actors/journal/journal_internal.h"
 
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -56,6 +56,14 @@ op_attributes(const struct op *op)
     return (struct view){ op->attributes, op->attribute_bytes };
 }
 
+void
+op_decrypt_attributes(const struct journal *self, const struct op *op, struct attributes *plain)
+{
+    attributes_fill(plain, op_attributes(op));
+    if (self->primary.args.encrypted.keys)
+        attributes_decrypt(self->primary.args.encrypted.keys, op->path, plain);
+}
+
 static struct op *
 op_of(const struct message_commit *m, struct body *take_body)
 {
@@ -77,6 +85,11 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
     op->was_ns = m->was_ns;
+    op->lacks_base = m->lacks_base;
+    op->repairs = m->repairs;
+    op->creates = m->creates;
+    op->has_base = m->base.length > 0;
+    op->base = fingerprint_from(m->base);
     op_set_attributes(op, m->attributes);
     content_hash_from(op->hash, m->hash);
     body_move(&op->body, take_body);
@@ -144,7 +157,7 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
     struct message message = {
         .tag = PROMISE,
         .promise = {
-            .kind = journal_kind(op),
+            .kind = op->kind | (op->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (op->is_tail ? IS_TAIL : 0),
             .path = view_of(op->path),
             .to = view_of(op->to ? op->to : ""),
             .stage = view_of(op->stage ? op->stage : ""),
@@ -217,7 +230,7 @@ admit(struct journal *self, struct op *op)
     }
 }
 
-/* A file that vanished from the primary may have its last copy on a backup. */
+/* A file that a restore has lost may have its last copy on a backup. */
 static enum outcome
 check_base(struct journal *self, const struct op *op, struct report *report)
 {
@@ -229,37 +242,10 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         return DONE;
     backup = (unsigned) __builtin_ctzll(op->targets);
     feed_suspect(self, backup, op->path); /* the backup reports the file as missing */
-    if (op->stage)
-        journal_keep_stage(self, journal_done_seq(self), op->stage);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "The file is missing on the primary, though no client removed it. Get it back with knarr "
         "restore %s --missing, or write the whole file: %s",
         self->backups[backup].name, op->path);
-}
-
-/* The hash of the new version would make damage in the old bytes right. A rename keeps the hash. */
-static enum outcome
-check_base_hash(struct journal *self, const struct op *op, struct fingerprint base,
-    struct report *report)
-{
-    const struct fingerprint wanted = rows_wanted(self, op->path);
-    const bool is_edited = !fingerprint_covers(&wanted, base.size, base.mtime_ns);
-    const bool is_right = fingerprint_is_known(&base)
-        ? memcmp(base.hash, wanted.hash, sizeof base.hash) == 0
-        : !is_edited;
-
-    if (!fingerprint_is_known(&wanted) || is_right || (is_edited && op->kind == RENAME))
-        return DONE;
-    if (op->stage)
-        journal_own_change(self, REMOVE, op->stage);
-    if (is_edited)
-        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "Another program has changed the file on the primary. Write the whole file, or see "
-            "knarr verify: %.400s",
-            op->path);
-    journal_mend_primary(self, op->path);
-    return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "primary: %.400s is damaged. Try again after knarr verify --repair", op->path);
 }
 
 /* No request and no backup could reach such a path. */
@@ -299,79 +285,73 @@ lacks_room(struct journal *self, const struct op *op)
 }
 
 static enum outcome
-refuse_content(struct journal *self, const struct op *op, struct report *report)
+check(struct journal *self, struct op *op, struct report *report)
 {
+    if (self->is_broken)
+        return report_set(report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
+    if (lacks_room(self, op))
+        return report_set(report, RETRY, CAUSE_NO_SPACE,
+            "no space left on the disk of the workspace. Remove files, or enlarge the disk");
+    if (makes_long_path(self, op))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH,
+            "a path in the directory would be longer than %d bytes; choose a shorter name",
+            PATH_BYTES_MAX);
+    if (op->kind == RELEASE)
+        return redirected_check(self, op, report);
+    if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
+        return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
+    if (op->repairs)
+        return records_check(self, op, op->lacks_base, report);
+    return op->lacks_base ? check_base(self, op, report) : DONE;
+}
+
+static void
+on_examined(struct journal *self, struct step *step)
+{
+    struct op *op = step->op;
+    const enum outcome outcome =
+        step->outcome == DONE ? check(self, op, &step->report) : step->outcome;
+
+    DL_DELETE(self->examined, op);
+    if (outcome == DONE) {
+        admit(self, op);
+        return;
+    }
     if (op->stage)
-        journal_own_change(self, REMOVE, op->stage);
-    return report_set(report, RETRY, CAUSE_NO_SPACE,
-        "no space left on the disk of the workspace. Remove files, or enlarge the disk");
+        primary_remove(self, op->stage);
+    send_refused(self, op, outcome, &step->report);
+    op_free(&op);
 }
 
 void
 on_commit(void *arg, struct envelope *envelope)
 {
+    struct op *op = op_of(&envelope_message(envelope)->commit, envelope_body(envelope));
     struct journal *self = arg;
-    const struct message_commit *m = &envelope_message(envelope)->commit;
-    struct op *op = op_of(m, envelope_body(envelope));
-    enum outcome outcome = DONE;
-    struct report report;
 
     if (self->reload.is_router_behind)
         reload_replan(self, op);
-    if (self->is_broken)
-        outcome =
-            report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
-    else if (lacks_room(self, op))
-        outcome = refuse_content(self, op, &report);
-    else if (makes_long_path(self, op))
-        outcome = report_set(&report, REFUSED, CAUSE_INVALID_PATH,
-            "a path in the directory would be longer than %d bytes; choose a shorter name",
-            PATH_BYTES_MAX);
-    else if (op->kind == STUB)
-        outcome = redirected_check(self, op, &report);
-    else if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
-        outcome =
-            report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
-    else if (m->repairs)
-        outcome = records_check(self, op, m->lacks_base, &report);
-    else if (m->lacks_base)
-        outcome = check_base(self, op, &report);
-    else if (m->base.length > 0)
-        outcome = check_base_hash(self, op, fingerprint_from(m->base), &report);
-    if (outcome == DONE) {
-        admit(self, op);
-        return;
-    }
-    send_refused(self, op, outcome, &report);
-    op_free(&op);
-}
-
-/* A FLUSH makes the earlier changes durable only if it follows all their APPLYs. */
-void
-ask_rename(struct journal *self)
-{
-    if (!self->rename_asks)
-        return;
-    self->rename_asks = false;
-    journal_flush(self, TICKET_RENAME);
+    DL_APPEND(self->examined, op);
+    primary_start(self,
+        (struct step){ .run = op_needs_examination(self, op) ? op_examine : NULL,
+            .ended = on_examined,
+            .path = op->path,
+            .to = op->to,
+            .op = op });
 }
 
 /* All changes before the directory rename are durable. The rename can be logged now. */
-void
-rename_flushed(struct journal *self, const struct message_flushed *m)
+static void
+rename_flushed(struct journal *self, struct step *flush)
 {
     struct op *op = self->renaming, *waiting = self->deferred, *next;
-    struct report report = { .cause = m->cause };
 
-    if (!op)
-        return;
     self->renaming = NULL;
     self->deferred = NULL;
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (m->outcome == DONE) {
+    if (flush->outcome == DONE) {
         log_change(self, op);
     } else {
-        send_refused(self, op, RETRY, &report);
+        send_refused(self, op, RETRY, &flush->report);
         op_free(&op);
     }
     DL_FOREACH_SAFE(waiting, op, next)
@@ -381,6 +361,16 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
     }
 }
 
+/* The flush must follow the steps of all earlier changes. */
+void
+ask_rename(struct journal *self)
+{
+    if (!self->rename_asks)
+        return;
+    self->rename_asks = false;
+    primary_flush(self, rename_flushed);
+}
+
 /* ---- the primary's answers ------------------------------------------------------ */
 
 static void
@@ -388,27 +378,23 @@ primary_done(struct journal *self, struct op *op)
 {
     const uint64_t position = catalog_head(self->catalog);
 
+    catalog_change_begin(self->catalog, op->path, op->to);
     rows_note(self, op);
     redirected_note(self, op);
+    catalog_change_end(self->catalog);
     waits_begin(self, op, position);
-}
-
-bool
-primary_is_atomic(const struct journal *self)
-{
-    return (self->primary.wraps ? self->primary.wraps : self->primary_kind)->traits & RENAMES_WHOLE;
 }
 
 /* The primary has refused. Answer the client only when recovery can no longer redo the change. */
 static void
-primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
+primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
     rows_doubt(self, op);
     redirected_doubt(self, op->to ? op->to : op->path);
-    op->outcome = m->outcome;
-    op->report.cause = m->cause;
-    snprintf(op->report.text, sizeof op->report.text, "%.*s", VIEW(m->reason));
-    if (op->is_tail && m->cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
+    op->outcome = step->outcome;
+    op->report = step->report;
+    if (op->is_tail &&
+        op->report.cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
         journal_break(self, &op->report);
         send_refused(self, op, RETRY, &op->report);
         op_free(&op);
@@ -418,19 +404,28 @@ primary_refused(struct journal *self, struct op *op, const struct message_applie
     DL_APPEND(self->aborted, op);
 }
 
-void
-primary_applied(struct journal *self, const struct message_applied *m)
+static void
+on_applied(struct journal *self, struct step *step)
 {
-    struct op *op;
+    struct op *op = step->op;
 
-    HASH_FIND(hh, self->ops, &m->attempt, sizeof m->attempt, op);
-    if (!op)
-        return; /* an internal change of the journal */
     HASH_DEL(self->ops, op);
-    if (m->outcome != DONE) {
-        primary_refused(self, op, m);
+    if (step->outcome != DONE) {
+        primary_refused(self, op, step);
         return;
     }
     primary_done(self, op);
     op_free(&op);
+}
+
+void
+change_apply(struct journal *self, struct op *op)
+{
+    rows_expect(self, op);
+    primary_start(self,
+        (struct step){ .run = op_apply,
+            .ended = on_applied,
+            .path = op->path,
+            .to = op->to,
+            .op = op });
 }

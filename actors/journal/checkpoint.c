@@ -1,12 +1,12 @@
 /*
  * checkpoint - let the journal release old records.
  *
- *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the cursors, commit the catalog,
+ *     rotate ──▶ flush the primary ────────▶ save the cursors, commit the catalog,
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *
- * The primary applies every change posted before the FLUSH first. So when FLUSHED arrives, all
- * changes logged before the FLUSH are durable on the primary. Only then is the content of
+ * The flush follows all earlier steps on the primary. So after the flush, all changes logged before
+ * the flush are durable there. Only then is the content of
  * OpenViking's redirect maps known (maps.c). The maps are also made durable before the catalog
  * commits. One transaction saves the rows, the cursors and the checkpoint's seq. A crash
  * before the commit leaves the old checkpoint and all later records.
@@ -32,7 +32,7 @@ is_due(const struct journal *self)
 {
     uint64_t changes = self->next_seq - 1 - self->checkpoint_seq;
 
-    if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
+    if (self->dirty_ms == 0 || self->is_checkpointing || self->redo || self->group)
         return false;
     return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
         self->has_new_limits || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
@@ -53,7 +53,7 @@ void
 checkpoint_consider(struct journal *self)
 {
     bool is_clean = self->dirty_ms == 0 && !self->is_checkpointing && !self->redo &&
-        !self->renaming && self->offload.recalls == 0;
+        !self->renaming && !self->examined && !self->primary.steps && self->offload.recalls == 0;
 
     if (self->is_finishing && (self->is_broken || is_clean)) {
         if (!self->is_broken)
@@ -70,26 +70,6 @@ checkpoint_consider(struct journal *self)
         host_wake_at(self->host, self->dirty_ms + self->conf->settings.checkpoint_interval_ms);
 }
 
-void
-checkpoint_begin(struct journal *self)
-{
-    struct report report;
-
-    self->checkpoint_began_ns = clock_ns();
-    if (wal_rotate(self->wal, &report) != DONE) {
-        journal_break(self, &report);
-        return;
-    }
-    self->pending_segment = wal_segment(self->wal);
-    self->is_checkpointing = true;
-    self->pending_seq = self->next_seq - 1;
-    self->dirty_ms = 0;
-    self->has_maps = false;
-    self->pending_position = catalog_head(self->catalog);
-    rollback_note_primary(self);
-    journal_flush(self, TICKET_CHECKPOINT);
-}
-
 static void
 drop_stages(struct journal *self)
 {
@@ -97,7 +77,7 @@ drop_stages(struct journal *self)
         struct stage_left *left = self->stages;
 
         self->stages = left->next;
-        journal_own_change(self, REMOVE, left->path);
+        primary_remove(self, left->path);
         free(left);
     }
 }
@@ -121,20 +101,17 @@ complete(struct journal *self, struct report *report)
     return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
 }
 
-void
-checkpoint_flushed(struct journal *self, const struct message_flushed *m)
+static void
+on_flushed(struct journal *self, struct step *flush)
 {
-    struct report report = { .cause = m->cause };
-    enum outcome outcome = m->outcome;
+    struct report report = flush->report;
+    enum outcome outcome = flush->outcome;
 
-    if (!self->is_checkpointing)
-        return;
     if (outcome == DONE && !self->has_maps && maps_write(self)) {
         self->has_maps = true;
-        journal_flush(self, TICKET_CHECKPOINT);
+        primary_flush(self, on_flushed);
         return;
     }
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (outcome == DONE)
         outcome = complete(self, &report);
     self->is_checkpointing = false;
@@ -153,4 +130,24 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
     redirected_catch_up(self);
     if (self->redo)
         recovery_checkpointed(self);
+}
+
+void
+checkpoint_begin(struct journal *self)
+{
+    struct report report;
+
+    self->checkpoint_began_ns = clock_ns();
+    if (wal_rotate(self->wal, &report) != DONE) {
+        journal_break(self, &report);
+        return;
+    }
+    self->pending_segment = wal_segment(self->wal);
+    self->is_checkpointing = true;
+    self->pending_seq = self->next_seq - 1;
+    self->dirty_ms = 0;
+    self->has_maps = false;
+    self->pending_position = catalog_head(self->catalog);
+    rollback_note_primary(self);
+    primary_flush(self, on_flushed);
 }

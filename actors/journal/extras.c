@@ -17,7 +17,6 @@
 #include "actors/journal/redirect/offload_internal.h"
 
 #include "actors/place/aside.h"
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -95,18 +94,6 @@ is_aside(struct view path)
 }
 
 void
-on_kept_aside(void *arg, struct envelope *envelope)
-{
-    const struct message_kept_aside *m = &envelope_message(envelope)->kept_aside;
-    struct journal *self = arg;
-    char *path = view_dup(m->path);
-
-    catalog_aside_put(self->catalog, 0, path, m->size);
-    journal_touch(self);
-    free(path);
-}
-
-void
 extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t size)
 {
     if (strchr(path + 1, '/') && !path_is_internal(view_of(path)))
@@ -133,20 +120,6 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
         offload_task_order(self, PRUNING, backup, TASK_REMOVE_EMPTY, &row, 0);
     else
         extras_hold(self, backup, path, size);
-}
-
-/* A backup that has the file asks the primary, and reports its copy as orphaned. */
-void
-on_unfound(void *arg, struct envelope *envelope)
-{
-    struct journal *self = arg;
-    char *path = view_dup(envelope_message(envelope)->unfound.path);
-
-    if (is_recorded(self, path) && !journal_is_changing(self, path))
-        for (unsigned b = 0; b < self->backup_count; b++)
-            if (self->backups[b].receives && !catalog_is_held(self->catalog, self->ids[b], path))
-                feed_suspect(self, b, path);
-    free(path);
 }
 
 /* ---- queries and commands of operators ------------------------------------------------- */
@@ -247,7 +220,17 @@ struct discarding {
     bool is_closed; /* only count */
 };
 
-/* The row goes when the place has answered. A file that is aside has a directory of its own. */
+/* A file that is aside has a directory of its own. */
+static enum outcome
+remove_aside(struct journal *self, struct step *step)
+{
+    (void) self;
+    step->text = memory_copy(step->path,
+        sizeof ASIDE_DIRECTORY + strcspn(step->path + sizeof ASIDE_DIRECTORY, "/"));
+    return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->text }, NULL);
+}
+
+/* The row goes when the place has answered.  */
 static void
 prune_file(void *context, const struct catalog_held *file)
 {
@@ -267,12 +250,7 @@ prune_file(void *context, const struct catalog_held *file)
     if (discarding->store > 0)
         offload_task_order(self, PRUNING, discarding->store - 1, TASK_REMOVE, &row, 0);
     else
-        offload_task_send(self, PRUNING, file->path,
-            &(struct message_apply){ .kind = REMOVE_TREE,
-                .inlined = true,
-                .path = { file->path,
-                    sizeof ASIDE_DIRECTORY + strcspn(file->path + sizeof ASIDE_DIRECTORY, "/") } },
-            NULL);
+        offload_task_start(self, PRUNING, (struct step){ .run = remove_aside, .path = file->path });
 }
 
 enum outcome

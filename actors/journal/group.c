@@ -83,7 +83,9 @@ group_failed(struct journal *self, const struct report *report)
 uint64_t
 group_due_ms(const struct journal *self)
 {
-    return self->aborted && !self->is_broken ? self->full_until_ms : UINT64_MAX;
+    if (self->is_broken || (!self->group && !self->aborted))
+        return UINT64_MAX;
+    return self->group ? 0 : self->full_until_ms;
 }
 
 void
@@ -93,7 +95,7 @@ group_commit(struct journal *self)
     struct report report;
     uint64_t began_ns;
 
-    if (self->is_broken || (!self->group && clock_ms() < group_due_ms(self)))
+    if (clock_ms() < group_due_ms(self))
         return;
     began_ns = clock_ns();
     if (wal_commit(self->wal, &report) != DONE) {
@@ -113,6 +115,6 @@ group_commit(struct journal *self)
     {
         DL_DELETE(self->group, op);
         self->durable_seq = op->seq;
-        journal_apply(self, op, op->seq);
+        change_apply(self, op);
     }
 }

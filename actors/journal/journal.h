@@ -6,20 +6,20 @@
  *
  *     receives  COMMIT AWAIT RETRY_PATHS      from the router
  *               SURVEY ROUTE RECALL           from the router
- *               APPLIED FLUSHED               from the store
+ *               STAGE STAGE_DATA UNSTAGE      from the router
  *               FOLLOW PROGRESS RESEND        from the backups
- *               WALKED LOCATE INSPECTED       from the reader
+ *               LOCATE INSPECTED, content     from the reader
  *               RETURNED                      from the hub
  *               RECONFIGURE                   from the supervisor; see reload.c
  *     sends     COMMITTED SURVEYED ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
- *               APPLY FLUSH                   to the store
+ *               STAGE_ROOM STAGED             to the router
  *               ASSIGN TUNE FEED OFFER TASK   to the backups; see feed/feed.h
- *               WALK LOCATED INSPECT          to the reader
+ *               LOCATED INSPECT READ_REQUEST  to the reader
  *               SERVING FATAL FINISHED        to the supervisor
  *
- *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
- *                                                   │ APPLIED
+ *     COMMIT ──▶ record ──one fsync for many──▶ the primary's files
+ *                                                   │
  *          COMMITTED (async, or at the k-th ack) ◀──┤
  *                                                   ▼
  *                                                rows ──▶ OFFER to the backups
@@ -57,7 +57,8 @@ struct journal_args {
     const struct conf *conf;
     const char *directory; /* {workspace}/.knarr */
     const struct backend_kind *primary_kind;
-    struct backend_args primary; /* for lookups during recovery */
+    struct backend_args primary;
+    struct catalog *catalog;     /* open; the caller closes the catalog after the actor */
     const struct marker *marker; /* of the primary, kept by the caller; or NULL */
     struct journal_backup {
         const char *name;

@@ -7,6 +7,7 @@
  *     journal.c        the actor: group commit, sending
  *     group.c          records that are made durable together
  *     changes.c        from a COMMIT to its record, and the primary's answer
+ *     primary.h        the work on the primary: apply.c, staging.c, mend.c
  *     checkpoint.c     releasing old records
  *     rollback.c       older copies of places
  *     recovery_open.c  opening the journal's state at a start
@@ -30,6 +31,8 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
+#include "actors/journal/kinds.h"
+#include "actors/journal/primary.h"
 #include "actors/policy/plan.h"
 #include "actors/runtime/durations.h"
 #include "base/rate.h"
@@ -42,10 +45,9 @@ enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2 };
 
 enum { RECORD_HEADER_ROOM = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
 
-enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
+enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
 
-/* Marks an attempt number that is not a seq: the journal's own changes on the primary. */
-#define OWN_ATTEMPT (UINT64_C(1) << 63)
+#define OWN_NUMBER (UINT64_C(1) << 63) /* see primary_number() */
 
 /* A change between its COMMIT and the primary's answer. */
 struct op {
@@ -55,16 +57,18 @@ struct op {
     enum change_kind kind;
     char *path, *to, *stage;
     uint64_t size, mtime_ns, inode, targets, acks, timeout_ms;
-    uint64_t content_id; /* for STUB, and RENAME of a stub */
+    uint64_t content_id; /* for RELEASE, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
     bool rewrites, is_damaged;        /* as in RECALL */
-    struct body body;                 /* of a STUB: the keepers */
+    struct body body;                 /* of a RELEASE: the keepers */
     char *attributes;                 /* as in COMMIT; or NULL */
     size_t attribute_bytes;
-    uint64_t was_ns;      /* as in COMMIT */
+    uint64_t was_ns; /* as in COMMIT, like the next five */
+    bool lacks_base, repairs, creates, has_base;
+    struct fingerprint base;
     struct report report; /* the reason for an abort */
     enum outcome outcome;
 };
@@ -93,32 +97,32 @@ struct offload {
     uint64_t after, garbage_after; /* where to continue */
     uint64_t tidy_after;           /* where to continue; UINT64_MAX: nothing to tidy up */
     struct map *maps;              /* directories whose map is out of date */
-    struct op *later; /* deferred until the current checkpoint ends; see redirected.c */
+    uint64_t released_seq;         /* the last change that took content from a path */
+    struct op *later; /* recalls that wait for the end of a checkpoint; see redirected.c */
 };
 
 /* The migration of files to match the current policies; see migrate.c. */
 struct migration {
-    bool is_on, is_asked; /* is_asked: a page of the primary's tree is requested */
-    bool is_through;      /* the last page has arrived */
-    bool is_right;        /* this pass has found no wrong file so far */
-    bool is_over;         /* the last pass is done; the next checkpoint ends the migration */
-    char *after;          /* where the next page begins, or NULL */
-    size_t checks;        /* checks of backups in progress */
+    bool is_on;
+    bool is_through; /* the last page has arrived */
+    bool is_right;   /* this pass has found no wrong file so far */
+    bool is_over;    /* the last pass is done; the next checkpoint ends the migration */
+    char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
+    size_t checks;                  /* checks of backups in progress */
     uint64_t moved;
     uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
     uint64_t due_ms, backoff_ms;
-    unsigned failures; /* consecutive failures to get the next page */
     uint64_t since;    /* the last change before this pass */
     uint64_t renewed;  /* rows up to here have new positions; UINT64_MAX: all rows have */
     uint64_t position; /* the end of the catalog before that work, and then after it */
-    uint64_t closed;   /* directories that this pass could not list */
-    char *closed_last; /* the last such directory, or NULL */
+    uint64_t closed;   /* files that this pass may not look at */
+    char *closed_last; /* the last such file, or NULL */
     uint64_t edited;   /* files that this pass has left, because another program has edited them */
 };
 
 /* The last write of the primary's highest change. */
 struct rollback {
-    uint64_t attempt, seq;
+    uint64_t seq;
     bool is_on, is_written;
 };
 
@@ -146,8 +150,7 @@ struct reload {
 struct journal {
     struct host *host;
     const struct conf *conf;
-    const struct backend_kind *primary_kind;
-    struct backend_args primary;
+    struct primary primary;
     struct journal_backup backups[BACKUPS_MAX];
     uint32_t ids[BACKUPS_MAX]; /* stable, by index */
     unsigned backup_count;
@@ -165,9 +168,9 @@ struct journal {
     struct catalog *catalog;
     uint64_t next_seq;
     uint64_t durable_seq; /* the highest change that a start would find */
-    uint64_t next_own;
-    uint64_t epoch; /* new for each start and each reload */
+    uint64_t epoch;       /* new for each start and each reload */
 
+    struct op *examined; /* not logged yet; see apply.c */
     struct op *ops;      /* logged, not yet answered by the primary */
     struct op *group;    /* appended, not yet durable */
     struct op *aborted;  /* the ABORT is appended, not yet durable */
@@ -175,6 +178,7 @@ struct journal {
     struct op *renaming; /* waits until all earlier changes are durable */
     bool rename_asks;    /* request that flush after the group is applied */
     struct wait *waits;
+    struct locate *locates; /* wait for changes in progress */
     struct stage_left *stages;
     bool is_broken;
 
@@ -202,12 +206,8 @@ struct journal {
 void journal_break(struct journal *, const struct report *);
 void journal_touch(struct journal *); /* the catalog has news for the next checkpoint */
 void journal_mend_primary(struct journal *, const char *path);
-uint64_t journal_kind(const struct op *);
-void journal_apply(struct journal *, const struct op *, uint64_t attempt);
-void journal_flush(struct journal *, enum ticket);
 /* The primary has every change up to this seq. Changes in progress have higher numbers. */
 uint64_t journal_done_seq(const struct journal *);
-void journal_own_change(struct journal *, enum change_kind, const char *path);
 /* Answer a request that is no change. The report's text goes to the client, also after DONE. */
 void journal_answer(struct journal *, uint64_t request, enum outcome, const struct report *);
 /* Find a backup that receives changes. False: the request is refused and answered. */
@@ -245,10 +245,9 @@ void op_set_attributes(struct op *, struct view);
 struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
 void send_refused(struct journal *, const struct op *, enum outcome, const struct report *);
-bool primary_is_atomic(const struct journal *); /* a disk, not a bucket */
-void primary_applied(struct journal *, const struct message_applied *);
+void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *);
+void change_apply(struct journal *, struct op *); /* after its record is durable */
 void ask_rename(struct journal *);
-void rename_flushed(struct journal *, const struct message_flushed *);
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
 size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
@@ -260,13 +259,19 @@ void rows_note(struct journal *, const struct op *);      /* the primary has app
 void rows_doubt(struct journal *, const struct op *);     /* the primary has refused the change */
 void rows_doubt_path(struct journal *, const char *path); /* take the primary's state as the row */
 bool rows_have(struct journal *, const struct op *);      /* recovery: the rows show the change */
-void on_touched(void *, struct envelope *);
+void rows_expect(struct journal *, const struct op *); /* before the primary applies the change */
+void rows_note_touched(struct journal *, const char *path, uint64_t seq, uint64_t mtime_ns);
+void rows_renew(struct journal *, struct catalog_row); /* a new position, after its parents */
 /* The recorded version of a file. Unknown if the row is doubted, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);
 /* The same by path. Also unknown during a change of the path. */
 struct fingerprint rows_wanted(struct journal *, const char *path);
 
 /* scan.c */
+void scan_open(struct journal *);
+/* Give the released file a row with these plain attributes, unless its row fits. */
+void scan_note_released(struct journal *, const struct catalog_redirected *,
+    struct view attributes);
 bool scan_is_incomplete(struct catalog *); /* some directories could not be listed */
 
 /* settle.c */
@@ -276,20 +281,17 @@ void on_inspected(void *, struct envelope *);
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
-bool rollback_applied(struct journal *, const struct message_applied *); /* false: another change */
-enum outcome rollback_commit(struct journal *, struct report *);         /* after that flush */
+enum outcome rollback_commit(struct journal *, struct report *); /* after that flush */
 
 /* checkpoint.c */
 void on_finish(void *, struct envelope *);
 void checkpoint_consider(struct journal *);
 void checkpoint_begin(struct journal *);
-void checkpoint_flushed(struct journal *, const struct message_flushed *);
 
 /* recovery_open.c */
 enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);
 
 /* recovery.c */
-void recovery_applied(struct journal *, const struct message_applied *);
 void recovery_checkpointed(struct journal *);
 void recovery_close(struct journal *);
 
@@ -300,24 +302,17 @@ void recovery_note_stop(struct journal *); /* after the last checkpoint of a sto
 void redirected_open(struct journal *);
 /* Update the table of redirected files for a change that the primary has applied. */
 void redirected_note(struct journal *, const struct op *);
-/* Decrypt attributes if necessary: the stubs in memory have plain attributes. */
-void redirected_open_attributes(const struct journal *, const char *path, struct view,
-    struct attributes *);
-/* Record the attributes of a stub, encrypted as a new file would be. */
-void redirected_note_attributes(struct journal *, const char *path, uint64_t content_id,
-    struct view);
 /* A failed change of the path may have been applied anyway, hidden by the stub. */
 void redirected_doubt(struct journal *, const char *path);
-void on_left(void *, struct envelope *); /* garbage.c */
 /* Generate an id for content without a change number: new, and above every seq. */
 uint64_t content_id_generate(struct journal *);
 uint64_t content_id_now(void); /* above every id generated so far */
-/* Process the changes and recalls that waited for the end of a checkpoint. */
+/* Process the recalls that waited for the end of a checkpoint. */
 void redirected_catch_up(struct journal *);
-/* Check that the file has not changed since the STUB was requested, and add the keepers to `op`. */
+/* Check that the file has not changed since the RELEASE was requested, and add the keepers to `op`. */
 enum outcome redirected_check(struct journal *, struct op *, struct report *);
-/* Pass the list of stubs to the primary's backend. */
-enum outcome redirected_load(struct journal *, struct report *);
+void locates_answer(struct journal *); /* at the end of each turn */
+void locates_free(struct journal *);
 void on_locate(void *, struct envelope *);
 void on_recall(void *, struct envelope *);
 
@@ -336,7 +331,6 @@ void map_freeze(struct journal *, const char *directory); /* keep the map unchan
 bool maps_are_current(struct catalog *);
 bool maps_write(
     struct journal *); /* before the last flush of a checkpoint; false: no map to write */
-void map_noted(struct journal *, const char *path, enum outcome); /* a map's write has ended */
 void maps_open(struct journal *);
 /* Call before a checkpoint commits: record the maps that are not up to date. */
 void maps_commit(struct journal *);
@@ -349,13 +343,9 @@ void maps_free(struct journal *);
 void offload_soon(struct journal *);
 uint64_t offload_work(struct journal *); /* returns the next due time */
 /* `store` is 0 for the primary, else 1 + the index of the backup. False: no task has that number. */
-bool offload_answered(struct journal *, uint64_t store, const struct message_applied *);
+bool offload_answered(struct journal *, uint64_t store, const struct message_result *);
 void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */
 bool offload_is_pruning(const struct journal *, unsigned backup);
-void offload_flushed(struct journal *, const struct message_flushed *);
-/* Write a map on the primary. The change is not logged in the journal. */
-void offload_note(struct journal *, const char *path, const struct message_apply *,
-    struct body *take_body);
 void offload_free(struct journal *);
 void offload_forget_backups(struct journal *); /* their tasks and backoffs, as at a start */
 void offload_recall(struct journal *, const struct op *);
@@ -363,6 +353,8 @@ void offload_change_disk(struct journal *, unsigned backup); /* the backup has a
 
 /* garbage.c */
 void garbage_committed(struct journal *);
+/* Remove the primary's file at a released path. Retries as often as necessary. */
+void garbage_tidy(struct journal *, const char *path, uint64_t content_id);
 
 /* migrate.c */
 bool migrate_is_wished(struct catalog *); /* a migration has begun, and is not complete */
@@ -371,14 +363,11 @@ void migrate_close(struct journal *);
 void migrate_commits(struct journal *); /* before a checkpoint commits */
 void migrate_committed(struct journal *);
 void on_migrate(void *, struct envelope *);
-void on_walked(void *, struct envelope *);
 uint64_t migrate_work(struct journal *); /* returns the next due time */
 /* extras.c */
-void on_kept_aside(void *, struct envelope *);
 void extras_found(struct journal *, unsigned backup, const char *path, uint64_t size,
     bool is_directory);
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
-void on_unfound(void *, struct envelope *);
 /* True if a change of the path is in progress, so the final state is unknown. */
 bool journal_is_changing(const struct journal *, const char *path);
 void extras_pruned(struct journal *, uint64_t store, const char *path);

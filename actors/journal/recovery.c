@@ -30,15 +30,11 @@
 
 #include "actors/journal/recovery_internal.h"
 
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
 #include <utlist.h>
-
-/* A flag in an attempt number: a later record may have removed the file of this change. */
-#define MAY_FIND_NOTHING (UINT64_C(1) << 62)
 
 struct again {         /* a change found in the journal */
     UT_hash_handle hh; /* by seq */
@@ -107,7 +103,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     struct redo *redo = self->redo;
     struct again *again;
 
-    if ((m->promise.kind & ~KIND_FLAGS) >= CHANGE_KINDS || path_flaw(m->promise.path) ||
+    if ((m->promise.kind & ~KIND_FLAGS) > RELEASE || path_flaw(m->promise.path) ||
         (m->promise.to.length > 0 && path_flaw(m->promise.to)))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
@@ -118,7 +114,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     again->op = op_of_promise(self, &m->promise, record->seq, body);
     again->seq = record->seq;
     HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
-    self->offload.are_used |= again->op->kind == STUB;
+    self->offload.are_used |= again->op->kind == RELEASE;
     return DONE;
 }
 
@@ -148,33 +144,22 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 
 /* ---- the rows ---------------------------------------------------------------------- */
 
-/* Load the stubs in their state before the first repeated change. */
-static enum outcome
-load_stubs(struct journal *self, struct report *report)
+/* A repeated removal of a directory also removes a map that the checkpoint has written. */
+static void
+note_all_again(struct journal *self)
 {
-    self->redo->has_stubs = true;
-    return redirected_load(self, report);
-}
+    for (struct again *again = self->redo->found; again; again = again->hh.next) {
+        const struct op *op = again->op;
 
-static enum outcome
-note_all_again(struct journal *self, struct report *report)
-{
-    struct redo *redo = self->redo;
-    enum outcome outcome = DONE;
-
-    for (struct again *again = redo->found; again; again = again->hh.next) {
-        if (again->seq >= redo->begin_seq && !redo->has_stubs)
-            outcome = load_stubs(self, report);
-        if (again->is_aborted)
-            rows_doubt(self, again->op);
-        else if (!rows_have(self, again->op))
-            rows_note(self, again->op);
-        if (!again->is_aborted)
-            redirected_note(self, again->op);
+        if (again->is_aborted) {
+            rows_doubt(self, op);
+        } else if (!rows_have(self, op)) {
+            rows_note(self, op);
+            redirected_note(self, op);
+        }
+        if (op->content_id != 0)
+            map_changes(self, op->to ? op->to : op->path);
     }
-    if (!redo->has_stubs)
-        outcome = load_stubs(self, report);
-    return outcome;
 }
 
 /* ---- the primary -------------------------------------------------------------------- */
@@ -182,17 +167,25 @@ note_all_again(struct journal *self, struct report *report)
 static enum outcome
 look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
 {
-    struct backend_args args = self->primary;
-    struct backend *primary;
-    enum outcome outcome;
+    return backend_look(self->primary.kind, self->primary.backend, path, entry, report);
+}
 
-    args.is_reader = true;
-    outcome = self->primary_kind->open(&primary, &args, report);
-    if (outcome != DONE)
-        return RETRY;
-    outcome = backend_look(self->primary_kind, primary, path, entry, report);
-    self->primary_kind->close(&primary);
-    return outcome;
+/* A missing file is no error if a later record may have removed the file. */
+static void
+on_repeated(struct journal *self, struct step *step)
+{
+    const struct op *op = step->op;
+    const bool may_find_nothing = op && (op->kind == CHMOD || op->kind == RENAME || op->is_tail);
+    struct report report;
+
+    self->redo->redone++;
+    if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
+        return;
+    report_set(&report, step->outcome, step->report.cause,
+        "cannot apply change %" PRIu64 " to the primary again, so nothing is served "
+        "(nothing is lost: mend this and start again): %.380s",
+        op ? op->seq : self->redo->begin_seq - 1, step->report.text);
+    journal_break(self, &report);
 }
 
 /* Recovery begins with the last RENAME of a directory: all earlier changes were flushed. */
@@ -214,37 +207,46 @@ find_begin(struct journal *self, struct report *report)
     is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
     redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
     /* In a bucket, the last object with the old name may remain and would appear in listings. */
-    if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND) {
-        redo->left++;
-        journal_own_change(self, REMOVE_TREE, rename->op->path);
-    }
+    if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
+        primary_start(self,
+            (struct step){ .run = step_remove, .ended = on_repeated, .path = rename->op->path });
     return outcome == RETRY ? outcome : DONE;
+}
+
+/* The record has the content, wherever the file is now. */
+static enum outcome
+rename_file_again(struct journal *self, struct step *step)
+{
+    struct op *rename = step->op, put = *rename;
+    enum outcome outcome = step_remove(self, step);
+
+    put.kind = PUT;
+    put.path = put.to;
+    put.to = NULL;
+    step->op = &put;
+    if (outcome == DONE)
+        outcome = op_apply(self, step);
+    step->op = rename;
+    return outcome;
 }
 
 static void
 apply_again(struct journal *self, struct op *op)
 {
-    uint64_t attempt = op->seq;
+    const bool renames_file = op->kind == RENAME && op->inode == 0 && op->content_id == 0;
 
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
-    self->redo->left++;
-    if (op->kind == CHMOD || op->kind == RENAME || op->is_tail)
-        attempt |= MAY_FIND_NOTHING;
     if (self->redo->is_restored)
         op->was_ns = 0; /* the restored file may have older content than the attributes describe */
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
-    if (op->kind == RENAME && op->inode == 0) {
-        self->redo->left++;
-        journal_own_change(self, REMOVE_TREE, op->path);
-        op->kind =
-            op->content_id ? STUB : PUT; /* the record has the content, wherever the file is now */
-        free(op->path);
-        op->path = op->to;
-        op->to = NULL;
-    }
-    journal_apply(self, op, attempt);
+    primary_start(self,
+        (struct step){ .run = renames_file ? rename_file_again : op_apply,
+            .ended = on_repeated,
+            .path = op->path,
+            .to = op->to,
+            .op = op });
 }
 
 /* The paths that later records have replaced, moved or removed. */
@@ -326,10 +328,15 @@ find_void_after_restore(struct journal *self)
 }
 
 static void
-end_redo(struct journal *self)
+end_redo(struct journal *self, struct step *step)
 {
     struct report report;
-    enum outcome outcome = scan_primary(self, &report);
+    enum outcome outcome;
+
+    (void) step;
+    if (self->is_broken)
+        return;
+    outcome = scan_primary(self, &report);
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = feed_load(self, b, &report);
@@ -343,7 +350,7 @@ static void
 apply_all_again(struct journal *self)
 {
     struct redo *redo = self->redo;
-    struct again *again, *next;
+    struct again *again;
 
     find_void_appends(redo);
     if (redo->is_restored)
@@ -351,13 +358,7 @@ apply_all_again(struct journal *self)
     for (again = redo->found; again; again = again->hh.next)
         if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
             apply_again(self, again->op);
-    redo->redone = redo->left;
-    HASH_ITER(hh, redo->found, again, next)
-    {
-        forget(redo, again);
-    }
-    if (redo->left == 0)
-        end_redo(self);
+    primary_start(self, (struct step){ .ended = end_redo });
 }
 
 enum outcome
@@ -365,17 +366,19 @@ recovery_begin(struct journal *self, struct report *report)
 {
     enum outcome outcome = find_begin(self, report);
 
-    if (outcome == DONE)
-        outcome = note_all_again(self, report);
-    if (outcome == DONE)
-        apply_all_again(self);
-    return outcome;
+    if (outcome != DONE)
+        return outcome;
+    note_all_again(self);
+    apply_all_again(self);
+    return DONE;
 }
 
 static void
-send_serving(struct journal *self)
+send_serving(struct journal *self, struct step *step)
 {
     uint64_t pending = 0;
+
+    (void) step;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         pending += feed_backlog(self, b)->rows;
@@ -393,48 +396,15 @@ send_serving(struct journal *self)
     recovery_close(self);
 }
 
-/* A missing file is no error if a later record may have removed the file. */
-static bool
-is_settled(const struct message_applied *m)
-{
-    return m->outcome == DONE || (m->cause == CAUSE_NOT_FOUND && (m->attempt & MAY_FIND_NOTHING));
-}
-
-void
-recovery_applied(struct journal *self, const struct message_applied *m)
-{
-    struct redo *redo = self->redo;
-    struct report report = { .cause = m->cause };
-
-    if (redo->clearing > 0) {
-        if (m->attempt == redo->clearing)
-            send_serving(self);
-        return;
-    }
-    if ((m->attempt & OWN_ATTEMPT) && (m->attempt & ~OWN_ATTEMPT) < redo->first_own)
-        return;
-    redo->left--;
-    if (!is_settled(m) && !redo->is_stopped) {
-        redo->is_stopped = true;
-        report_set(&report, m->outcome, m->cause,
-            "cannot apply change %" PRIu64 " to the primary again, so nothing is served "
-            "(nothing is lost: mend this and start again): %.*s",
-            m->attempt & ~(OWN_ATTEMPT | MAY_FIND_NOTHING), VIEW(m->reason));
-        journal_break(self, &report);
-    }
-    if (redo->left == 0 && !redo->is_stopped)
-        end_redo(self);
-}
-
 /*
  * A stage without a record was never committed, or is published and durable. Remove these stages
- * before serving clients: the router creates new stages there without asking the journal.
+ * before serving clients.
  */
 void
 recovery_checkpointed(struct journal *self)
 {
-    self->redo->clearing = OWN_ATTEMPT | self->next_own;
-    journal_own_change(self, REMOVE_TREE, STAGE_DIRECTORY);
+    primary_start(self,
+        (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
 }
 
 void

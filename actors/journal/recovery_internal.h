@@ -18,15 +18,10 @@ struct again;
 struct redo {
     struct again *found; /* PROMISE records, in seq order */
     uint64_t begin_seq;  /* the first change to repeat on the primary */
-    uint64_t left;       /* applies not yet answered */
     uint64_t redone;
-    uint64_t first_own; /* earlier own changes belong to the takeover, and may fail */
-    uint64_t clearing;  /* the last attempt, which removes old stages; else 0 */
-    bool forgot;        /* the catalog is new, but the journal is not */
-    bool has_stubs;     /* the stubs are loaded into the primary */
-    bool is_restored;   /* the primary is a copy of a backup: stages are gone */
-    bool is_stopped;    /* a repeated change failed: the program ends */
-    uint64_t last_seq;  /* in the journal; the catalog may be older */
+    bool forgot;       /* the catalog is new, but the journal is not */
+    bool is_restored;  /* the primary is a copy of a backup: stages are gone */
+    uint64_t last_seq; /* in the journal; the catalog may be older */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */

@@ -1,5 +1,5 @@
 /*
- * Before recovery, a start opens the catalog and the journal's directory, and takes a new epoch.
+ * Before recovery, a start opens the journal's directory, and takes a new epoch.
  * Then the start opens the journal. Opening the journal
  * reads the records.
  */
@@ -118,7 +118,7 @@ must_forget(struct journal *self)
     enum { ENOUGH = 2 };
     const uint64_t starts =
         self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, ENCRYPTED);
-    const bool is_encrypting_now = is_encrypting(&self->primary.encrypted);
+    const bool is_encrypting_now = is_encrypting(&self->primary.args.encrypted);
     struct report report;
 
     catalog_set_number(self->catalog, ENCRYPTED,
@@ -198,14 +198,14 @@ has_rebooted(struct catalog *catalog)
 static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
-    const struct encrypted_args *encrypted = &self->primary.encrypted;
-    const bool may_be_cut = self->primary.is_careless && has_rebooted(self->catalog);
+    const struct encrypted_args *encrypted = &self->primary.args.encrypted;
+    const bool may_be_cut = self->primary.args.is_careless && has_rebooted(self->catalog);
     const bool has_crashed =
         catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
-    if (outcome != DONE || !has_crashed || !self->primary.is_careless)
+    if (outcome != DONE || !has_crashed || !self->primary.args.is_careless)
         return outcome;
     return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
 }
@@ -217,11 +217,9 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     uint64_t epoch;
 
     self->recovery_began_ns = clock_ns();
-    outcome = catalog_open(&self->catalog, args->directory, report);
     self->directory_fd = -1;
     self->redo = memory_new(sizeof *self->redo);
-    if (outcome == DONE)
-        outcome = open_directory(self, args->directory, report);
+    outcome = open_directory(self, args->directory, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
     if (outcome == DONE)
@@ -230,9 +228,9 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         return outcome;
     self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
     self->epoch = epoch;
-    self->next_own = epoch << 32;
+    self->primary.next_number = epoch << 32;
+    scan_open(self);
     outcome = open_backups(self, args, report);
-    self->redo->first_own = self->next_own;
     if (outcome == DONE)
         outcome = read_journal(self, epoch, report);
     if (self->next_seq <= args->since)

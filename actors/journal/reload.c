@@ -167,6 +167,8 @@ replan_all(struct journal *self)
 
     for (struct op *op = self->ops; op; op = op->hh.next)
         reload_replan(self, op);
+    for (struct op *op = self->examined; op; op = op->next)
+        reload_replan(self, op);
     for (struct op *op = self->deferred; op; op = op->next)
         reload_replan(self, op);
     if (self->renaming)

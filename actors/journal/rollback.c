@@ -17,53 +17,42 @@
 
 #include "actors/place/place.h"
 #include "base/log.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
-enum { TEXT_BYTES = 32 };
+static enum outcome
+write_seq(struct journal *self, struct step *step)
+{
+    const enum outcome outcome = step_change(step,
+        (struct change){ .kind = PUT, .path = PLACE_SEQ, .size = strlen(step->text), .mode = 0600 },
+        step->text);
+
+    self->rollback.is_written = outcome == DONE;
+    return outcome;
+}
 
 void
 rollback_note_primary(struct journal *self)
 {
     struct rollback *rollback = &self->rollback;
-    char text[TEXT_BYTES];
-    struct body body;
 
     if (!rollback->is_on || (rollback->is_written && rollback->seq == self->durable_seq))
         return;
-    rollback->attempt = OWN_ATTEMPT | self->next_own++;
     rollback->seq = self->durable_seq;
-    rollback->is_written = false;
-    snprintf(text, sizeof text, "%" PRIu64 "\n", rollback->seq);
-    body_copy(&body, view_of(text));
-    host_post(self->host, "store/0",
-        &(struct message){
-            .tag = APPLY,
-            .apply = { .attempt = rollback->attempt,
-                .kind = PUT,
-                .path = view_of(PLACE_SEQ),
-                .size = view_of(text).length,
-                .mode = 0600,
-                .inlined = true },
-        },
-        &body);
-}
-
-bool
-rollback_applied(struct journal *self, const struct message_applied *m)
-{
-    if (m->attempt != self->rollback.attempt)
-        return false;
-    self->rollback.is_written = m->outcome == DONE;
-    return true;
+    primary_start(self,
+        (struct step){ .run = write_seq,
+            .path = PLACE_SEQ,
+            .text = memory_print("%" PRIu64 "\n", rollback->seq) });
 }
 
 /* In a bucket, a late request may bring an older number back. */
 enum outcome
 rollback_commit(struct journal *self, struct report *report)
 {
-    if (!self->rollback.is_written || !(self->primary.wraps->traits & ENDS_AT_ONCE))
+    if (!self->rollback.is_written || !(self->primary.kind->traits & ENDS_AT_ONCE))
         return DONE;
     return catalog_set_number(self->catalog, PRIMARY_SEQ, self->rollback.seq, report);
 }

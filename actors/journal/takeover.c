@@ -72,7 +72,7 @@ note(struct takeover *self, const char *name, bool is_directory)
     } else if (path_flaw(view_of(path))) {
         /* No client can reach the path. */
     } else if (openviking_is_leftover(path)) {
-        journal_own_change(self->journal, REMOVE_TREE, path);
+        primary_remove(self->journal, path);
     } else if (!path_is_internal(view_of(path))) {
         if (is_directory)
             push(self, path);
@@ -183,7 +183,7 @@ run(struct takeover *self, bool is_foreign, struct report *report)
     if (outcome != DONE)
         return outcome;
     for (const char *const *path = openviking_state_paths; *path && is_foreign; path++)
-        journal_own_change(journal, REMOVE_TREE, *path);
+        primary_remove(journal, *path);
     self->maps = maps_take_over_begin(journal, self->primary, is_foreign);
     outcome = look_everywhere(self, report);
     is_complete = maps_take_over_end(&self->maps);

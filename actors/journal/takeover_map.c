@@ -28,7 +28,6 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/aside.h"
 #include "actors/place/marker.h"
-#include "actors/store/store.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -179,7 +178,7 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path,
 /* ---- one file ----------------------------------------------------------------------------- */
 
 static void
-take_over_stub(struct maps *self, const char *path, const struct looking *found)
+take_over_released(struct maps *self, const char *path, const struct looking *found)
 {
     const struct entry *entry = &found->entry;
     const struct catalog_redirected redirected = {
@@ -188,7 +187,7 @@ take_over_stub(struct maps *self, const char *path, const struct looking *found)
         .size = entry->size,
         .mtime_ns = entry->mtime_ns,
         .mode = entry->mode,
-        .is_stub = true,
+        .is_released = true,
         .is_open = true,
     };
     struct report report;
@@ -196,8 +195,7 @@ take_over_stub(struct maps *self, const char *path, const struct looking *found)
     self->taken_over++;
     catalog_redirected_put(self->journal->catalog, &redirected,
         &report); /* a failure breaks the catalog */
-    redirected_note_attributes(self->journal, path, redirected.content_id,
-        attributes_view(&found->attributes));
+    scan_note_released(self->journal, &redirected, attributes_view(&found->attributes));
 }
 
 static enum outcome
@@ -248,22 +246,20 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
 static bool
 set_aside(struct maps *self, const char *path, const struct looking *here)
 {
-    struct backend_args args = self->journal->primary;
+    const struct backend_kind *kind = self->journal->primary.kind;
     const struct change directory = { .kind = MKDIR, .path = ASIDE_DIRECTORY, .mode = ASIDE_MODE };
     struct change link = { .kind = LINK, .path = path, .mode = here->entry.mode };
-    struct backend *primary;
+    struct backend *primary = self->journal->primary.backend;
     struct report untold;
     bool is_kept;
     char *name;
 
-    args.is_trial = true; /* leaves the temporary files of the primary's store alone */
-    if (here->outcome != DONE || args.wraps->open(&primary, &args, &untold) != DONE)
-        return here->outcome != DONE;
+    if (here->outcome != DONE)
+        return true;
     link.to = name = aside_name(path, here->entry.version);
-    is_kept = backend_do(args.wraps, primary, &directory, NULL, &untold) == DONE &&
-        backend_do(args.wraps, primary, &link, NULL, &untold) == DONE &&
-        backend_flush(args.wraps, primary, &untold) == DONE;
-    args.wraps->close(&primary);
+    is_kept = backend_do(kind, primary, &directory, NULL, &untold) == DONE &&
+        backend_do(kind, primary, &link, NULL, &untold) == DONE &&
+        backend_flush(kind, primary, &untold) == DONE;
     if (is_kept)
         catalog_aside_put(self->journal->catalog, 0, name, here->entry.size);
     free(name);
@@ -287,7 +283,7 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
     const struct looking here = look(self->primary->kind, self->primary->backend, path);
     struct catalog_redirected known;
     const bool is_known =
-        catalog_redirected_get(self->journal->catalog, path, &known) && known.is_stub;
+        catalog_redirected_get(self->journal->catalog, path, &known) && known.is_released;
 
     if (here.outcome != DONE && !here.is_missing)
         return is_known ? ON_TARGET : UNDECIDED;
@@ -302,7 +298,7 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
     if (is_newer(&there, &here)) {
         if (!set_aside(self, path, &here))
             return UNDECIDED;
-        take_over_stub(self, path, &there);
+        take_over_released(self, path, &there);
         return ON_TARGET;
     }
     if (is_known)
@@ -331,6 +327,17 @@ find_missing(void *context, const struct catalog_redirected *redirected)
     json_decref(text);
 }
 
+/* A row that no client has written goes, too. A tombstone with seq 0 removes no copy. */
+static void
+forget(struct catalog *catalog, const char *path)
+{
+    struct catalog_row row;
+
+    catalog_redirected_forget(catalog, path);
+    if (catalog_row_get(catalog, path, &row) && row.seq == 0)
+        catalog_row_put(catalog, &(struct catalog_row){ .path = path, .kind = REMOVE });
+}
+
 /* Forget stubs that are not in the map. If `is_partial`, only if the primary has the file. */
 static void
 forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
@@ -346,7 +353,7 @@ forget_missing(struct maps *self, const char *directory, const json_t *entries, 
         char *path = memory_print("%s/%s", directory[1] ? directory : "", json_string_value(name));
 
         if (!is_partial || look(primary->kind, primary->backend, path).outcome == DONE)
-            catalog_redirected_forget(self->journal->catalog, path);
+            forget(self->journal->catalog, path);
         free(path);
     }
     json_decref(missing.names);

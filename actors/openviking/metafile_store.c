@@ -14,7 +14,7 @@ metafile_open(struct metafile_home *home, const struct backend_kind *kind,
     enum outcome outcome;
 
     /* In a directory, metafile.c writes without the backend. */
-    own.is_reader = (args->wraps ? args->wraps : kind)->directory != NULL;
+    own.is_reader = kind->directory != NULL;
     home->kind = kind;
     home->encrypted = args->encrypted;
     home->root = -1;

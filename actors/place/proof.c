@@ -75,8 +75,7 @@ read_piece(struct blocking place, struct proof *self, size_t length, struct repo
         .offset = self->hashed,
         .into = memory_resize(NULL, length),
         .length = length,
-        .if_version = self->entry.version,
-        .proof = PROVE_NEVER };
+        .if_version = self->entry.version };
     const enum outcome outcome = blocking_read(place, &reading, report);
 
     if (outcome == DONE)

@@ -135,7 +135,6 @@ proved_read(struct proved *self, struct blocking place, struct reading *reading,
     struct proved_copy *copy;
     enum outcome outcome;
 
-    reading->proof = PROVE_NEVER;
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
         return read_and_prove(place, reading, wanted, report);
     copy = find_copy(self, reading->path);

@@ -78,7 +78,10 @@ upload_cancel(struct upload *self)
 enum outcome
 upload_end(struct upload *self, enum outcome source, struct report *report)
 {
-    upload_cancel(self);
+    if (self->is_running && source == DONE && self->change.size == SIZE_UNKNOWN)
+        self->place.kind->finish(self->place.backend, &self->change);
+    else
+        upload_cancel(self);
     while (self->is_running)
         await_news(self);
     held_drop(&self->held);

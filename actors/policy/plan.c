@@ -48,3 +48,22 @@ plan_targets(const struct conf *conf, uint64_t receivers, const struct subject *
             receivers &= ~(UINT64_C(1) << b);
     return receivers;
 }
+
+uint64_t
+plan_keepers(const struct conf *conf, const char *path, uint64_t size)
+{
+    const struct conf_targets *targets;
+
+    return plan_redirect(conf, path, size, &targets) ? targets->set : 0;
+}
+
+enum placement
+plan_placement(const struct conf *conf, const char *path, uint64_t size, bool has_keeper,
+    bool is_released)
+{
+    if (plan_keepers(conf, path, size) == 0)
+        return is_released ? CONTENT_RETURNS : CONTENT_STAYS;
+    if (is_released)
+        return CONTENT_IS_KEPT;
+    return has_keeper ? CONTENT_LEAVES : CONTENT_WAITS;
+}

@@ -31,4 +31,19 @@ const char *plan_rule(const struct conf *, unsigned backup, const char *path, ui
 const struct policy *plan_redirect(const struct conf *, const char *path, uint64_t size,
     const struct conf_targets **);
 
+/* The backups that are to keep the content of a file. 0: the content belongs on the primary. */
+uint64_t plan_keepers(const struct conf *, const char *path, uint64_t size);
+
+/* The next step for the content of a file. */
+enum placement {
+    CONTENT_STAYS,   /* on the primary, and needs no keeper */
+    CONTENT_WAITS,   /* on the primary, until a backup keeps the content */
+    CONTENT_LEAVES,  /* the primary */
+    CONTENT_IS_KEPT, /* by backups only, as the rules say */
+    CONTENT_RETURNS, /* to the primary, with the next migration or write */
+};
+
+enum placement plan_placement(const struct conf *, const char *path, uint64_t size, bool has_keeper,
+    bool is_released);
+
 #endif

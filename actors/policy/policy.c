@@ -1,7 +1,8 @@
 #include "actors/policy/policy.h"
 
+#include "actors/journal/kinds.h"
+#include "actors/policy/explain.h"
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
 
 #include <stdlib.h>
 
@@ -23,7 +24,7 @@ targets_of(const struct conf *conf, const struct message_commit *m)
 
     free(path);
     free(to);
-    return subject.kind == STUB ? 0 : targets; /* the backups already have a stub's content */
+    return subject.kind == RELEASE ? 0 : targets; /* the backups already have that content */
 }
 
 /* --wait waits for every target. The configured count does not apply without a target. */
@@ -37,6 +38,25 @@ acks_of(const struct conf *conf, const struct message_commit *m)
     return conf->sync_type == SYNC_SYNC && m->targets != 0 ? conf->write_ack_count : 0;
 }
 
+/*
+ * Released content returns unless the same backups keep the file under its new name. And a backup
+ * loses its copy only after a proof of the primary's file. A small file comes with its hash.
+ */
+static bool
+needs_recall(const struct conf *conf, const struct message_commit *m)
+{
+    char *path = view_dup(m->path), *to = view_dup(m->to);
+    const uint64_t keepers = plan_keepers(conf, to, m->size);
+    bool needs =
+        m->content_id != 0 && (keepers == 0 || keepers != plan_keepers(conf, path, m->size));
+
+    for (unsigned b = 0; b < conf->backup_count && m->stage.length > 0 && !m->is_proved; b++)
+        needs |= plan_rule(conf, b, to, m->size) && !plan_rule(conf, b, path, m->size);
+    free(path);
+    free(to);
+    return needs;
+}
+
 static void
 on_commit(void *arg, struct envelope *envelope)
 {
@@ -44,11 +64,35 @@ on_commit(void *arg, struct envelope *envelope)
     struct message_commit *m = &message.commit;
     const struct policy_state *self = arg;
 
+    if (m->kind == RENAME && needs_recall(self->conf, m)) {
+        host_post(self->host, "journal",
+            &(struct message){ .tag = RECALL,
+                .recall = { m->request, m->path, .rewrite = !m->content_id,
+                    .damaged = !m->content_id } },
+            NULL);
+        return;
+    }
     m->targets = targets_of(self->conf, m);
     m->acks = acks_of(self->conf, m);
     if (m->timeout_ms == 0 && !m->waits)
         m->timeout_ms = self->conf->write_ack_timeout_ms;
     host_post(self->host, "encryption", &message, envelope_body(envelope));
+}
+
+static void
+on_evaluate(void *arg, struct envelope *envelope)
+{
+    const struct message_evaluate *m = &envelope_message(envelope)->evaluate;
+    const struct policy_state *self = arg;
+    struct bytes page = { NULL, 0, 0 };
+    struct body body;
+
+    explain_path(self->conf, m, &page);
+    body_take(&body, &page);
+    host_post(self->host, "router",
+        &(struct message){ .tag = SURVEYED,
+            .surveyed = { .request = m->request, .count = 1 + self->conf->backup_count } },
+        &body);
 }
 
 static void
@@ -85,6 +129,7 @@ policy_close(void *arg)
 
 static const struct handler handlers[] = {
     { COMMIT, on_commit },
+    { EVALUATE, on_evaluate },
     { AWAIT, pass_on },
     { GIVE_UP, pass_on },
     { FINISH, pass_on },

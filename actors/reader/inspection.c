@@ -1,6 +1,7 @@
 #include "actors/reader/inspection.h"
 
 #include "actors/place/proof.h"
+#include "actors/reader/content.h"
 #include "base/disk.h"
 #include "base/mtime.h"
 #include "base/sums/sums.h"
@@ -45,22 +46,50 @@ hash_file(struct blocking primary, bool is_plain, const struct lookup *file,
     version->size = proof.hashed;
     if (is_read)
         content_hash_result(proof.hash, version->hash);
-    if (is_read && is_plain && file->entry.content_id == 0)
+    if (is_read && is_plain)
         store_sums(primary, &proof);
     proof_fini(&proof);
     return is_read;
 }
 
+/* A takeover has found the file on a backup. */
+static bool
+hash_released(struct sources *sources, struct fiber *fiber, const struct lookup *file,
+    struct fingerprint *version)
+{
+    struct reading reading = { .path = file->path,
+        .into = memory_resize(NULL, CHUNK_BYTES),
+        .length = CHUNK_BYTES };
+    struct content_hash *hash = content_hash_new();
+    struct report untold;
+
+    while (source_read(sources, fiber, READ_STORED, &reading, NULL, &untold) == DONE &&
+        reading.got > 0) {
+        content_hash_add(hash, reading.into, reading.got);
+        reading.offset += reading.got;
+    }
+    *version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
+    content_hash_result(hash, version->hash);
+    content_hash_free(&hash);
+    free(reading.into);
+    return reading.offset == version->size;
+}
+
 static void
-inspect(struct blocking primary, bool is_plain, const char *path, struct fingerprint version,
-    struct bytes *found)
+inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char *path,
+    struct fingerprint version, struct bytes *found)
 {
     struct message message = { .tag = ROW, .row = { .path = view_of(path), .kind = REMOVE } };
     struct attributes attributes;
     struct lookup file = { .path = path, .attributes = &attributes };
     struct report report;
-    const enum outcome outcome = blocking_lookup(primary, &file, &report);
+    const struct blocking primary = source_primary(sources, fiber);
+    struct file row;
+    enum outcome outcome = files_find(sources->catalog, fiber, path, &row, &attributes, &report);
 
+    file.entry = row.entry;
+    if (outcome != RETRY && row.content_id == 0)
+        outcome = blocking_lookup(primary, &file, &report);
     if (outcome != DONE && !is_absent(outcome, &report) && report.cause != CAUSE_INVALID_PATH)
         return;
     if (outcome == DONE) {
@@ -69,7 +98,8 @@ inspect(struct blocking primary, bool is_plain, const char *path, struct fingerp
     }
     if (message.row.kind == PUT) {
         if (!fingerprint_covers(&version, file.entry.size, file.entry.mtime_ns) &&
-            !hash_file(primary, is_plain, &file, &version))
+            !(row.content_id ? hash_released(sources, fiber, &file, &version)
+                             : hash_file(primary, is_plain, &file, &version)))
             return;
         message.row.version = fingerprint_view(&version);
         message.row.attributes = attributes_if_valid(&attributes);
@@ -78,15 +108,16 @@ inspect(struct blocking primary, bool is_plain, const char *path, struct fingerp
 }
 
 void
-inspection_run(struct blocking primary, bool is_plain, struct view asked, struct bytes *found)
+inspection_run(struct sources *sources, struct fiber *fiber, bool is_plain, struct view asked,
+    struct bytes *found)
 {
     struct message message;
 
     while (message_next(&asked, &message)) {
         char *path = view_dup(message.row.path);
 
-        inspect(primary, is_plain, path, fingerprint_from(message.row.version), found);
+        inspect(sources, fiber, is_plain, path, fingerprint_from(message.row.version), found);
         free(path);
-        fiber_pause(primary.fiber);
+        fiber_pause(fiber);
     }
 }

@@ -7,10 +7,11 @@
  * A plain local file also gets its block checksums (base/sums/sums.h), if it has none.
  */
 
-#include "backends/blocking.h"
+#include "actors/reader/source.h"
 #include "base/bytes.h"
 
 /* A job that pauses often. `asked` and `found` are the bodies of INSPECT and INSPECTED. */
-void inspection_run(struct blocking primary, bool is_plain, struct view asked, struct bytes *found);
+void inspection_run(struct sources *, struct fiber *, bool is_plain, struct view asked,
+    struct bytes *found);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * reader - does two kinds of work: transfers (READ, FETCH: see transfers.h) and searches.
+ * reader - does two kinds of work: reads (source.h) and searches.
  *
- * A search (LIST, GLOB, GREP, WALK) may take long. So each search is a job that runs in time
+ * A search (LIST, GLOB, GREP) may take long. So each search is a job that runs in time
  * slices, round robin, and the reader drains its mailbox between two turns. A large tree then
  * delays no other request. A search that has used its share of time ends its page early and returns
  * the position to continue from.
@@ -11,12 +11,11 @@
 
 #include "actors/reader/reader.h"
 
-#include "actors/reader/browse.h"
-#include "actors/reader/fallback.h"
+#include "actors/reader/content.h"
 #include "actors/reader/inspection.h"
 #include "actors/reader/search.h"
+#include "actors/reader/source.h"
 #include "actors/reader/supply.h"
-#include "actors/reader/transfers.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -25,8 +24,9 @@
 #include <xxhash.h>
 
 enum {
-    SEARCHES_MAX = 288,       /* in progress; further searches get RETRY */
-    SPARED_PARTS = 8,         /* see has_room() */
+    READS_MAX = 320,    /* in progress, for clients and for the journal each; further reads wait */
+    SEARCHES_MAX = 288, /* in progress; further searches get RETRY */
+    SPARED_PARTS = 8,   /* see has_room() */
     SLICE_NS = 300 * 1000,    /* time of one search, before the next search runs */
     TURN_NS = 2000 * 1000,    /* time of all searches, before the mailbox is drained */
     SHARE_NS = 250 * 1000000, /* total time of one search, before its page ends */
@@ -35,7 +35,7 @@ enum {
 /* One search, from its arrival to its answer. */
 struct task {
     struct reader *reader;
-    uint64_t number; /* the number of the READ_REQUEST or WALK */
+    uint64_t number; /* the number of the READ_REQUEST  */
     uint64_t caller; /* a hash of the account and the user */
     struct search_args args;
     char *texts; /* the bytes of the views in `args` */
@@ -48,14 +48,11 @@ struct task {
 
 struct reader {
     struct host *host;
-    const struct backend_kind *kind;
-    struct backend *backend;
-    struct fallbacks *fallbacks;
-    struct transfers *transfers;
+    struct sources sources;
+    char *spare; /* a buffer of CHUNK_BYTES, or NULL */
     struct supplies *supplies;
-    struct browse *browses;
     bool is_plain; /* the primary has no encrypted files */
-    struct fibers searches, inspections;
+    struct fibers reads, fetches, searches, inspections;
     struct task *tasks; /* all searches */
     struct task *ready; /* searches that can continue, the next one first */
 };
@@ -70,8 +67,8 @@ keep_awake(struct reader *self)
 /* ---- searches --------------------------------------------------------------------------- */
 
 static void
-send_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outcome,
-    const struct report *report, struct page *take)
+send_page(struct reader *self, uint64_t number, enum outcome outcome, const struct report *report,
+    struct page *take)
 {
     const enum cause cause = outcome == DONE ? CAUSE_NONE : report->cause;
     const struct view reason = view_of(outcome == DONE ? "" : report->text);
@@ -86,19 +83,10 @@ send_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outco
             .next = next } };
     struct body body;
 
-    if (is_walk)
-        message = (struct message){ .tag = WALKED,
-            .walked = { .ticket = number,
-                .outcome = outcome,
-                .cause = cause,
-                .reason = reason,
-                .count = take->count,
-                .more = take->next != NULL,
-                .next = next } };
     body_init(&body);
     if (take->bytes)
         body_wrap(&body, take->bytes, take->length);
-    host_post(self->host, is_walk ? "journal" : "router", &message, &body);
+    host_post(self->host, "router", &message, &body);
     free(take->next);
 }
 
@@ -118,7 +106,7 @@ await_turn(struct task *task)
     return goes_on;
 }
 
-/* A wait for an object store counts only as one slice: the next page would list the store again. */
+/* A wait for an object store counts only as one slice. */
 static bool
 has_time(void *context)
 {
@@ -127,7 +115,7 @@ has_time(void *context)
 
     if (ns < SLICE_NS)
         return task->used_ns <= SHARE_NS;
-    task->used_ns += task->reader->kind->traits & ENDS_AT_ONCE ? ns : SLICE_NS;
+    task->used_ns += task->reader->sources.proved.is_near ? ns : SLICE_NS;
     return await_turn(task) && task->used_ns <= SHARE_NS;
 }
 
@@ -141,15 +129,14 @@ search(struct fiber *fiber, void *owner, void *arg, struct report *report)
 
     task->fiber = fiber;
     await_turn(task);
-    outcome = search_run((struct blocking){ self->kind, self->backend, fiber }, &task->args, &page,
-        report);
+    outcome = search_run(&self->sources, fiber, &task->args, &page, report);
     if (outcome != DONE || fiber_is_cancelled(fiber)) {
         free(page.bytes);
         free(page.next);
         page = (struct page){ 0 };
     }
     if (!fiber_is_cancelled(fiber))
-        send_page(self, task->args.kind == SEARCH_WALK, task->number, outcome, report, &page);
+        send_page(self, task->number, outcome, report, &page);
     DL_DELETE2(self->tasks, task, older, newer);
     free(task->texts);
     free(task);
@@ -178,7 +165,7 @@ woken(void *state)
     struct reader *self = state;
     uint64_t begun = clock_ns();
 
-    fallbacks_woken(self->fallbacks);
+    sources_woken(&self->sources);
     while (self->ready && clock_ns() - begun < TURN_NS) {
         const uint64_t caller = self->ready->caller;
 
@@ -249,21 +236,86 @@ begin_search(struct reader *self, uint64_t number, const struct search_args *arg
     return DONE;
 }
 
-static enum outcome
-begin_browse(struct reader *self, const struct message_read_request *asked, struct report *report)
+/* ---- reads ---------------------------------------------------------------------------------- */
+
+struct read {
+    uint64_t request;
+    const char *sender;
+    enum source_choice choice;
+    struct reading reading;
+    char path[];
+};
+
+static void
+send_content(struct reader *self, struct read *read, uint64_t served_by, enum outcome outcome,
+    const struct report *report)
 {
-    if (readable_path(asked->path, report) != DONE)
-        return REFUSED;
-    if (asked->after.length > NAME_BYTES_MAX)
-        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "`after` is longer than a name");
-    browse_begin(&self->browses, self->host, self->kind, self->backend,
-        &(struct message_browse){ .request = asked->request,
-            .path = asked->path,
-            .after = asked->after,
-            .limit = asked->limit > 0 ? asked->limit : UINT64_MAX,
-            .detailed = true },
-        true);
-    return DONE;
+    const struct entry *entry = &read->reading.entry;
+    struct body body;
+
+    read->reading.got = outcome == DONE ? read->reading.got : 0;
+    content_body(&read->reading, &body);
+    host_post(self->host, read->sender,
+        &(struct message){ .tag = READ_RESPONSE,
+            .read_response = { .request = read->request,
+                .outcome = outcome,
+                .cause = outcome == DONE ? CAUSE_NONE : report->cause,
+                .reason = view_of(outcome == DONE ? "" : report->text),
+                .offset = read->reading.offset,
+                .size = entry->size,
+                .version = entry->version,
+                .mode = entry->mode,
+                .mtime_ns = entry->mtime_ns,
+                .served_by = served_by } },
+        &body);
+}
+
+static enum outcome
+read_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct reader *self = owner;
+    struct read *read = arg;
+    uint64_t served_by = 0;
+    enum outcome outcome = readable_path(view_of(read->path), report);
+
+    read->reading.into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES);
+    self->spare = NULL;
+    if (outcome == DONE)
+        outcome =
+            source_read(&self->sources, fiber, read->choice, &read->reading, &served_by, report);
+    if (!fiber_is_cancelled(fiber))
+        send_content(self, read, served_by, outcome, report);
+    if (self->spare)
+        free(read->reading.into);
+    else
+        self->spare = read->reading.into;
+    free(read);
+    return outcome;
+}
+
+static enum source_choice
+choice_of(const struct message_read_request *m)
+{
+    if (m->kind == READER_FETCH_COPY)
+        return READ_BACKUPS;
+    if (m->kind == READER_FETCH || m->shows_damage)
+        return READ_STORED;
+    return m->proves ? READ_PROVED : READ_RECORDED;
+}
+
+static void
+begin_read(struct reader *self, const struct message_read_request *m)
+{
+    struct read *read = memory_new(sizeof *read + m->path.length + 1);
+
+    read->request = m->request;
+    read->sender = m->kind == READER_READ ? "router" : "journal";
+    read->choice = choice_of(m);
+    read->reading = (struct reading){ .path = memcpy(read->path, m->path.at, m->path.length),
+        .offset = m->offset,
+        .length = m->limit < CHUNK_BYTES ? (size_t) m->limit : CHUNK_BYTES,
+        .shows_damage = m->shows_damage };
+    fiber_start(m->kind == READER_READ ? &self->reads : &self->fetches, read_job, NULL, read);
 }
 
 static void
@@ -273,6 +325,7 @@ on_read_request(void *state, struct envelope *envelope)
         [READER_LIST] = SEARCH_LIST,
         [READER_GLOB] = SEARCH_GLOB,
         [READER_GREP] = SEARCH_GREP,
+        [READER_DETAILED] = SEARCH_DETAILS,
     };
     struct reader *self = state;
     const struct message_read_request *asked = &envelope_message(envelope)->read_request;
@@ -290,31 +343,13 @@ on_read_request(void *state, struct envelope *envelope)
     enum outcome outcome;
 
     assert(asked->kind < READER_KINDS);
-    if (asked->kind == READER_READ) {
-        transfers_read(self->transfers, asked);
+    if (asked->kind == READER_READ || asked->kind >= READER_FETCH) {
+        begin_read(self, asked);
         return;
     }
-    outcome = asked->kind == READER_DETAILED ? begin_browse(self, asked, &report)
-                                             : begin_search(self, asked->request, &args, &report);
+    outcome = begin_search(self, asked->request, &args, &report);
     if (outcome != DONE)
-        send_page(self, false, asked->request, outcome, &report, &(struct page){ 0 });
-}
-
-static void
-on_walk(void *state, struct envelope *envelope)
-{
-    struct reader *self = state;
-    const struct message_walk *walk = &envelope_message(envelope)->walk;
-    const struct search_args args = { .kind = SEARCH_WALK,
-        .path = walk->path,
-        .after = walk->after,
-        .limit = walk->limit,
-        .is_exact = walk->exact };
-    struct report report;
-    enum outcome outcome = begin_search(self, walk->ticket, &args, &report);
-
-    if (outcome != DONE)
-        send_page(self, true, walk->ticket, outcome, &report, &(struct page){ 0 });
+        send_page(self, asked->request, outcome, &report, &(struct page){ 0 });
 }
 
 /* ---- inspections ---------------------------------------------------------------------------- */
@@ -333,8 +368,7 @@ inspect_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     struct body body;
 
     (void) report;
-    inspection_run((struct blocking){ self->kind, self->backend, fiber }, self->is_plain,
-        body_view(&inspection->rows), &found);
+    inspection_run(&self->sources, fiber, self->is_plain, body_view(&inspection->rows), &found);
     if (!fiber_is_cancelled(fiber)) {
         body_copy(&body, bytes_view(&found));
         host_post(self->host, "journal",
@@ -361,10 +395,12 @@ static void
 settled(void *state)
 {
     struct reader *self = state;
+    struct fibers *const all[] = { &self->reads, &self->fetches, &self->searches,
+        &self->inspections };
 
-    if (fibers_resume(&self->inspections))
-        host_wake_at(self->host, clock_ms());
-    fallbacks_settled(self->fallbacks);
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        if (fibers_resume(all[i]))
+            host_wake_at(self->host, clock_ms());
     supplies_settled(self->supplies);
 }
 
@@ -379,23 +415,20 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     enum outcome outcome;
 
     self->host = host;
-    self->kind = args->kind;
+    self->sources = (struct sources){ host, args->catalog, args->kind,
+        .proved.is_near = args->kind->traits & ENDS_AT_ONCE };
+    backend.is_reader = true;
+    outcome = args->kind->open(&self->sources.primary, &backend, report);
+    if (outcome != DONE)
+        return outcome;
+    host_drive(host, args->kind, &self->sources.primary);
+    sources_renew(&self->sources);
+    self->reads = self->fetches = (struct fibers){ .owner = self, .limit = READS_MAX };
     self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
-    host_drive(host, self->kind, &self->backend);
     self->inspections = (struct fibers){ .owner = self, .limit = 1 };
     self->is_plain = !backend.encrypted.keys;
-    self->fallbacks = fallbacks_new(host, self->kind, &self->backend);
-    self->transfers = transfers_new(host, self->kind, &self->backend, fallback_of(self->fallbacks));
-    self->supplies = supplies_new(host, args->conf, self->kind, &self->backend);
-    backend.is_reader = true;
-    backend.fallback = fallback_of(self->fallbacks);
-    outcome = self->kind->open(&self->backend, &backend, report);
-    if (outcome != DONE) {
-        fallbacks_free(&self->fallbacks);
-        transfers_free(&self->transfers);
-        supplies_free(&self->supplies);
-    }
-    return outcome;
+    self->supplies = supplies_new(args->conf, &self->sources);
+    return DONE;
 }
 
 /* Close the backend first: afterwards, no request can complete. */
@@ -404,47 +437,22 @@ reader_close(void *state)
 {
     struct reader *self = state;
 
-    self->kind->close(&self->backend);
-    browses_end(&self->browses, NULL);
-    fallbacks_free(&self->fallbacks);
-    transfers_free(&self->transfers);
+    self->sources.kind->close(&self->sources.primary);
+    fibers_cancel(&self->reads);
+    fibers_cancel(&self->fetches);
     supplies_free(&self->supplies);
     fibers_cancel(&self->searches);
     fibers_cancel(&self->inspections);
+    proved_fini(&self->sources.proved);
+    free(self->spare);
 }
 
 static void
-on_fetch(void *state, struct envelope *envelope)
+on_source(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    transfers_fetch(self->transfers, &envelope_message(envelope)->fetch);
-}
-
-static void
-on_located(void *state, struct envelope *envelope)
-{
-    struct reader *self = state;
-
-    fallback_located(self->fallbacks, &envelope_message(envelope)->located,
-        envelope_body(envelope));
-}
-
-static void
-on_kept_response(void *state, struct envelope *envelope)
-{
-    struct reader *self = state;
-
-    fallback_answered(self->fallbacks, &envelope_message(envelope)->kept_response,
-        body_view(envelope_body(envelope)));
-}
-
-static void
-on_hashing(void *state, struct envelope *envelope)
-{
-    struct reader *self = state;
-
-    fallbacks_wait_for(self->fallbacks, envelope_message(envelope)->hashing.backup);
+    sources_hear(&self->sources, envelope);
 }
 
 static void
@@ -460,7 +468,7 @@ on_reconfigure(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    fallbacks_renew(self->fallbacks);
+    sources_renew(&self->sources);
     supplies_reconfigure(self->supplies);
     host_post(self->host, "router", envelope_message(envelope), NULL);
 }
@@ -468,12 +476,10 @@ on_reconfigure(void *state, struct envelope *envelope)
 static const struct handler handlers[] = {
     { READ_REQUEST, on_read_request },
     { PULL, on_pull },
-    { FETCH, on_fetch },
-    { WALK, on_walk },
     { INSPECT, on_inspect },
-    { LOCATED, on_located },
-    { HASHING, on_hashing },
-    { KEPT_RESPONSE, on_kept_response },
+    { LOCATED, on_source },
+    { HASHING, on_source },
+    { KEPT_RESPONSE, on_source },
     { RECONFIGURE, on_reconfigure },
 };
 

@@ -2,17 +2,17 @@
 #define ACTORS_READER_READER_H
 
 /*
- * reader - the actor that serves slow read requests from the primary.
+ * reader - the actor that answers the requests that may take long.
  *
- *     receives  READ_REQUEST  from the router: READ, LIST, GLOB, GREP of clients
- *               FETCH         from the store: bytes of a file that comes back
- *               PULL          from the backups; see supply.h
- *               WALK          from the journal: the entries of a tree, for a migration
- *               RECONFIGURE   from the prover; goes on to the router
- *     sends     READ_RESPONSE, CHUNK, PIECE, WALKED
- *               LOCATE, READ_KEPT for content that is on backups instead; see fallback.h
+ *     receives  READ_REQUEST        from the router: READ, LIST, GLOB, GREP of clients;
+ *                                   from the journal: content that returns to the primary
+ *               PULL                from the backups; see supply.h
+ *               INSPECT             from the journal; see inspection.h
+ *               RECONFIGURE         from the prover; goes on to the router
+ *     sends     READ_RESPONSE, PIECE, INSPECTED
+ *               LOCATE, READ_KEPT   for content from backups; see source.h
  *
- * The reader has its own handle of the primary's place and changes no file.
+ * Names come from the catalog. For content, the reader has its own handle of the primary's place.
  */
 
 #include "actors/reader/content.h"
@@ -25,17 +25,21 @@ enum reader_kind {
     READER_GLOB,
     READER_GREP,
     READER_DETAILED,
+    READER_FETCH,      /* for the journal: READ_STORED of source.h */
+    READER_FETCH_COPY, /* likewise, READ_BACKUPS */
     READER_KINDS
 };
 
 enum { PAGE_BYTES_MAX = 256 << 10 }; /* the size limit of a page of entries or matches */
 
+struct catalog;
 struct conf;
 
 struct reader_args {
     const struct backend_kind *kind;
     struct backend_args backend;
     const struct conf *conf;
+    struct catalog *catalog;
 };
 
 extern const struct actor_kind reader_actor;

@@ -1,6 +1,5 @@
 #include "actors/reader/search.h"
 
-#include "actors/place/walk.h"
 #include "actors/reader/entry.h"
 #include "actors/reader/glob.h"
 #include "actors/reader/grep.h"
@@ -16,11 +15,16 @@ enum { PAGE_LEAST = 4 << 10, BEHIND = '>' };
 
 struct search {
     const struct search_args *args;
-    struct blocking place;
+    struct sources *sources;
+    struct fiber *fiber;
     struct page *page;
     struct report *report;
-    char *path;
-    struct walk walk;
+    char *start;
+    char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2]; /* of the current entry or directory */
+    uint64_t level;                                 /* of the current directory; the start has 0 */
+    const struct entry *entry;
+    bool descends; /* into the current entry */
+    struct children children;
     struct glob *glob;
     struct pattern *grep;
     char last[PATH_BYTES_MAX + 1]; /* the last processed path, relative */
@@ -46,14 +50,16 @@ pause_match(void *context)
     const struct search *self = context;
 
     has_time(self);
-    return !self->place.fiber || !fiber_is_cancelled(self->place.fiber);
+    return !fiber_is_cancelled(self->fiber);
 }
 
 /* The next page begins after the last processed entry. */
 static enum outcome
 end_page_behind(struct search *self)
 {
-    self->page->next = memory_print("%c%s", BEHIND, self->last);
+    self->page->next = self->args->kind == SEARCH_DETAILS
+        ? view_dup(view_of(self->last))
+        : memory_print("%c%s", BEHIND, self->last);
     return DONE;
 }
 
@@ -71,10 +77,9 @@ static bool
 page_add(struct search *self, const struct message *message)
 {
     struct page *page = self->page;
-    const bool is_counted = message->tag != UNLISTED;
     size_t length;
 
-    if (self->args->limit > 0 && page->count == self->args->limit && is_counted)
+    if (self->args->limit > 0 && page->count == self->args->limit)
         return false;
     if (!page->bytes) {
         page->room = PAGE_LEAST;
@@ -87,40 +92,8 @@ page_add(struct search *self, const struct message *message)
         length = message_pack(message, page->bytes + page->length, page->room - page->length);
     }
     page->length += length;
-    page->count += length > 0 && is_counted;
+    page->count += length > 0;
     return length > 0;
-}
-
-static bool
-add_entry(struct search *self, const char *uri)
-{
-    const struct message message = entry_message(uri, &self->walk.entry);
-
-    return page_add(self, &message);
-}
-
-static bool
-add_place(struct search *self, const char *path, const struct entry *entry)
-{
-    const struct message message = { .tag = PLACE,
-        .place = { .path = view_of(path),
-            .is_directory = entry->is_directory,
-            .mode = entry->mode,
-            .size = entry->is_directory ? 0 : entry->size,
-            .mtime_ns = entry->is_dated_late ? 0 : entry->mtime_ns,
-            .odd = entry->is_odd } };
-
-    return page_add(self, &message);
-}
-
-static bool
-add_closed(struct search *self)
-{
-    const struct message message = { .tag = UNLISTED,
-        .unlisted = { .path = view_of(self->walk.path),
-            .reason = view_of(self->walk.report.text) } };
-
-    return page_add(self, &message);
 }
 
 static bool
@@ -145,7 +118,7 @@ feed(struct search *self, const char *path, struct scan *scan)
     enum outcome outcome;
 
     reading.into = scan_room(scan, &reading.length);
-    outcome = blocking_read(self->place, &reading, self->report);
+    outcome = source_read(self->sources, self->fiber, READ_RECORDED, &reading, NULL, self->report);
     if (outcome == DONE)
         scan_feed(scan, reading.got, reading.got < reading.length);
     return outcome;
@@ -186,10 +159,17 @@ unless_gone(const struct search *self, enum outcome outcome)
 
 /* ---- entries of the tree --------------------------------------------------------------------- */
 
+/* The current path without the start: "b/c.txt". */
+static struct view
+relative_path(const struct search *self)
+{
+    return view_of(self->path + (self->start[1] ? self->args->path.length : 0) + 1);
+}
+
 static bool
 is_closed(const struct search *self)
 {
-    const struct view path = view_of(self->walk.path);
+    const struct view path = view_of(self->path);
     struct view rest = path, account, scope, owner;
 
     if (!self->args->is_confined)
@@ -202,19 +182,19 @@ is_closed(const struct search *self)
 static bool
 is_hidden(const struct search *self)
 {
-    return !self->args->hidden && !self->walk.entry.is_directory &&
-        path_name(view_of(self->walk.path)).at[0] == '.';
+    return !self->args->hidden && !self->entry->is_directory &&
+        path_name(view_of(self->path)).at[0] == '.';
 }
 
 static bool
 is_wanted(struct search *self)
 {
-    struct view relative = walk_relative(&self->walk);
+    struct view relative = relative_path(self);
 
     if (self->args->kind == SEARCH_LIST)
         return !is_hidden(self);
-    if (self->walk.entry.is_directory && !glob_reaches(self->glob, relative))
-        walk_prune(&self->walk);
+    if (self->entry->is_directory && !glob_reaches(self->glob, relative))
+        self->descends = false;
     return glob_matches(self->glob, relative);
 }
 
@@ -223,20 +203,20 @@ static bool
 take_entry(struct search *self)
 {
     char uri[URI_BYTES_MAX + 1];
+    struct message message;
 
-    if (self->args->kind == SEARCH_WALK)
-        return add_place(self, self->walk.path, &self->walk.entry);
-    if (!path_to_uri(view_of(self->walk.path), uri) ||
-        (!self->args->hidden && path_is_in_uploads(view_of(self->walk.path)) &&
-            !path_is_in_uploads(view_of(self->path))) ||
+    if (!path_to_uri(view_of(self->path), uri) ||
+        (!self->args->hidden && path_is_in_uploads(view_of(self->path)) &&
+            !path_is_in_uploads(view_of(self->start))) ||
         /* The buckets are not a part of viking://. */
-        path_is_in_buckets(view_of(self->walk.path)) != path_is_in_buckets(view_of(self->path))) {
-        walk_prune(&self->walk);
+        path_is_in_buckets(view_of(self->path)) != path_is_in_buckets(view_of(self->start))) {
+        self->descends = false;
         return true;
     }
     if (self->args->kind == SEARCH_GREP)
         return true;
-    return !is_wanted(self) || add_entry(self, uri);
+    message = entry_message(uri, self->entry);
+    return !is_wanted(self) || page_add(self, &message);
 }
 
 static void
@@ -247,31 +227,41 @@ deal_with(struct search *self, struct view relative)
 }
 
 static enum outcome
+visit_for_details(struct search *self)
+{
+    char uri[URI_BYTES_MAX + 1];
+    struct attributes attributes;
+    struct message message;
+    struct file file;
+    const enum outcome outcome = files_lookup(self->sources->catalog,
+        source_primary(self->sources, self->fiber), self->path, &file, &attributes, self->report);
+
+    if (outcome != DONE || !path_to_uri(view_of(self->path), uri))
+        return unless_gone(self, outcome);
+    message = entry_message(uri, &file.entry);
+    entry_add_details(&message, self->path, &file.entry, &attributes);
+    if (!page_add(self, &message))
+        return end_page_behind(self);
+    deal_with(self, relative_path(self));
+    return has_time(self) ? DONE : end_page_behind(self);
+}
+
+static enum outcome
 visit(struct search *self)
 {
-    struct walk *walk = &self->walk;
-
+    if (self->args->kind == SEARCH_DETAILS)
+        return visit_for_details(self);
     if (is_closed(self)) {
-        walk_prune(walk);
-        has_time(self); /* the page must not end here: the next page would enter the directory */
-        return DONE;
-    }
-    if (self->args->is_exact && walk->entry.is_dated_late && !walk->entry.is_directory) {
-        struct lookup lookup = { .path = walk->path };
-        const enum outcome outcome = blocking_lookup(self->place, &lookup, self->report);
-
-        if (outcome != DONE)
-            return unless_gone(self, outcome);
-        lookup.entry.is_odd = walk->entry.is_odd;
-        walk->entry = lookup.entry;
+        self->descends = false;
+        return DONE; /* the page must not end here: the next page would enter the directory */
     }
     if (!take_entry(self))
         return end_page_behind(self);
     if (self->glob && glob_gave_up(self->glob))
         return give_up(self);
-    deal_with(self, walk_relative(walk));
-    if (self->grep && !walk->entry.is_directory) {
-        const enum outcome outcome = scan_file(self, walk->path, &(struct position){ 0 });
+    deal_with(self, relative_path(self));
+    if (self->grep && !self->entry->is_directory) {
+        const enum outcome outcome = scan_file(self, self->path, &(struct position){ 0 });
 
         if (unless_gone(self, outcome) != DONE || self->page->next)
             return outcome;
@@ -279,54 +269,81 @@ visit(struct search *self)
     return has_time(self) ? DONE : end_page_behind(self);
 }
 
+/* ---- the tree, depth first ------------------------------------------------------------------- */
+
+static bool
+is_listed(const struct search *self, uint64_t level)
+{
+    if (self->args->kind == SEARCH_DETAILS)
+        return level == 0;
+    return self->args->depth == 0 || level < self->args->depth;
+}
+
+/* Visit the next names of the current directory. The last name may become the current directory. */
+static enum outcome
+visit_children(struct search *self)
+{
+    const size_t length = strlen(self->path), prefix = length > 1 ? length : 0;
+    const uint64_t wanted = self->glob || self->grep ? 0 : self->args->limit;
+    struct children *children = &self->children;
+    enum outcome outcome;
+
+    children->limit = wanted > 0 && wanted < CHILDREN_MAX ? (size_t) wanted + 1 : CHILDREN_MAX;
+    children->ends_at_directory = is_listed(self, self->level + 1);
+    outcome = files_list(self->sources->catalog, self->fiber, self->path, children, self->report);
+    self->descends = false;
+    for (size_t i = 0; i < children->count && outcome == DONE && !self->page->next; i++) {
+        self->path[prefix] = '/';
+        strcpy(self->path + prefix + 1, children->at[i].name);
+        self->entry = &children->at[i].entry;
+        self->descends = self->entry->is_directory && children->ends_at_directory;
+        outcome = visit(self);
+    }
+    has_time(self);
+    self->level += self->descends;
+    if (self->descends)
+        children->after[0] = '\0';
+    else
+        self->path[length] = '\0';
+    return outcome;
+}
+
+/* The current path is the only state, so changes between two steps or pages do no harm. */
 static enum outcome
 walk_on(struct search *self)
 {
-    enum outcome outcome = DONE;
+    for (;;) {
+        if (is_listed(self, self->level)) {
+            const enum outcome outcome = visit_children(self);
 
-    while (outcome == DONE && !self->page->next) {
-        switch (walk_next(&self->walk)) {
-        case WALK_OVER: return DONE;
-        case WALK_FAILED: *self->report = self->walk.report; return self->walk.outcome;
-        case WALK_CLOSED: outcome = add_closed(self) ? DONE : end_page_behind(self); break;
-        case WALK_ENTRY: outcome = visit(self); break;
+            if (outcome != DONE || self->page->next)
+                return outcome;
+            if (self->children.has_more)
+                continue;
         }
+        if (self->level-- == 0)
+            return DONE;
+        strcpy(self->children.after, path_name(view_of(self->path)).at);
+        self->path[path_parent(view_of(self->path)).length] = '\0';
     }
-    return outcome;
 }
 
 /* ---- the first page, and later pages --------------------------------------------------------- */
 
+/* Make the entry `after` the current directory. False: an invalid path. */
 static bool
-open_walk(struct search *self, struct view after)
+resume_at(struct search *self, struct view after)
 {
-    const bool is_valid =
-        walk_init(&self->walk, self->place.kind, self->place.backend, self->path, after);
-
-    self->walk.depth = self->args->depth;
-    self->walk.wants_odd = self->walk.tells_closed = self->args->kind == SEARCH_WALK;
-    self->walk.fiber = self->place.fiber;
-    return is_valid;
-}
-
-/* A GREP or a WALK may start at a file. */
-static enum outcome
-first_page(struct search *self)
-{
-    struct lookup start = { .path = self->path };
-    enum outcome outcome;
-
-    open_walk(self, view_of(""));
-    if (self->args->kind == SEARCH_LIST || self->args->kind == SEARCH_GLOB)
-        return walk_on(self);
-    outcome = blocking_lookup(self->place, &start, self->report);
-    if (outcome != DONE)
-        return outcome;
-    if (self->args->kind == SEARCH_WALK)
-        add_place(self, self->path, &start.entry);
-    if (start.entry.is_directory)
-        return walk_on(self);
-    return self->grep ? scan_file(self, self->path, &(struct position){ 0 }) : DONE;
+    if (after.length == 0)
+        return true;
+    if (self->args->path.length + after.length > PATH_BYTES_MAX ||
+        memchr(after.at, '\0', after.length))
+        return false;
+    sprintf(self->path, "%s/%.*s", self->start[1] ? self->start : "", VIEW(after));
+    self->level = 1;
+    for (size_t i = 0; i < after.length; i++)
+        self->level += after.at[i] == '/';
+    return !path_flaw(view_of(self->path));
 }
 
 /* Parse the position in "OFFSET LINE SKIPPING a/b". Returns its length, or 0 if invalid. */
@@ -357,22 +374,46 @@ later_page(struct search *self, struct view after)
     if (is_within)
         prefix = self->grep ? parse_position(after, &position) : 0;
     after = (struct view){ after.at + prefix, after.length - prefix };
-    if (prefix == 0 || !open_walk(self, after))
+    if (prefix == 0 || !resume_at(self, after))
         return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "`after` is not what a page of this request said");
     deal_with(self, after);
     if (is_within && after.length == 0)
-        return scan_file(self, self->path, &position);
+        return scan_file(self, self->start, &position);
     if (is_within)
-        outcome = unless_gone(self, scan_file(self, self->walk.path, &position));
+        outcome = unless_gone(self, scan_file(self, self->path, &position));
     return outcome == DONE ? walk_on(self) : outcome;
 }
 
-enum outcome
-search_run(struct blocking place, const struct search_args *args, struct page *page,
-    struct report *report)
+/* A GREP may start at a file. */
+static enum outcome
+fill_page(struct search *self, struct view after)
 {
-    struct search search = { args, place, page, report, .path = view_dup(args->path) };
+    struct file start;
+    const enum outcome outcome =
+        files_find(self->sources->catalog, self->fiber, self->start, &start, NULL, self->report);
+
+    if (outcome != DONE)
+        return outcome;
+    if (!start.entry.is_directory && !self->grep)
+        return report_set(self->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
+            self->start);
+    strcpy(self->path, self->start);
+    if (after.length > 0 && self->args->kind != SEARCH_DETAILS)
+        return later_page(self, after);
+    if (after.length > NAME_BYTES_MAX)
+        return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "`after` is longer than a name");
+    snprintf(self->children.after, sizeof self->children.after, "%.*s", VIEW(after));
+    return start.entry.is_directory ? walk_on(self)
+                                    : scan_file(self, self->start, &(struct position){ 0 });
+}
+
+enum outcome
+search_run(struct sources *sources, struct fiber *fiber, const struct search_args *args,
+    struct page *page, struct report *report)
+{
+    struct search search = { args, sources, fiber, page, report, .start = view_dup(args->path) };
     const struct pause pause = { pause_match, &search };
     enum outcome outcome = DONE;
 
@@ -382,14 +423,12 @@ search_run(struct blocking place, const struct search_args *args, struct page *p
     if (args->kind == SEARCH_GREP)
         outcome = grep_compile(&search.grep, args->pattern, args->ignore_case, pause, report);
     if (outcome == DONE)
-        outcome = args->after.length > 0 ? later_page(&search, args->after) : first_page(&search);
+        outcome = fill_page(&search, args->after);
     /* A scope without files is an empty directory for clients. */
-    if (outcome != DONE && args->kind != SEARCH_WALK && report->cause == CAUSE_NOT_FOUND &&
-        path_is_scope(args->path))
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && path_is_scope(args->path))
         outcome = DONE;
-    walk_fini(&search.walk);
     glob_close(&search.glob);
     pattern_free(&search.grep);
-    free(search.path);
+    free(search.start);
     return outcome;
 }

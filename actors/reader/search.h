@@ -2,12 +2,12 @@
 #define ACTORS_READER_SEARCH_H
 
 /*
- * search - produces one page of a long answer about a tree of the primary.
+ * search - produces one page of a long answer about a tree of the catalog.
  *
  *     LIST   ENTRYs of a directory or its tree
  *     GLOB   ENTRYs whose path below the start matches a pattern
  *     GREP   MATCHes: lines of the files in the tree, or of a single file
- *     WALK   PLACEs of all entries, including the start
+ *     DETAILS  ENTRYs of a directory, with attributes; `after` is a name
  *
  * A page ends at `limit` messages or PAGE_BYTES_MAX, or earlier when its time is up. A search
  * that finds no result for a long time thus returns an empty page and the position to continue
@@ -15,10 +15,10 @@
  * in the file.
  */
 
-#include "backends/blocking.h"
+#include "actors/reader/source.h"
 #include "transport/message.h"
 
-enum search_kind { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP, SEARCH_WALK };
+enum search_kind { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP, SEARCH_DETAILS };
 
 struct search_args {
     enum search_kind kind;
@@ -27,7 +27,6 @@ struct search_args {
     bool is_confined;      /* leave out the directories of other users, and unfinished uploads */
     uint64_t limit, depth; /* 0: no limit */
     bool hidden, ignore_case;
-    bool is_exact; /* WALK: get each file's exact time, even if a listing lacks it */
     /* Called every few hundred microseconds, and may wait. False: end the page soon. */
     bool (*has_time)(void *context);
     void *context;
@@ -41,7 +40,7 @@ struct page {
 };
 
 /* The caller frees `bytes` and `next`, also after a failure. */
-enum outcome search_run(struct blocking, const struct search_args *, struct page *,
+enum outcome search_run(struct sources *, struct fiber *, const struct search_args *, struct page *,
     struct report *);
 
 #endif

@@ -5,7 +5,7 @@
 #include "actors/encryption/form.h"
 #include "actors/policy/plan.h"
 #include "actors/reader/content.h"
-#include "actors/reader/transfers.h"
+#include "actors/reader/source.h"
 #include "backends/blocking.h"
 #include "backends/request.h"
 #include "transport/link.h"
@@ -41,8 +41,7 @@ struct supply {
 struct supplies {
     struct host *host;
     struct conf *conf; /* held */
-    const struct backend_kind *kind;
-    struct backend **primary;
+    struct sources *sources;
     struct fibers fibers;
     struct supply *by_key;
     struct supply *waiting;     /* for a connection to the primary's bucket */
@@ -119,8 +118,7 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     if (!self->may_read)
         DL_APPEND(all->waiting, self);
     fiber_wait(self->fiber, &self->may_read);
-    outcome =
-        blocking_read((struct blocking){ all->kind, *all->primary, self->fiber }, reading, report);
+    outcome = source_read(all->sources, self->fiber, READ_STORED, reading, NULL, report);
     next = fiber_is_cancelled(self->fiber) ? NULL : all->waiting; /* all jobs end together */
     all->reads -= !next;
     if (next) {
@@ -241,8 +239,7 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
 {
     const struct message_item *row = &self->wanted.row;
     const bool is_content = self->kind == PULL_CONTENT;
-    struct reading reading = { .proof = PROVE_NEVER,
-        .shows_damage = !is_content || self->offset > 0 };
+    struct reading reading = { .shows_damage = !is_content || self->offset > 0 };
     enum outcome outcome = read_first(self, &reading, read, report);
 
     if (outcome != DONE || self->kind == PULL_PRESENCE)
@@ -374,12 +371,11 @@ supplies_settled(struct supplies *all)
 }
 
 struct supplies *
-supplies_new(struct host *host, const struct conf *conf, const struct backend_kind *kind,
-    struct backend **primary)
+supplies_new(const struct conf *conf, struct sources *sources)
 {
     struct supplies *all = memory_new(sizeof *all);
 
-    *all = (struct supplies){ host, conf_hold(conf), kind, primary,
+    *all = (struct supplies){ sources->host, conf_hold(conf), sources,
         .fibers = { .owner = all, .limit = SIZE_MAX } };
     return all;
 }

@@ -17,10 +17,10 @@
 #include "backends/backend.h"
 
 struct conf;
+struct sources;
 struct supplies;
 
-struct supplies *supplies_new(struct host *, const struct conf *, const struct backend_kind *,
-    struct backend **primary);
+struct supplies *supplies_new(const struct conf *, struct sources *);
 void supplies_free(struct supplies **); /* after the handle is closed */
 void supplies_pull(struct supplies *, const struct message_pull *);
 void supplies_reconfigure(struct supplies *);

@@ -4,7 +4,7 @@
 
 #include "actors/router/router_internal.h"
 
-#include "actors/store/store.h"
+#include "actors/journal/kinds.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
@@ -21,28 +21,14 @@ size_of(const struct request *r, enum change_kind kind)
 }
 
 /* The file's mtime: the time of the write, equal to the nanosecond in every place. */
-static enum outcome
-find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct report *report)
+static uint64_t
+mtime_of_change(const struct request *r, enum change_kind kind)
 {
-    struct entry stage;
-    enum outcome outcome;
-
-    if (kind == STUB || kind == RENAME) {
-        *mtime_ns = r->old.mtime_ns;
-        return DONE;
-    }
-    if (kind == CHMOD) {
-        *mtime_ns = r->old.is_directory ? r->mtime_ns : clock_wall_ns();
-        return DONE;
-    }
-    if (!r->is_staged) {
-        *mtime_ns = r->mtime_ns ? r->mtime_ns : clock_wall_ns();
-        return DONE;
-    }
-    outcome = look(r, r->stage, &stage, report);
-    if (outcome == DONE)
-        *mtime_ns = stage.mtime_ns;
-    return outcome;
+    if (kind == RELEASE || kind == RENAME)
+        return r->old.mtime_ns;
+    if (kind == CHMOD)
+        return r->old.is_directory ? r->mtime_ns : clock_wall_ns();
+    return r->mtime_ns ? r->mtime_ns : clock_wall_ns();
 }
 
 static bool
@@ -51,8 +37,8 @@ builds_on_file(const struct request *r)
     return r->tag == TRUNCATE ? r->result_size > 0 : r->how != REPLACE && r->how != CREATE;
 }
 
-static void
-commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_ns)
+void
+change_commit(struct request *r, enum change_kind kind, uint64_t inode)
 {
     const bool needs_base = r->how == APPEND || r->how == AT_OFFSET || r->repairs;
     struct message message = {
@@ -65,13 +51,13 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
             .stage = view_of(r->is_staged ? r->stage : ""),
             .size = size_of(r, kind),
             .mode = r->mode,
-            .mtime_ns = mtime_ns,
+            .mtime_ns = mtime_of_change(r, kind),
             .hash = { (const char *) r->hash, r->has_hash ? sizeof r->hash : 0 },
             .inode = inode,
-            .content_id = kind == STUB ? r->content_id : kind == RENAME ? r->old.content_id : 0,
+            .content_id = kind == RELEASE ? r->content_id : kind == RENAME || kind == CHMOD ? r->file.content_id : 0,
             .was_ns = r->was_ns,
             .lacks_base = needs_base && r->old.version == 0,
-            .repairs = r->repairs,
+            .repairs = r->repairs, .creates = r->how == CREATE, .is_proved = r->is_base_proved,
             .acks = r->acks,
             .timeout_ms = r->timeout_ms,
             .waits = r->waits,
@@ -90,19 +76,6 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
     r->is_committed = true;
     body_move(&body, &r->body);
     send_in_order(r->router, &message, &body);
-}
-
-void
-change_commit(struct request *r, enum change_kind kind, uint64_t inode)
-{
-    struct report report;
-    uint64_t mtime_ns;
-    const enum outcome outcome = find_mtime(r, kind, &mtime_ns, &report);
-
-    if (outcome == DONE)
-        commit(r, kind, inode, mtime_ns);
-    else
-        request_failed(r, outcome, &report);
 }
 
 void

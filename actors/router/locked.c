@@ -9,7 +9,6 @@
 
 #include "actors/router/router_internal.h"
 
-#include "actors/policy/plan.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/object.h"
@@ -19,7 +18,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { TAIL_BYTES_MAX = 64 << 20 }; /* the primary's store copies a tail in one step */
+enum { TAIL_BYTES_MAX = 64 << 20 }; /* the journal copies a tail in one step */
 
 bool
 is_small(const struct request *r, uint64_t size)
@@ -67,7 +66,8 @@ commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t
 
     if (outcome != DONE) {
         free(bytes);
-        request_failed(r, outcome, &report);
+        if (!cause_is_absent(report.cause) || !prove_first(r)) /* a backup may have the file */
+            request_failed(r, outcome, &report);
         return;
     }
     r->base.size = read;
@@ -110,8 +110,8 @@ appends_in_place(struct request *r, uint64_t head)
     const struct backend_args *primary = &self->args->primary;
 
     return head == r->old.size && !is_small(r, head) && r->size > 0 && r->size <= TAIL_BYTES_MAX &&
-        r->mode == r->old.mode && primary->wraps && (primary->wraps->traits & EXTENDS) &&
-        !primary->is_careless && !self->conf->redirects && !self->has_recalled && is_bare(r);
+        r->mode == r->old.mode && (self->primary_kind->traits & EXTENDS) && !primary->is_careless &&
+        !self->conf->redirects && !self->has_recalled && is_bare(r);
 }
 
 /* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
@@ -130,8 +130,6 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
     }
     r->is_tail = appends_in_place(r, head);
     tail = tail && !r->is_tail;
-    if (r->is_tail && r->mtime_ns == 0)
-        r->mtime_ns = clock_wall_ns();
     if (r->is_upload || r->pieces) {
         upload_begin(r, base, head, r->size, tail);
         return;
@@ -182,13 +180,12 @@ has_lost_mode(const struct request *r, const struct entry *old)
 static void
 replace_attributes(struct request *r)
 {
-    const struct conf_targets *targets;
 
-    if (recall(r, &r->old) || was_emptied(r, &r->old))
+    if (recall(r) || was_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {
         commit_rebuilt(r, PUT, 0, r->old.size);
-    } else if (r->content_id || plan_redirect(r->router->conf, r->path, r->old.size, &targets)) {
+    } else if (r->was_recalled || r->file.is_redirected) {
         upload_begin(r, r->path, r->old.size, 0, false);
     } else {
         r->was_ns = copy_mtime_ns(r->old.mtime_ns);
@@ -215,7 +212,7 @@ granted_write(struct request *r)
         return;
     }
     r->old = old;
-    if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r, &old) || was_emptied(r, &old)))
+    if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r) || was_emptied(r, &old)))
         return;
     if (r->how == AT_OFFSET && r->offset != old.size && proves_part_first(r))
         return;
@@ -254,7 +251,7 @@ granted_truncate(struct request *r)
         answer_too_large(r, r->size);
         return;
     }
-    if (r->size > 0 && (recall(r, &old) || was_emptied(r, &old)))
+    if (r->size > 0 && (recall(r) || was_emptied(r, &old)))
         return;
     r->old = old;
     r->mode = old.mode;
@@ -286,8 +283,6 @@ granted_delete(struct request *r)
         report.cause = CAUSE_DIRECTORY_NOT_EMPTY;
     }
     r->old = old;
-    if (old.is_directory)
-        directories_forget(r->router);
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else
@@ -329,7 +324,6 @@ granted_delete_empty(struct request *r)
 {
     if (!is_empty(r))
         return;
-    directories_forget(r->router);
     change_commit(r, REMOVE_TREE, 1);
 }
 
@@ -396,30 +390,18 @@ target_takes_directory(const struct request *r, struct report *report)
     return DONE;
 }
 
-/* True if a policy takes the file from some backup because of the new name. */
-static bool
-loses_copy(const struct request *r)
-{
-    const struct conf *conf = r->router->conf;
-
-    for (unsigned b = 0; b < conf->backup_count; b++)
-        if (plan_rule(conf, b, r->to, r->old.size) && !plan_rule(conf, b, r->path, r->old.size))
-            return true;
-    return false;
-}
-
 /* The record carries the file's content, so recovery does not need to find the file. */
 static void
 move_file(struct request *r, const struct entry *from)
 {
     r->mode = from->mode;
-    if (moves_as_stub(r, from)) {
+    if (r->file.content_id) {
         change_commit(r, RENAME, 0);
-    } else if (recall(r, from) || was_emptied(r, from)) {
+    } else if (was_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
         commit_rebuilt(r, RENAME, 0, from->size);
-    } else if (!loses_copy(r) || !prove_first(r)) {
+    } else {
         upload_begin(r, r->path, UINT64_MAX, 0, false);
     }
 }
@@ -446,12 +428,10 @@ granted_move(struct request *r)
     r->old = from;
     if (!from.is_directory) /* recovery writes the file again */
         request_set_attributes(r, attributes_view(&attributes));
-    if (from.is_directory)
-        directories_forget(r->router);
     if (outcome != DONE)
         request_answer(r, outcome, &report);
     else if (from.is_directory)
-        change_commit(r, RENAME, from.version);
+        change_commit(r, RENAME, 1);
     else
         move_file(r, &from);
 }
@@ -467,7 +447,7 @@ granted_mode(struct request *r)
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else
-        change_commit(r, CHMOD, old.is_directory ? old.version : 0);
+        change_commit(r, CHMOD, old.is_directory);
 }
 
 static void

@@ -321,14 +321,8 @@ void
 on_stat(void *arg, struct envelope *envelope)
 {
     const struct message_stat *m = &envelope_message(envelope)->stat;
-    struct router *self = arg;
-    struct request *r;
+    struct request *r = request_new(arg, envelope, m->id);
 
-    if (self->is_slow) {
-        lookup(arg, envelope, m->id, m->uri);
-        return;
-    }
-    r = request_new(arg, envelope, m->id);
     if (r && request_paths(r, m->uri, view_of("")))
         begin_stat(r, m);
 }
@@ -395,6 +389,60 @@ on_status(void *arg, struct envelope *envelope)
     const struct message_status *m = &envelope_message(envelope)->status;
 
     lookup(arg, envelope, m->id, m->uri);
+}
+
+static void
+explain(struct request *r)
+{
+    const struct router *self = r->router;
+    struct bytes readers = { NULL, 0, 0 };
+    struct report report;
+    struct entry entry;
+    const enum outcome outcome = look(r, r->path, &entry, &report);
+
+    if (outcome != DONE && report.cause != CAUSE_NOT_FOUND) {
+        request_failed(r, outcome, &report);
+        return;
+    }
+    for (size_t i = 0; i < self->copy_count; i++)
+        if (r->readers >> self->copies[i].backup & 1) {
+            bytes_add(&readers, view_of(self->copies[i].name));
+            bytes_add(&readers, view_of(", "));
+        }
+    host_post(self->host, "policy",
+        &(struct message){ .tag = EVALUATE,
+            .evaluate = { .request = r->number,
+                .path = view_of(r->path),
+                .size = r->size == SIZE_UNKNOWN ? entry.size : r->size,
+                .exists = outcome == DONE,
+                .is_directory = entry.is_directory,
+                .is_released = r->file.content_id != 0,
+                .readers = bytes_view(&readers) } },
+        NULL);
+    bytes_free(&readers);
+}
+
+void
+explain_routed(struct request *r, uint64_t copies)
+{
+    r->readers = copies;
+    request_run(r, explain);
+}
+
+void
+on_explain(void *arg, struct envelope *envelope)
+{
+    const struct message_explain *m = &envelope_message(envelope)->explain;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (!r || !request_paths(r, m->uri, view_of("")))
+        return;
+    r->size = m->size;
+    r->stale_ms = r->router->conf->read_stale_ms;
+    if (r->router->copy_count > 0)
+        copies_ask(r);
+    else
+        explain_routed(r, 0);
 }
 
 /* ---- answers -------------------------------------------------------------------------- */

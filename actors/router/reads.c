@@ -8,7 +8,7 @@
  * The router itself reads small files that are probably in the page cache, because a round trip to
  * the reader costs more than the read. The reader does all other reads.
  *
- * A client that reads in pieces names the version of the file. Every place has its own versions. If
+ * A client that reads in pieces names the version of the file. The version of a row covers the hash. If
  * backups may answer, the client therefore gets a version that is equal for all copies: a hash of
  * the file's size and time. The time is the time of the write, to the nanosecond.
  */
@@ -47,9 +47,6 @@ read_failed(struct request *r, enum outcome outcome, const struct report *report
     struct report unsure;
 
     r->router->tally.misses++;
-    if (report->cause == CAUSE_NOT_FOUND && r->tag == READ)
-        send_journal(r->router,
-            &(struct message){ .tag = UNFOUND, .unfound = { view_of(r->path) } }, NULL);
     if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
         request_failed(r, outcome, report);
         return;
@@ -67,14 +64,13 @@ backups_may_answer(const struct request *r)
 
 /*
  * Accept both kinds of version. A client may have begun before a reload, with the other kind, and
- * continues with the version that it knows. A read also continues after the repair of the file.
+ * continues with the version that it knows.
  */
 static bool
 is_version(const struct request *r, const struct found *found)
 {
     return r->version == 0 || r->version == found->version ||
-        r->version == read_version(found->size, found->mtime_ns) ||
-        was_mended(r->router, r->version, found->mtime_ns);
+        r->version == read_version(found->size, found->mtime_ns);
 }
 
 /* A reload may have removed the backup that served the read. */
@@ -130,71 +126,50 @@ read_by_reader(struct request *r)
         NULL);
 }
 
-/* Backups keep the content, or may have a good copy of a damaged file. */
-static bool
-is_elsewhere(enum cause cause)
-{
-    return cause == CAUSE_ELSEWHERE || cause == CAUSE_DAMAGED || cause == CAUSE_IO;
-}
-
-struct small_read {
-    struct reading reading; /* first: the backend hands back a pointer to it */
-    struct request *request;
-};
-
-static void
-on_small_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    struct request *r = ((struct small_read *) reading)->request;
-    struct body body;
-
-    if (outcome == DONE ? reading->is_unchecked : is_elsewhere(report->cause)) {
-        read_by_reader(r); /* the reader can get the hash, and the content from a backup */
-        return;
-    }
-    if (outcome != DONE) {
-        read_failed(r, outcome, report);
-        return;
-    }
-    if (reading->got < r->length && reading->offset + reading->got < reading->entry.size) {
-        read_by_reader(r); /* the request is too large for the router */
-        return;
-    }
-    body_copy(&body, (struct view){ reading->into, reading->got });
-    answer_from_primary(r,
-        &(struct found){ .offset = reading->offset,
-            .size = reading->entry.size,
-            .version = reading->entry.version,
-            .mode = reading->entry.mode,
-            .mtime_ns = reading->entry.mtime_ns },
-        &body);
-}
-
-/* A client that does not know the file's size asks for many bytes, even of a small file. */
+/*
+ * A client that does not know the file's size asks for many bytes, even of a small file. The reader
+ * takes every case but the plain one: the reader can compare the hash, and can ask a backup.
+ */
 static void
 read_here(struct request *r)
 {
-    char bytes[SMALL_READ_BYTES];
-    struct small_read small = {
-        .reading = { .path = r->path,
-            .offset = r->offset,
-            .into = bytes,
-            .length = r->length < sizeof bytes ? (size_t) r->length : sizeof bytes,
-            .shows_damage = r->shows_damage,
-            .is_hasty = true,
-            .ended = on_small_read },
-        .request = r,
-    };
+    struct router *self = r->router;
+    struct reading reading = { .path = r->path,
+        .offset = r->offset,
+        .into = self->small,
+        .length = r->length < SMALL_READ_BYTES ? (size_t) r->length : SMALL_READ_BYTES,
+        .is_hasty = true };
+    struct report report;
+    struct entry entry;
+    struct body body;
+    const enum outcome outcome = look(r, r->path, &entry, &report);
 
-    r->router->primary_kind->read(r->router->primary, &small.reading);
+    if (outcome != DONE) {
+        read_failed(r, outcome, &report);
+        return;
+    }
+    if (r->file.content_id != 0 ||
+        (r->length > SMALL_READ_BYTES && entry.size > SMALL_READ_BYTES) ||
+        backend_read(self->primary_kind, self->primary, &reading, &report) != DONE ||
+        reading.is_unchecked || !file_fits(&r->file, &reading.entry)) {
+        read_by_reader(r);
+        return;
+    }
+    body_copy(&body, (struct view){ reading.into, reading.got });
+    answer_from_primary(r,
+        &(struct found){ .offset = r->offset,
+            .size = entry.size,
+            .version = entry.version,
+            .mode = entry.mode,
+            .mtime_ns = entry.mtime_ns },
+        &body);
 }
 
 void
 read_primary(struct request *r)
 {
-    /* The first piece may be the whole file. Later pieces belong to a large file. */
-    if (!r->router->is_slow && !r->proves && (r->length <= SMALL_READ_BYTES || r->offset == 0))
-        read_here(r);
+    if (!r->router->is_slow && !r->proves && !r->shows_damage && r->version == 0)
+        request_run(r, read_here);
     else
         read_by_reader(r);
 }

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+enum { STEPS_MAX = 256 }; /* that wait at once */
 enum { CHECK_MS = 5000 }; /* check for silent uploads and disconnected clients */
 
 void
@@ -236,7 +237,7 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     if (outcome != DONE)
         return outcome;
     host_drive(host, a->primary_kind, &self->primary);
-    self->fibers = blocking_fibers(self, a->primary_kind);
+    self->fibers = (struct fibers){ .owner = self, .limit = STEPS_MAX };
     self->is_slow = !(a->primary_kind->traits & ENDS_AT_ONCE);
     self->keeps_attributes = self->is_slow; /* only some file systems do not */
     self->host = host;
@@ -286,6 +287,15 @@ router_close(void *arg)
     path_locks_free(&self->locks);
     self->primary_kind->close(&self->primary);
     fibers_cancel(&self->fibers);
+}
+
+static void
+router_settled(void *arg)
+{
+    struct router *self = arg;
+
+    if (fibers_resume(&self->fibers))
+        host_wake_at(self->host, clock_ms());
 }
 
 static void
@@ -355,6 +365,7 @@ const struct actor_kind router_actor = {
     .open = router_open,
     .close = router_close,
     .is_busy = router_is_busy,
+    .settled = router_settled,
     .woken = router_woken,
     HANDLERS(handlers),
 };

@@ -7,14 +7,14 @@
  *     receives  GREET, changes, reads, STATUS ...       from clients
  *               COMMITTED SURVEYED ROUTED               from the journal
  *               OFFLOAD RECALLED RECONFIGURE            from the journal
- *               STAGED STAGE_ROOM                       from the primary's store
+ *               STAGED STAGE_ROOM                       from the journal
  *               READ_RESPONSE                           from the reader
  *               BACKUP_RESPONSE                         from the prover
  *               CONFIGURED                              from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
  *               COMMIT AWAIT RECONFIGURED               to the policy, for the journal
  *               RECALL RETRY_PATHS SURVEY ROUTE         to the journal
- *               STAGE STAGE_DATA                        to the primary's store
+ *               STAGE STAGE_DATA                        to the journal
  *               READ_REQUEST                            to the reader
  *               READ_BACKUP                             to the prover
  *               CONFIGURE TAKE_PLACE                    to the supervisor
@@ -33,9 +33,12 @@
 #include "backends/backend.h"
 #include "conf/conf.h"
 
+struct catalog;
+
 struct router_args {
     const struct conf *conf;
     const char *endpoint;
+    struct catalog *catalog;
     const struct backend_kind *primary_kind;
     struct backend_args primary;
     size_t connections_max; /* includes connections without a GREET */

@@ -12,16 +12,16 @@
  *     locked.c         a change after its path lock is granted
  *     commits.c        sends a change to the journal, and answers the client
  *     uploads.c        bodies that arrive in many pieces
- *     validate.c       checks a change against the primary
+ *     validate.c       checks a change against the catalog
  *     conditions.c     checks the attributes and the expected version of a change
  *     lookups.c        searches and queries of clients
  *     reads.c          the content of files, from the primary or from a backup
  *     copies.c         selects the next backup for a read
- *     tiers.c          redirected files: content that leaves the primary, or comes back
- *     explain.c        the effect of the policies on a path
+ *     recalls.c          redirected files: content that leaves the primary, or comes back
  *     reload.c         a reload of the configuration
  */
 
+#include "actors/catalog/files.h"
 #include "actors/reader/entry.h"
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
@@ -36,8 +36,6 @@ enum {
     REQUESTS_PER_SESSION = 1024, /* unanswered requests */
     UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
     LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
-    DIRECTORIES_REMEMBERED = 1024,
-    MENDED_REMEMBERED = 64,
 };
 
 /* One client's connection. */
@@ -98,8 +96,8 @@ struct request {
 
     /* uploads.c */
     bool is_upload;    /* more pieces are expected */
-    bool is_staging;   /* the store was sent a STAGE */
-    bool takes_pieces; /* the store has written the bytes before the pieces */
+    bool is_staging;   /* the journal was sent a STAGE */
+    bool takes_pieces; /* the journal has written the bytes before the pieces */
     bool is_staged;
     bool is_tail;          /* the stage has only the new bytes of an append */
     uint64_t heard, taken; /* bytes of the body */
@@ -139,11 +137,13 @@ struct request {
 
     /* validate.c */
     void (*step)(struct request *);
-    struct fiber *fiber; /* of the step; NULL if the primary never blocks */
+    struct fiber *fiber; /* of the step */
     bool is_suspended;   /* the step waits for a fiber, or for the primary */
     bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
 
-    uint64_t content_id;     /* as in OFFLOAD; else the content that was recalled last */
+    uint64_t content_id; /* as in OFFLOAD */
+    bool was_recalled;
+    struct file file;        /* the row at path, from the last look */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
     struct fingerprint base; /* of the first bytes of `old` that the change has read */
     bool is_base_proved;     /* by prove_first() */
@@ -172,11 +172,11 @@ struct router {
     const struct router_args *args;
     const struct conf *conf;
     const struct backend_kind *primary_kind;
-    struct backend *primary;                      /* for lookups and reads */
-    struct fibers fibers;                         /* for the steps of requests */
-    bool is_slow;                                 /* the primary blocks */
-    const char *place;                            /* the primary's place; hidden from clients */
-    uint64_t directories[DIRECTORIES_REMEMBERED]; /* validate.c: by hash */
+    struct backend *primary;      /* for lookups and reads */
+    struct fibers fibers;         /* for the steps of requests */
+    char small[SMALL_READ_BYTES]; /* for read_here() */
+    bool is_slow;                 /* the primary blocks */
+    const char *place;            /* the primary's place; hidden from clients */
     struct path_locks *locks;
     struct session *sessions; /* by peer */
     struct session *by_age;
@@ -186,14 +186,10 @@ struct router {
     uint64_t targets;
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
-    bool has_recalled; /* since the start, content has come back from a backup */
-    struct mended {
-        uint64_t version, mtime_ns; /* of a damaged file, before it was written again */
-    } mended[MENDED_REMEMBERED];
-    size_t mended_count;
-    struct request *at_backups;                   /* the request with the earliest deadline first */
-    struct request *naming;                       /* likewise, for requests that name a backup */
-    struct message_tally tally;                   /* counts of finished READs */
+    bool has_recalled;          /* since the start, content has come back from a backup */
+    struct request *at_backups; /* the request with the earliest deadline first */
+    struct request *naming;     /* likewise, for requests that name a backup */
+    struct message_tally tally; /* counts of finished READs */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
@@ -281,18 +277,14 @@ void on_make(void *, struct envelope *);
 void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
 
-/* tiers.c */
+/* recalls.c */
 void granted_offload(struct request *);
 /* true: the file's content is recalled to the primary first; then change_granted runs again. */
-bool recall(struct request *, const struct entry *old);
+bool recall(struct request *);
 /* true: the file is proved first, and mended if damaged; then change_granted runs again. */
 bool prove_first(struct request *);
-/* true: the content stays on the backups when the file gets its new name. */
-bool moves_as_stub(const struct request *, const struct entry *from);
 /* Have the damaged file on the primary written again from a backup. */
 void mend_primary(struct router *, struct view path);
-/* Was a file with this version and time written again? The content has then not changed. */
-bool was_mended(const struct router *, uint64_t version, uint64_t mtime_ns);
 void on_offload(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 
@@ -309,7 +301,8 @@ void upload_begin(struct request *, const char *base, uint64_t head, uint64_t si
     bool keeps_tail);
 /* Add the next bytes. Pieces may arrive before upload_begin. */
 void upload_piece(struct request *, struct body *take_body, bool is_last);
-void upload_fini(struct request *); /* removes a stage that was not committed */
+void upload_drop_stage(struct request *); /* a new stage may follow */
+void upload_fini(struct request *);       /* removes a stage that was not committed */
 void uploads_expire(struct router *);
 void on_data(void *, struct envelope *);
 void on_staged(void *, struct envelope *);
@@ -317,25 +310,23 @@ void on_stage_room(void *, struct envelope *);
 
 /* validate.c */
 /*
- * Run a step of the request as a job. Only a step may call the next functions, which wait for the
- * primary. Other requests go on meanwhile. After a failure, the step must end the request.
+ * Run a step of the request as a job. Only a step may call the next functions, which may wait.
+ * Other requests go on meanwhile. After a failure, the step must end the request.
  */
 void request_run(struct request *, void (*step)(struct request *));
 /* NOT_FOUND is an ordinary outcome. */
 enum outcome look(struct request *, const char *path, struct entry *, struct report *);
 enum outcome look_with_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
-enum outcome look_closely(struct request *, struct entry *, struct report *); /* sets is_odd */
-/* Does the directory have names other than internal names? */
+/* Is anything in the directory? */
 enum outcome look_for_names(struct request *, bool *has_names, struct report *);
 /* Read the first `size` bytes of a small file, for a change of a part of the file. */
 enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
 bool is_unchecked(struct request *); /* the file has no block checksums */
 /* Check that every parent of path is a directory or does not exist. */
 enum outcome parents_fit(struct request *, const char *path, struct report *);
-void directories_forget(struct router *); /* when a directory is removed or renamed */
 
-/* explain.c */
+/* lookups.c */
 void on_explain(void *, struct envelope *);
 void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
 

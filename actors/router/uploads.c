@@ -1,12 +1,12 @@
 /*
  * uploads - bodies that arrive in many pieces, or build on an existing file.
  *
- *     client ──WRITE DATA──▶ router ──STAGE STAGE_DATA──▶ the primary's store
+ *     client ──WRITE DATA──▶ router ──STAGE STAGE_DATA──▶ the journal
  *            ◀──────GO──────        ◀──────STAGE_ROOM────
  *
  * The router forwards each piece at once, unless the upload builds on a file. Then the router keeps
- * the pieces until the path is locked and the store has copied the bytes before them. The client
- * may be ahead of the store by at most its credit.
+ * the pieces until the path is locked and the journal has copied the bytes before them. The client
+ * may be ahead of the journal by at most its credit.
  */
 
 #include "actors/router/router_internal.h"
@@ -24,11 +24,11 @@ enum {
     EARLY_PIECES_MAX = 1024, /* pieces in the router; the credit limits their bytes */
 };
 
-/* Send a piece to the store. */
+/* Send a piece to the journal. */
 static void
 forward(struct request *r, struct body *take_body, bool is_last)
 {
-    host_post(r->router->host, "store/0",
+    host_post(r->router->host, "journal",
         &(struct message){
             .tag = STAGE_DATA,
             .stage_data = { .request = r->number, .last = is_last },
@@ -62,11 +62,13 @@ whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tai
 void
 upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, bool keeps_tail)
 {
-    snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->number);
+    snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->router->next_number++);
+    if (r->mtime_ns == 0)
+        r->mtime_ns = clock_wall_ns();
     r->is_staging = true;
     r->base.size = base ? head : SIZE_UNKNOWN;
     r->heard_ms = clock_ms();
-    host_post(r->router->host, "store/0",
+    host_post(r->router->host, "journal",
         &(struct message){
             .tag = STAGE,
             .stage = { .request = r->number,
@@ -104,17 +106,18 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
     r->piece_count++;
 }
 
-/* A committed stage belongs to the journal. The store has already dropped a failed stage. */
-static void
-drop_stage(struct request *r)
+/* A committed stage belongs to the journal. The journal has already dropped a failed stage. */
+void
+upload_drop_stage(struct request *r)
 {
     if (r->is_staging && !r->is_committed)
-        host_post(r->router->host, "store/0",
+        host_post(r->router->host, "journal",
             &(struct message){
                 .tag = UNSTAGE,
                 .unstage = { .request = r->number, .path = view_of(r->stage) },
             },
             NULL);
+    r->is_staging = r->is_staged = false;
 }
 
 void
@@ -122,7 +125,7 @@ upload_fini(struct request *r)
 {
     struct piece *piece, *next;
 
-    drop_stage(r);
+    upload_drop_stage(r);
     LL_FOREACH_SAFE(r->pieces, piece, next)
     {
         body_clear(&piece->body);
@@ -199,12 +202,6 @@ on_stage_room(void *arg, struct envelope *envelope)
         session_send_go(r, m->bytes);
 }
 
-static void
-commit_staged(struct request *r)
-{
-    change_commit(r, r->tag == MOVE ? RENAME : PUT, 0);
-}
-
 void
 on_staged(void *arg, struct envelope *envelope)
 {
@@ -214,6 +211,10 @@ on_staged(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
+    if (cause_is_absent(m->cause) && !r->takes_pieces && prove_first(r)) {
+        r->is_staging = false; /* the base has vanished, and a backup may have the file */
+        return;
+    }
     r->is_upload = false;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (m->outcome != DONE) {
@@ -228,12 +229,12 @@ on_staged(void *arg, struct envelope *envelope)
     if (r->has_hash)
         memcpy(r->hash, m->hash.at, sizeof r->hash);
     if (r->has_lock)
-        request_run(r, commit_staged);
+        change_commit(r, r->tag == MOVE ? RENAME : PUT, 0);
     else
         change_lock(r);
 }
 
-/* A client with unconfirmed bytes may be waiting for the store, and does not count as silent. */
+/* A client with unconfirmed bytes may be waiting for the journal, and does not count as silent. */
 static struct request *
 find_silent(struct router *self)
 {

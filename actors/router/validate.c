@@ -1,10 +1,8 @@
 /*
- * validate - checks a change against the current state of the primary.
+ * validate - checks a change against the catalog.
  *
  * The paths are locked during the check, so the result stays true until the change is applied.
- *
- * An object store answers slowly. So each step that looks at such a primary is a job in a fiber,
- * and many requests wait for the primary at once.
+ * Each step is a job, because a look may wait (actors/catalog/files.h), and so may a read.
  */
 
 #include "actors/router/router_internal.h"
@@ -13,9 +11,6 @@
 #include "base/names/path.h"
 
 #include <string.h>
-#include <xxhash.h>
-
-enum { PROBED_NAMES = 16 };
 
 static enum outcome
 run_step(struct fiber *fiber, void *router, void *arg, struct report *report)
@@ -52,45 +47,46 @@ resume(struct request *r, enum outcome outcome, struct report *report)
 }
 
 static enum outcome
-look_up(struct request *r, struct lookup lookup, struct entry *entry, struct report *report)
+look_up(struct request *r, const char *path, struct entry *entry, struct attributes *attributes,
+    struct report *report)
 {
-    const enum outcome outcome = resume(r, blocking_lookup(suspend(r), &lookup, report), report);
+    struct file other, *file = path == r->path ? &r->file : &other;
+    const enum outcome outcome =
+        files_lookup(r->router->args->catalog, suspend(r), path, file, attributes, report);
 
-    *entry = lookup.entry;
-    return outcome;
+    *entry = file->entry;
+    return resume(r, outcome, report);
 }
 
 enum outcome
 look(struct request *r, const char *path, struct entry *entry, struct report *report)
 {
-    return look_up(r, (struct lookup){ .path = path }, entry, report);
-}
-
-enum outcome
-look_closely(struct request *r, struct entry *entry, struct report *report)
-{
-    return look_up(r, (struct lookup){ .path = r->path, .wants_odd = true }, entry, report);
+    return look_up(r, path, entry, NULL, report);
 }
 
 enum outcome
 look_with_attributes(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
-    return look_up(r, (struct lookup){ .path = r->path, .attributes = attributes }, entry, report);
+    return look_up(r, r->path, entry, attributes, report);
 }
 
 enum outcome
 look_for_names(struct request *r, bool *has_names, struct report *report)
 {
-    const struct listing listing = { .path = r->path, .limit = PROBED_NAMES, .is_sample = true };
-    struct names names = { 0 };
-    const enum outcome outcome = blocking_list(suspend(r), &listing, &names, report);
+    struct children children = { .limit = 1, .has_more = true };
+    struct entry entry;
+    enum outcome outcome = look(r, r->path, &entry, report);
 
-    *has_names = names.has_more;
-    for (size_t i = 0; i < names.count; i++)
-        *has_names |= !name_is_internal(view_of(names.at[i].name), false);
-    names_free(&names);
-    return resume(r, outcome, report);
+    if (outcome == DONE && !entry.is_directory)
+        return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
+            r->path);
+    while (outcome == DONE && children.has_more && children.count == 0)
+        outcome = resume(r,
+            files_list(r->router->args->catalog, suspend(r).fiber, r->path, &children, report),
+            report);
+    *has_names = children.count > 0;
+    return outcome;
 }
 
 enum outcome
@@ -115,47 +111,9 @@ is_unchecked(struct request *r)
 
 /* ---- parents -------------------------------------------------------------------------------- */
 
-/*
- * In an object store, the check for a directory takes three requests. Known directories are
- * therefore cached until a directory is removed or moved; only this server changes the primary.
- * Without directory markers there is no cache, because a directory also disappears with its last
- * file.
- */
-static uint64_t *
-slot_of(struct router *self, const char *directory, uint64_t *hash)
-{
-    *hash = XXH3_64bits(directory, strlen(directory));
-    return &self->directories[*hash % DIRECTORIES_REMEMBERED];
-}
-
-static void
-remember(struct router *self, const char *directory)
-{
-    const struct bucket *bucket = self->args->primary.bucket;
-    uint64_t hash, *slot = slot_of(self, directory, &hash);
-
-    if (bucket && bucket->marker != MARKER_NONE)
-        *slot = hash;
-}
-
-static bool
-directory_is_known(struct router *self, const char *directory)
-{
-    uint64_t hash, *slot = slot_of(self, directory, &hash);
-
-    return *slot == hash;
-}
-
-void
-directories_forget(struct router *self)
-{
-    memset(self->directories, 0, sizeof self->directories);
-}
-
 enum outcome
 parents_fit(struct request *r, const char *path, struct report *report)
 {
-    struct router *self = r->router;
     struct view parent = path_parent(view_of(path));
     char above[PATH_BYTES_MAX + 1];
     struct entry entry;
@@ -164,13 +122,9 @@ parents_fit(struct request *r, const char *path, struct report *report)
     while (parent.length > 1) {
         memcpy(above, parent.at, parent.length);
         above[parent.length] = '\0';
-        if (directory_is_known(self, above))
-            return DONE;
         outcome = look(r, above, &entry, report);
         if (outcome == DONE && !entry.is_directory)
             return client_error_of_path(report, CAUSE_NOT_A_DIRECTORY, above);
-        if (outcome == DONE && r->has_lock) /* without the lock, a removal may be running */
-            remember(self, above);
         if (outcome == DONE)
             return DONE;
         if (!cause_is_absent(report->cause)) {

@@ -1,5 +1,5 @@
 /*
- * actor - the turn of every actor, its start and its end. The threads are in team.c.
+ * actor - the thread of every actor: its loop, its start and its end.
  *
  * The socket for clients is a ROUTER with every available limit set.
  */
@@ -9,7 +9,6 @@
 #include "actors/runtime/connection_limit.h"
 #include "actors/runtime/curve.h"
 #include "actors/runtime/mailbox.h"
-#include "actors/runtime/team.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -19,9 +18,11 @@
 #include <czmq.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 enum {
@@ -39,6 +40,7 @@ enum {
     LAST_MS = 1000,   /* to finish work in progress */
     WATCHED_MAX = 16,
     WARN_MS = 1000,
+    NAP_MAX_MS = 3600000,
 };
 
 static _Atomic uint64_t stop_by_ms = NO_DEADLINE; /* until the supervisor stops all actors */
@@ -56,8 +58,7 @@ struct host {
     const struct actor_kind *kind;
     char name[MAILBOX_NAME_BYTES];
     void *self;
-    struct team *team;
-    struct member *member;
+    struct wakeup *stop; /* set by the owner */
     struct ear mailbox, clients;
     struct connection_limit *limit; /* limits the connections of clients */
     zactor_t *curve;                /* checks the keys of clients; or NULL */
@@ -73,7 +74,10 @@ struct host {
 
 struct actor {
     struct host host;
-    struct team *own_team; /* or NULL */
+    struct thread *thread;
+    struct mutex mutex;
+    struct condition *ended;
+    bool has_ended;
 };
 
 /* The outlet to "backup/1@7" takes the place of the outlet to "backup/1"; see mailbox.h. */
@@ -99,9 +103,8 @@ outlet_to(struct host *host, const char *name)
  * Log only the first failed post to an ended actor. During shutdown such failures are normal,
  * because actors stop one by one.
  */
-static void
-post_by_socket(struct host *host, const char *to, const struct message *message,
-    struct body *take_body)
+void
+host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
 {
     struct outlet *outlet = outlet_to(host, to);
     void *socket = zsock_resolve(outlet->socket);
@@ -113,24 +116,6 @@ post_by_socket(struct host *host, const char *to, const struct message *message,
         LOG(ERROR, "post_failed", "from=%s to=%s message=%s reason=%s", host->name, to,
             message_name(message->tag),
             log_quote(outlet->is_gone ? "it has ended" : strerror(errno)));
-}
-
-void
-host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
-{
-    struct member *mate = team_member(host->team, to);
-    struct envelope *envelope;
-
-    if (!mate) {
-        post_by_socket(host, to, message, take_body);
-        return;
-    }
-    envelope = envelope_make(message, take_body);
-    if (envelope)
-        member_post(mate, envelope);
-    else
-        LOG(ERROR, "post_failed", "from=%s to=%s message=%s reason=%s", host->name, to,
-            message_name(message->tag), log_quote(strerror(EMSGSIZE)));
 }
 
 enum reply
@@ -190,7 +175,6 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
         return REFUSED;
     }
     host->clients = (struct ear){ socket, true };
-    member_watch(host->member, (int) zsock_fd(socket), SIGNAL_CLIENTS);
     return DONE;
 }
 
@@ -273,32 +257,11 @@ drain(struct host *host, struct ear *ear)
     return count;
 }
 
-/* The messages of other actors: from the team, and from the mailbox. */
-static int
-drain_actors(struct host *host)
-{
-    int count;
-
-    for (count = 0; count < TURN_MESSAGES; count++) {
-        struct envelope *envelope = member_take(host->member);
-
-        if (!envelope)
-            break;
-        dispatch(host, envelope, false);
-        envelope_close(&envelope);
-    }
-    return count + (host->mailbox.may_have ? drain(host, &host->mailbox) : 0);
-}
-
-/* After a single message the server is quiet, and this thread also takes the team's next turn. */
 static void
 settle(struct host *host, int heard)
 {
-    if (heard == 0 || !host->kind->settled)
-        return;
-    if (heard > 1)
-        team_hand_over(host->team);
-    host->kind->settled(host->self);
+    if (heard > 0 && host->kind->settled)
+        host->kind->settled(host->self);
 }
 
 static void
@@ -310,7 +273,8 @@ work(struct host *host)
         host->driven_kind->turn(*host->driven);
         heard++;
     }
-    heard += drain_actors(host);
+    if (host->mailbox.may_have)
+        heard += drain(host, &host->mailbox);
     if (host->clients.may_have)
         heard += drain(host, &host->clients);
     if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
@@ -320,21 +284,6 @@ work(struct host *host)
         heard++;
     }
     settle(host, heard);
-}
-
-/* Returns the time at which the backend wants a turn, or NO_DEADLINE. */
-static uint64_t
-watch_backend(struct host *host)
-{
-    struct pollfd fds[WATCHED_MAX];
-    int count = 0, timeout_ms = -1;
-
-    if (host->driven && *host->driven && host->driven_kind->watch)
-        count = host->driven_kind->watch(*host->driven, fds, WATCHED_MAX, &timeout_ms);
-    for (int i = 0; i < count; i++)
-        member_watch_once(host->member, &fds[i], SIGNAL_BACKEND);
-    host->is_driving = count > 0 || timeout_ms >= 0;
-    return timeout_ms >= 0 ? clock_ms() + (uint64_t) timeout_ms : NO_DEADLINE;
 }
 
 static void
@@ -358,8 +307,7 @@ finish(struct host *host)
     int turns = 0, heard;
 
     do {
-        host->mailbox.may_have = true;
-        heard = drain_actors(host);
+        heard = drain(host, &host->mailbox);
         settle(host, heard);
     } while (heard > 0 && ++turns < LAST_TURNS);
     host->kind->close(host->self);
@@ -373,28 +321,62 @@ may_finish(const struct host *host)
     return !host->kind->is_busy || !host->kind->is_busy(host->self) || host->leave_ms <= clock_ms();
 }
 
-/*
- * Checking a ZeroMQ socket costs several system calls. So the signals of the descriptors select the
- * sockets, and the turn reads a selected socket until the socket is empty.
- */
-static uint64_t
-turn(void *arg, unsigned signals)
+static int
+nap_ms(const struct host *host)
 {
-    struct host *host = arg;
-    uint64_t backend_ms, own_ms;
+    const uint64_t due_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
+    const uint64_t now_ms = clock_ms();
 
-    host->mailbox.may_have |= (signals & SIGNAL_MAILBOX) != 0;
-    host->clients.may_have |= (signals & SIGNAL_CLIENTS) && host->clients.socket;
-    work(host);
-    if (host_is_stopping(host) && may_finish(host)) {
-        finish(host);
-        return MEMBER_HAS_ENDED;
-    }
-    backend_ms = watch_backend(host);
-    if (host->mailbox.may_have || host->clients.may_have)
+    if (host->mailbox.may_have || host->clients.may_have || due_ms <= now_ms)
         return 0;
-    own_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
-    return backend_ms < own_ms ? backend_ms : own_ms;
+    if (due_ms == NO_DEADLINE)
+        return -1;
+    return due_ms - now_ms < NAP_MAX_MS ? (int) (due_ms - now_ms) : NAP_MAX_MS;
+}
+
+/*
+ * Checking a ZeroMQ socket costs several system calls. So the descriptors select the sockets, and
+ * a turn reads a selected socket until the socket is empty.
+ */
+static void
+await_work(struct host *host)
+{
+    enum { MAILBOX, CLIENTS, STOP, OWN };
+    struct pollfd fds[OWN + WATCHED_MAX] = {
+        [MAILBOX] = { (int) zsock_fd(host->mailbox.socket), POLLIN, 0 },
+        [CLIENTS] = { host->clients.socket ? (int) zsock_fd(host->clients.socket) : -1, POLLIN, 0 },
+        [STOP] = { wakeup_fd(host->stop), POLLIN, 0 },
+    };
+    int count = 0, backend_ms = -1, timeout_ms = nap_ms(host);
+
+    if (host->driven && *host->driven && host->driven_kind->watch)
+        count = host->driven_kind->watch(*host->driven, fds + OWN, WATCHED_MAX, &backend_ms);
+    host->is_driving = count > 0 || backend_ms >= 0;
+    if (backend_ms >= 0 && (timeout_ms < 0 || backend_ms < timeout_ms))
+        timeout_ms = backend_ms;
+    poll(fds, (nfds_t) (OWN + count), timeout_ms);
+    host->mailbox.may_have |= fds[MAILBOX].revents != 0;
+    host->clients.may_have |= fds[CLIENTS].revents != 0;
+    if (fds[STOP].revents)
+        wakeup_clear(host->stop);
+}
+
+static void
+run(void *arg)
+{
+    struct actor *actor = arg;
+    struct host *host = &actor->host;
+
+    prctl(PR_SET_NAME, host->name); /* for top and perf */
+    do {
+        await_work(host);
+        work(host);
+    } while (!host_is_stopping(host) || !may_finish(host));
+    finish(host);
+    mutex_lock(&actor->mutex);
+    actor->has_ended = true;
+    condition_wake(actor->ended);
+    mutex_unlock(&actor->mutex);
 }
 
 /* The handler table and the protocol must agree on the receiver of each message. */
@@ -408,19 +390,25 @@ handles_only_its_own(const struct actor_kind *kind)
     return true;
 }
 
-/* Open the state in the owner's thread, and leave all turns to the team. */
+/* Open the state in the owner's thread, and leave all turns to a new thread. */
 static enum outcome
-begin(struct host *host, const void *args, struct report *report)
+begin(struct actor *actor, const void *args, struct report *report)
 {
+    struct host *host = &actor->host;
     enum outcome outcome;
 
+    host->stop = wakeup_new();
+    if (!host->stop)
+        return report_errno(report, errno, "cannot start");
     host->mailbox = (struct ear){ mailbox_open(host->name), true };
     if (!host->mailbox.socket)
         return report_set(report, REFUSED, CAUSE_INTERNAL, "its mailbox is taken");
-    member_watch(host->member, (int) zsock_fd(host->mailbox.socket), SIGNAL_MAILBOX);
     outcome = host->kind->open(host->self, host, args, report);
-    if (outcome != DONE || member_start(host->member, turn, host))
+    if (outcome != DONE)
         return outcome;
+    actor->thread = thread_start(run, actor);
+    if (actor->thread)
+        return DONE;
     host->kind->close(host->self);
     return report_set(report, REFUSED, CAUSE_CONFIG, "the system refuses another thread");
 }
@@ -428,14 +416,15 @@ begin(struct host *host, const void *args, struct report *report)
 static void
 actor_free(struct actor **actor)
 {
-    team_free(&(*actor)->own_team);
+    wakeup_free(&(*actor)->host.stop);
+    condition_free(&(*actor)->ended);
     free((*actor)->host.self);
     free(*actor);
     *actor = NULL;
 }
 
 struct actor *
-actor_start_in(struct team *team, const struct actor_kind *kind, const char *name, const void *args,
+actor_start(const struct actor_kind *kind, const char *name, const void *args,
     struct report *report)
 {
     struct actor *actor = memory_new(sizeof *actor);
@@ -443,20 +432,14 @@ actor_start_in(struct team *team, const struct actor_kind *kind, const char *nam
     struct report why = { CAUSE_NONE, "" };
 
     assert(handles_only_its_own(kind));
-    if (!team || !team_member(team, name))
-        team = actor->own_team = team_new(&name, 1, report);
-    if (!team) {
-        actor_free(&actor);
-        return NULL;
-    }
+    mutex_init(&actor->mutex);
+    actor->ended = condition_new();
     host->kind = kind;
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
-    host->team = team;
-    host->member = team_member(team, name);
     host->wake_ms = NO_DEADLINE;
     host->leave_ms = NO_DEADLINE;
-    if (begin(host, args, &why) != DONE) {
+    if (begin(actor, args, &why) != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         close_sockets(host);
         actor_free(&actor);
@@ -470,6 +453,19 @@ actors_stop_by(uint64_t ms)
     stop_by_ms = ms;
 }
 
+static bool
+await_end(struct actor *actor, uint64_t until_ms)
+{
+    bool has_ended;
+
+    mutex_lock(&actor->mutex);
+    while (!actor->has_ended && clock_ms() < until_ms)
+        condition_wait(actor->ended, &actor->mutex, until_ms);
+    has_ended = actor->has_ended;
+    mutex_unlock(&actor->mutex);
+    return has_ended;
+}
+
 bool
 actor_stop_by(struct actor **actor, uint64_t ms)
 {
@@ -479,10 +475,11 @@ actor_stop_by(struct actor **actor, uint64_t ms)
         return true;
     if (!host_is_stopping(host)) {
         host->leave_ms = clock_ms() + LAST_MS;
-        member_wake(host->member);
+        wakeup_set(host->stop);
     }
-    if (!member_await_end(host->member, ms))
+    if (!await_end(*actor, ms))
         return false;
+    thread_join(&(*actor)->thread);
     actor_free(actor);
     return true;
 }

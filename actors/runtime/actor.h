@@ -17,7 +17,7 @@
  * a socket. The loop drains the mailbox (up to a limit), then calls settled() once. Use settled()
  * for work that serves many messages, such as one fsync.
  *
- * One batch is a turn. An actor has its own thread, or shares the threads of a team (team.h).
+ * One batch is a turn. Each actor has its own thread.
  *
  * A client is a peer that is connected to the actor's listening socket.
  */
@@ -28,7 +28,6 @@
 
 struct actor; /* the owner's handle of a running actor */
 struct host;  /* the actor's handle of the loop */
-struct team;  /* actors that share threads */
 
 struct handler {
     enum message_tag tag;
@@ -83,26 +82,11 @@ void host_welcome(struct host *, const struct envelope *);
 void host_allow(struct host *, size_t connections_max); /* change the limit */
 
 /*
- * Messages between the named actors need no socket, and usually no other thread. NULL, with a
- * report: no descriptors. Free the team after the end of these actors.
+ * Open an actor with the mailbox `name`, and start its thread. On failure, returns NULL and a
+ * report. `args` must stay valid only during the call.
  */
-struct team *team_new(const char *const *names, size_t count, struct report *);
-void team_free(struct team **);
-
-/*
- * Open an actor with the mailbox `name`, and start the actor: in the team if the team has this
- * name, else in a thread of its own. On failure, returns NULL and a report. `args` must stay valid
- * only during the call.
- */
-struct actor *actor_start_in(struct team *, const struct actor_kind *, const char *name,
-    const void *args, struct report *);
-
-static inline struct actor *
-actor_start(const struct actor_kind *kind, const char *name, const void *args,
-    struct report *report)
-{
-    return actor_start_in(NULL, kind, name, args, report);
-}
+struct actor *actor_start(const struct actor_kind *, const char *name, const void *args,
+    struct report *);
 
 /*
  * Stop the actor, wait for its end, and clear the caller's pointer. The actor still handles the

@@ -4,7 +4,6 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/openviking/state.h"
 #include "actors/prover/proxy.h"
-#include "backends/tiered/tiered.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/places/identity.h"
@@ -51,8 +50,7 @@ open_primary(struct exporting *self, struct report *report)
         return refuse_unfinished(report);
     self->shape = place.shape;
     backend_args_of(conf, &conf->primary, &args);
-    args.wraps = backend_kind_of(conf, &conf->primary);
-    return metafile_open(&self->primary, tiered_kind(args.wraps), &args, report);
+    return metafile_open(&self->primary, backend_kind_of(conf, &conf->primary), &args, report);
 }
 
 static enum outcome
@@ -77,7 +75,7 @@ count_redirected(void *context, const struct catalog_redirected *redirected)
     struct exporting *self = context;
 
     self->last_kept = redirected->content_id;
-    if (redirected->is_stub && self->redirected++ < EXPORT_NAMES_MAX)
+    if (redirected->is_released && self->redirected++ < EXPORT_NAMES_MAX)
         export_print_file(redirected->path, "is redirected");
 }
 

@@ -289,7 +289,7 @@ no_path_escapes(void)
 
     yard_begin(&yard);
     for (int i = 0; i < paths; i++) {
-        const enum change_kind kind = (enum change_kind) draw(&seed, STUB);
+        const enum change_kind kind = (enum change_kind) draw(&seed, CHANGE_KINDS);
 
         if (i % 200 == 0) {
             make_clear(scene, "/");

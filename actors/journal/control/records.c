@@ -51,7 +51,7 @@ record_of(struct journal *self, const char *path, uint64_t size, struct catalog_
     record.recorded = catalog_row_get(self->catalog, path, version) && version->kind != MKDIR;
     if (!record.recorded)
         *version = (struct catalog_row){ .path = path, .size = size };
-    if (catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub) {
+    if (catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_released) {
         record.content_id = redirected.content_id;
         record.keepers = journal_targets(self, redirected.keepers);
         version->size = redirected.size;
@@ -174,8 +174,6 @@ records_check(struct journal *self, const struct op *op, bool is_lost, struct re
         LOG(WARN, "repairing", "path=%s", log_quote(op->path));
         return DONE;
     }
-    if (op->stage)
-        journal_keep_stage(self, journal_done_seq(self), op->stage);
     return report_set(report, REFUSED, CAUSE_CONFLICT,
         "The content differs from the record: %.400s", op->path);
 }

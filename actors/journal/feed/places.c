@@ -454,7 +454,7 @@ feed_assign(struct journal *self, unsigned b)
             .assign = { .session = feed->assignment,
                 .name = view_of(backup->name),
                 .receives = backup->receives,
-                .careless = self->primary.is_careless,
+                .careless = self->primary.args.is_careless,
                 .guard = bytes_view(&guard),
                 .mixed = self->conf->keys && self->conf->allows_plain,
                 .marker = { marker,

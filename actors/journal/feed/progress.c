@@ -177,8 +177,7 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
     struct catalog_row row;
 
     if (m->kind == RESULT_TASK)
-        offload_answered(self, 1 + b,
-            &(struct message_applied){ m->position, m->outcome, m->cause, m->reason });
+        offload_answered(self, 1 + b, m);
     else if (m->kind == RESULT_EXTRA_FILE || m->kind == RESULT_EXTRA_DIRECTORY)
         extras_found(self, b, path, m->size, m->kind == RESULT_EXTRA_DIRECTORY);
     else if (m->kind == RESULT_LISTED)

@@ -14,8 +14,8 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/place/place.h"
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
 #include "base/memory.h"
 
 void
@@ -43,23 +43,23 @@ find_garbage(void *context, uint64_t content_id, struct view keepers)
     sweep->sets[sweep->count++] = journal_targets(sweep->journal, keepers);
 }
 
-void
-garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
+/* The file may have returned, or may be another file by now. */
+static enum outcome
+remove_remainder(struct journal *self, struct step *step)
 {
-    offload_task_send(self, TIDYING, path,
-        &(struct message_apply){ .kind = REMOVE, .content_id = content_id, .inlined = true }, NULL)
-        ->content_id = content_id;
+    struct catalog_redirected redirected;
+
+    if (!catalog_redirected_get(self->catalog, step->path, &redirected) ||
+        !redirected.is_released || redirected.content_id != step->content_id)
+        return DONE;
+    return step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
 }
 
 void
-on_left(void *arg, struct envelope *envelope)
+garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
 {
-    const struct message_left *m = &envelope_message(envelope)->left;
-    char *path = view_dup(m->path);
-
-    if (m->content_id != 0) /* with 0, the file itself would be removed */
-        garbage_tidy(arg, path, m->content_id);
-    free(path);
+    offload_task_start(self, TIDYING,
+        (struct step){ .run = remove_remainder, .path = path, .content_id = content_id });
 }
 
 /* Remove content that was recalled before a crash, if the file is a stub again. */
@@ -69,7 +69,7 @@ tidy(void *context, const struct catalog_redirected *redirected)
     struct journal *self = context;
 
     self->offload.tidy_after = redirected->content_id;
-    if (redirected->is_stub)
+    if (redirected->is_released)
         garbage_tidy(self, redirected->path, redirected->content_id);
 }
 
@@ -236,7 +236,7 @@ keep_others(void *context, uint64_t content_id, struct view keepers)
 
 void
 garbage_cleaned(struct journal *self, const struct offload_task *task,
-    const struct message_applied *m)
+    const struct message_result *m)
 {
     struct remaining remaining = { .content_id = task->content_id,
         .without = UINT64_C(1) << task->backup,

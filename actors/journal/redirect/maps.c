@@ -17,7 +17,6 @@
 #include "actors/journal/journal_internal.h"
 
 #include "actors/openviking/redirectmap.h"
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -139,24 +138,12 @@ maps_committed(struct journal *self)
     }
 }
 
-void
-map_noted(struct journal *self, const char *path, enum outcome outcome)
-{
-    char *directory = view_dup(path_parent(view_of(path)));
-
-    if (outcome == DONE)
-        set_state(self->catalog, directory, MAP_IS_CURRENT);
-    else
-        map_write_later(self, directory);
-    free(directory);
-}
-
 static void
 make_old(void *context, const struct catalog_redirected *redirected)
 {
     char *directory;
 
-    if (!redirected->is_stub)
+    if (!redirected->is_released)
         return;
     directory = view_dup(path_parent(view_of(redirected->path)));
     set_state(context, directory, MAP_IS_OLD);
@@ -246,26 +233,38 @@ draw(struct journal *self, const char *directory)
 
 /* ---- writing a map ------------------------------------------------------------------------ */
 
+/* A PUT would remove another program's file in the place of the directory. */
+static enum outcome
+store_map(struct journal *self, struct step *step)
+{
+    char *directory = view_dup(path_parent(view_of(step->path)));
+    enum outcome outcome = step->text ? step_look(step, directory) : DONE;
+
+    if (!step->text)
+        outcome = step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
+    else if (outcome == DONE ? step->entry.is_directory : step->report.cause == CAUSE_NOT_FOUND)
+        outcome = step_change(step,
+            (struct change){ .kind = PUT,
+                .path = step->path,
+                .size = strlen(step->text),
+                .mode = 0644 },
+            step->text);
+    if (outcome == DONE || is_absent(outcome, &step->report))
+        set_state(self->catalog, directory, MAP_IS_CURRENT);
+    else
+        map_write_later(self, directory);
+    free(directory);
+    return outcome;
+}
+
 static void
 write_map(struct journal *self, const char *directory)
 {
     char *path = memory_print("%s/%s", directory[1] ? directory : "", MAP_NAME);
-    char *text = draw(self, directory);
-    size_t length = text ? strlen(text) : 0;
-    struct body body;
 
-    body_init(&body);
-    if (text)
-        body_wrap(&body, text, length);
     if (strlen(path) <= PATH_BYTES_MAX)
-        offload_note(self, path,
-            &(struct message_apply){ .kind = text ? APPLY_NOTE : REMOVE,
-                .size = length,
-                .mode = 0644,
-                .inlined = true },
-            &body);
-    else
-        body_clear(&body);
+        primary_start(self,
+            (struct step){ .run = store_map, .path = path, .text = draw(self, directory) });
     free(path);
 }
 
@@ -288,9 +287,6 @@ is_taken_away(const struct journal *self, const char *directory)
     for (op = self->ops; op; op = op->hh.next)
         if (takes_away(op, directory))
             return true;
-    DL_FOREACH(self->offload.later, op)
-    if (op->request == 0 && takes_away(op, directory))
-        return true;
     return false;
 }
 

@@ -2,7 +2,7 @@
  * migrate - migrate existing files to match the current policies.
  *
  * After a reload, a file stays in place until its next write. On request, the journal checks every
- * file of the primary, page by page. One walk of the tree is a "pass".
+ * file of the catalog, page by page. One walk of the rows is a "pass".
  *
  *     wanted                    found                     action
  *     ----------------------    ----------------------    -------------------------------------
@@ -18,15 +18,14 @@
  * (the "wish") is durable, too, until a pass finds nothing wrong. Recalled content is not in the
  * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
- * A directory that may not be listed does not block the migration. The answer to the client reports
- * the directory, and the next start tries again. A file that another program has edited stays as
+ * A file that the server may not look at does not block the migration. The answer to the client reports
+ * the file, and the next start tries again. A file that another program has edited stays as
  * it is, with all its copies, and the answer says so.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
 
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -41,7 +40,6 @@ enum {
     RECALLS_MAX = 64,           /* in progress; more recalls delay the next page */
     BACKOFF_MIN_MS = 100,       /* delay before the next pass; grows each time */
     BACKOFF_MAX_MS = 10 * 60 * 1000,
-    DOUBLINGS = 6, /* of the delay before a failed page is requested again */
 };
 
 #define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
@@ -94,7 +92,6 @@ migrate_open(struct journal *self)
 void
 migrate_close(struct journal *self)
 {
-    free(self->migration.after);
     free(self->migration.closed_last);
 }
 
@@ -115,7 +112,7 @@ send_answer(struct journal *self, uint64_t request)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%" PRIu64
             " files and copies were not in their places, and are now; but the server may "
-            "not list %" PRIu64 " directories, the last one is %s",
+            "not look at %" PRIu64 " files, the last one is %s",
             migration->moved, migration->closed,
             path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
     host_post(self->host, "router",
@@ -214,13 +211,13 @@ migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
 }
 
 static void
-redirect(struct journal *self, const char *path, const struct message_place *place)
+redirect(struct journal *self, const char *path, const struct entry *entry)
 {
     struct catalog_redirected redirected;
 
     note_wrong(self);
     if (!catalog_redirected_get(self->catalog, path, &redirected) || !redirected.is_open)
-        migrate_redirect(self, path, place->size, place->mtime_ns, (uint32_t) place->mode);
+        migrate_redirect(self, path, entry->size, entry->mtime_ns, entry->mode);
 }
 
 /* Write the file again with the current settings, from the keepers or from the primary. */
@@ -278,7 +275,7 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
     struct catalog_redirected redirected;
     char ids[4 * BACKUPS_MAX];
 
-    if (self->offload.later || !catalog_redirected_get(self->catalog, task->path, &redirected) ||
+    if (!catalog_redirected_get(self->catalog, task->path, &redirected) ||
         redirected.content_id != task->content_id ||
         !plan_redirect(self->conf, task->path, redirected.size, &targets))
         return;
@@ -293,7 +290,7 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
 /* The proof of a keeper that stays, or of a primary's file with another size or time. */
 void
 migrate_proved(struct journal *self, const struct offload_task *task,
-    const struct message_applied *m)
+    const struct message_result *m)
 {
     self->migration.checks--;
     if (task->store > 0 && m->outcome == DONE)
@@ -330,17 +327,23 @@ check_keepers(struct journal *self, const struct catalog_redirected *redirected)
     }
 }
 
+static enum outcome
+wrap_key_again(struct journal *self, struct step *step)
+{
+    return self->primary.kind->renew(step->place.backend, step->place.fiber, step->path, step->path,
+        &step->report);
+}
+
 static void
 renew_key(struct journal *self, const char *path)
 {
-    offload_task_send(self, CHECKING, path,
-        &(struct message_apply){ .kind = APPLY_RENEW, .inlined = true }, NULL);
+    offload_task_start(self, CHECKING, (struct step){ .run = wrap_key_again, .path = path });
     self->migration.checks++;
 }
 
 void
 migrate_checked(struct journal *self, const struct offload_task *task,
-    const struct message_applied *m)
+    const struct message_result *m)
 {
     self->migration.checks--;
     if (m->outcome == RETRY)
@@ -352,30 +355,23 @@ migrate_checked(struct journal *self, const struct offload_task *task,
 /* ---- the whole tree ------------------------------------------------------------------------ */
 
 static void
-look_at_file(struct journal *self, const char *path, const struct message_place *place)
+look_at_released(struct journal *self, struct catalog_redirected *redirected)
 {
-    const struct conf_targets *targets;
-    bool is_redirected = plan_redirect(self->conf, path, place->size, &targets);
-    struct catalog_redirected redirected;
-    bool is_stub = catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub;
-
-    if (is_stub && has_old_forms(self))
-        map_changes(self, path); /* rewrite the map, so it needs no retired key */
-    if (is_stub && is_redirected && self->conf->keys)
-        check_keepers(self, &redirected);
-    if (is_stub && is_redirected)
-        change_keepers(self, &redirected, targets->set);
-    else if (is_stub)
-        write_again(self, path);
-    else if (is_redirected)
-        redirect(self, path, place);
-    else if (place->odd)
-        renew_key(self, path);
+    if (has_old_forms(self))
+        map_changes(self, redirected->path); /* rewrite the map, so it needs no retired key */
+    if (plan_placement(self->conf, redirected->path, redirected->size, true, true) ==
+        CONTENT_RETURNS) {
+        write_again(self, redirected->path);
+        return;
+    }
+    if (self->conf->keys)
+        check_keepers(self, redirected);
+    change_keepers(self, redirected, plan_keepers(self->conf, redirected->path, redirected->size));
 }
 
 /* True if the file is not the recorded version. Copies of the recorded version must stay. */
 static bool
-is_edited(struct journal *self, const char *path, const struct message_place *place)
+is_edited(struct journal *self, const char *path, const struct entry *entry)
 {
     struct fingerprint recorded;
     struct catalog_row row;
@@ -383,7 +379,7 @@ is_edited(struct journal *self, const char *path, const struct message_place *pl
     catalog_row_get(self->catalog, path, &row);
     recorded = row_fingerprint(&row);
     if (!fingerprint_is_known(&recorded) ||
-        fingerprint_fits(&recorded, place->size, place->mtime_ns))
+        fingerprint_fits(&recorded, entry->size, entry->mtime_ns))
         return false;
     if (row.seq > self->migration.since || journal_is_changing(self, path))
         self->migration.is_right = false; /* the walk may be older than a client's change */
@@ -393,60 +389,80 @@ is_edited(struct journal *self, const char *path, const struct message_place *pl
 }
 
 static void
-look_at(struct journal *self, const struct message_place *place)
+look_at_stored(struct journal *self, const char *path, const struct entry *entry)
 {
-    char *path = view_dup(place->path);
-    const bool stays = is_edited(self, path, place);
-
-    if (!place->is_directory && !stays)
-        look_at_file(self, path, place);
-    free(path);
+    if (entry->is_directory || is_edited(self, path, entry))
+        return;
+    if (plan_placement(self->conf, path, entry->size, false, false) != CONTENT_STAYS)
+        redirect(self, path, entry);
+    else if (entry->is_odd)
+        renew_key(self, path);
 }
 
-/* A page may repeat the last directory of the previous page. */
 static void
-note_closed(struct journal *self, const struct message_unlisted *closed)
+note_closed(struct migration *self, const char *path)
 {
-    struct migration *migration = &self->migration;
-
-    if (migration->closed > 0 && view_is(closed->path, migration->closed_last))
-        return;
-    free(migration->closed_last);
-    migration->closed_last = view_dup(closed->path);
-    migration->closed++;
-    if (migration->backoff_ms == 0) /* log only in the first pass */
-        LOG(WARN, "not_arranged", "path=%s", log_quote(migration->closed_last));
+    free(self->closed_last);
+    self->closed_last = view_dup(view_of(path));
+    if (self->closed++ == 0 && self->backoff_ms == 0) /* log only in the first pass */
+        LOG(WARN, "not_arranged", "path=%s", log_quote(path));
 }
 
-void
-on_walked(void *arg, struct envelope *envelope)
+static enum outcome
+look_closely(struct journal *self, struct step *step)
 {
-    const struct message_walked *m = &envelope_message(envelope)->walked;
-    struct view places = body_view(envelope_body(envelope));
-    struct journal *self = arg;
-    struct migration *migration = &self->migration;
-    struct message message;
+    struct lookup lookup = { .path = step->path, .wants_odd = true };
+    const enum outcome outcome = blocking_lookup(step->place, &lookup, &step->report);
 
-    if (!migration->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
-        return; /* the request came before a reload */
-    migration->is_asked = false;
-    if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
-        if (migration->failures == 0)
-            LOG(WARN, "arranging_waits", "reason=%.*s", VIEW(m->reason));
-        migration->due_ms = clock_ms() + (BACKOFF_MIN_MS << migration->failures);
-        migration->failures += migration->failures < DOUBLINGS;
+    (void) self;
+    step->entry = lookup.entry;
+    return outcome;
+}
+
+static void
+on_looked(struct journal *self, struct step *step)
+{
+    struct catalog_redirected redirected;
+
+    if (step->number != self->epoch)
+        return; /* the step began before a reload */
+    self->migration.checks--;
+    if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
+        look_at_released(self, &redirected);
+    else if (step->outcome == DONE)
+        look_at_stored(self, step->path, &step->entry);
+    else if (step->report.cause == CAUSE_PERMISSION_DENIED)
+        note_closed(&self->migration, step->path);
+    else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
+        self->migration.is_right = false;
+}
+
+static void
+look_at_row(void *journal, const struct catalog_row *row)
+{
+    struct journal *self = journal;
+
+    strcpy(self->migration.after, row->path);
+    if (row->kind == MKDIR)
         return;
-    }
-    migration->failures = 0;
-    while (message_next(&places, &message)) {
-        if (message.tag == PLACE)
-            look_at(self, &message.place);
-        else if (message.tag == UNLISTED)
-            note_closed(self, &message.unlisted);
-    }
-    free(migration->after);
-    migration->after = m->more ? view_dup(m->next) : NULL;
-    migration->is_through = !m->more;
+    self->migration.checks++;
+    primary_start(self,
+        (struct step){ .run = look_closely,
+            .ended = on_looked,
+            .path = row->path,
+            .number = self->epoch });
+}
+
+static void
+look_at_page(struct journal *self)
+{
+    const size_t limit = 1 + CHECKS_MAX / (self->backup_count + 1);
+    struct migration *migration = &self->migration;
+
+    migration->is_through =
+        catalog_rows(self->catalog, "/", migration->after, limit, look_at_row, self) < limit;
+    if (migration->is_through)
+        migration->after[0] = '\0';
 }
 
 /* End a pass. If the pass found nothing wrong, a checkpoint is due; otherwise repeat. */
@@ -545,9 +561,8 @@ migrate_work(struct journal *self)
 {
     struct migration *migration = &self->migration;
 
-    if (!migration->is_on || migration->is_asked || migration->checks > 0 ||
-        self->offload.recalls >= RECALLS_MAX || self->redo || self->is_broken ||
-        self->is_finishing || self->offload.later)
+    if (!migration->is_on || migration->checks > 0 || self->offload.recalls >= RECALLS_MAX ||
+        self->redo || self->is_broken || self->is_finishing)
         return UINT64_MAX;
     if (migration->request > 0)
         return UINT64_MAX; /* the wish must be durable first */
@@ -563,16 +578,6 @@ migrate_work(struct journal *self)
         return UINT64_MAX;
     if (clock_ms() < migration->due_ms)
         return migration->due_ms;
-    migration->is_asked = true;
-    host_post(self->host, "reader",
-        &(struct message){
-            .tag = WALK,
-            .walk = { .ticket = OWN_ATTEMPT | self->epoch,
-                .path = view_of("/"),
-                .after = view_of(migration->after ? migration->after : ""),
-                .limit = 1 + CHECKS_MAX / (self->backup_count + 1),
-                .exact = true },
-        },
-        NULL);
-    return UINT64_MAX;
+    look_at_page(self);
+    return clock_ms();
 }

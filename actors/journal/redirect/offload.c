@@ -9,7 +9,7 @@
  *       │
  *     OFFLOAD    the router waits until no client changes the file
  *       │
- *     STUB       is logged like any change; the primary removes the content
+ *     RELEASE       is logged like any change; the primary removes the content
  *       │
  *     RECALL     a change needs the file: the content comes back, and leaves again
  *                  if the file stays unchanged
@@ -25,7 +25,6 @@
 #include "actors/journal/redirect/offload_internal.h"
 
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -48,13 +47,6 @@ offload_soon(struct journal *self)
     self->offload.backoff_ms = 0;
 }
 
-void
-offload_note(struct journal *self, const char *path, const struct message_apply *apply,
-    struct body *take_body)
-{
-    offload_task_send(self, NOTING, path, apply, take_body);
-}
-
 static void
 ask_router(struct journal *self, const char *path, uint64_t content_id)
 {
@@ -75,7 +67,7 @@ release(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct fingerprint wanted = redirected_wanted(self, redirected);
 
-    if (!redirected->is_stub && fingerprint_is_known(&wanted) &&
+    if (!redirected->is_released && fingerprint_is_known(&wanted) &&
         !offload_task_find(self, redirected->content_id) &&
         !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
         !journal_is_changing(self, redirected->path))
@@ -149,7 +141,7 @@ note_keeper(struct journal *self, const struct offload_task *task)
         (struct view){ keepers, add_keeper(self, &redirected, task->backup, keepers) };
     redirected.is_open = true;
     catalog_redirected_put(self->catalog, &redirected, &report);
-    if (redirected.is_stub)
+    if (redirected.is_released)
         map_changes(self, task->path);
 }
 
@@ -157,12 +149,11 @@ note_keeper(struct journal *self, const struct offload_task *task)
 static bool
 is_taken_over(const struct catalog_redirected *redirected)
 {
-    return redirected->is_stub && redirected->keepers.length == 0;
+    return redirected->is_released && redirected->keepers.length == 0;
 }
 
 static void
-keeping_ended(struct journal *self, const struct offload_task *task,
-    const struct message_applied *m)
+keeping_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)
 {
     struct catalog_redirected redirected;
 
@@ -238,7 +229,7 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
     const bool is_file =
         catalog_row_get(self->catalog, redirected->path, &row) && row.kind != MKDIR;
 
-    if (!row.is_doubted && !redirected->is_stub &&
+    if (!row.is_doubted && !redirected->is_released &&
         (!is_file || content_hash_view(row.hash).length > 0))
         forget_row(self, redirected);
 }
@@ -247,22 +238,22 @@ static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct fingerprint version = redirected_wanted(self, redirected);
-    const struct conf_targets *targets;
-    uint64_t keepers = journal_targets(self, redirected->keepers), wanted;
+    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    const uint64_t wanted = is_taken_over(redirected)
+        ? UINT64_MAX
+        : plan_keepers(self->conf, redirected->path, redirected->size);
+    const enum placement placement = plan_placement(self->conf, redirected->path, redirected->size,
+        keepers != 0, redirected->is_released);
 
     if (!fingerprint_is_known(&version) && !is_taken_over(redirected)) {
         await_hash(self, redirected);
         return;
     }
-    wanted =
-        plan_redirect(self->conf, redirected->path, redirected->size, &targets) ? targets->set : 0;
-    if (is_taken_over(redirected))
-        wanted = UINT64_MAX;
     if (wanted & ~keepers)
         ask_missing(self, redirected, wanted & ~keepers);
-    if (!redirected->is_stub && wanted && keepers)
+    if (placement == CONTENT_LEAVES)
         release(self, redirected);
-    else if (!redirected->is_stub && !wanted)
+    else if (placement == CONTENT_STAYS)
         forget_row(self, redirected);
     else if (!(wanted & ~keepers)) /* all targets are keepers */
         close_row(self, redirected);
@@ -329,7 +320,7 @@ offload_change_disk(struct journal *self, unsigned backup)
             after = row->redirected.content_id;
             row->redirected.is_open = true;
             catalog_redirected_put(self->catalog, &row->redirected, &report);
-            if (row->redirected.is_stub &&
+            if (row->redirected.is_released &&
                 catalog_is_keeper(row->redirected.keepers, self->ids[backup]))
                 map_changes(self, row->path);
             free(row);
@@ -360,10 +351,8 @@ note_mended(struct journal *self, const char *path)
 {
     struct catalog_row row;
 
-    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position) {
-        row.position = 0;
-        catalog_row_put(self->catalog, &row);
-    }
+    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
+        rows_renew(self, row);
     for (unsigned b = 0; b < self->backup_count; b++) {
         catalog_held_delete(self->catalog, self->ids[b], path);
         feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
@@ -372,81 +361,49 @@ note_mended(struct journal *self, const char *path)
     journal_touch(self);
 }
 
-/* The store fetches the content. */
-static struct offload_task *
-send_recall(struct journal *self, const char *path, bool is_stub, bool is_damaged)
-{
-    struct fingerprint wanted;
-    struct catalog_row row;
-
-    catalog_row_get(self->catalog, path, &row);
-    wanted = row_fingerprint(&row);
-    return offload_task_send(self, RECALLING, path,
-        &(struct message_apply){ .kind = is_stub ? PUT : APPLY_MEND,
-            .compares = !is_stub && is_damaged,
-            .wanted_seq = row.seq,
-            .mode = row.mode,
-            .attributes = row.attributes,
-            .wanted = fingerprint_view(&wanted) },
-        NULL);
-}
-
 void
 offload_recall(struct journal *self, const struct op *op)
 {
     struct catalog_redirected redirected;
-    const bool is_stub =
-        catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_stub;
+    const bool is_released =
+        catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_released;
     struct offload_task *task;
 
-    if (!is_stub && !op->rewrites) {
+    if (!is_released && !op->rewrites) {
         send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
-    for (unsigned b = 0; b < self->backup_count && is_stub && op->is_damaged; b++)
+    for (unsigned b = 0; b < self->backup_count && is_released && op->is_damaged; b++)
         if (catalog_is_keeper(redirected.keepers, self->ids[b]) && self->feeds[b].session.is_open)
             offload_task_prove(self, SETTING_ASIDE, b + 1, op->path, redirected.content_id);
-    task = send_recall(self, op->path, is_stub, op->is_damaged);
+    task = offload_task_start(self, RECALLING,
+        (struct step){ .run = is_released ? step_recall
+                : op->is_damaged          ? step_mend
+                                          : step_rewrite,
+            .path = op->path,
+            .is_long = true,
+            .content_id = is_released ? redirected.content_id : 0 });
     self->offload.recalls++;
     task->request = op->request;
-    task->content_id = is_stub ? redirected.content_id : 0;
     task->rewrites = op->rewrites;
     task->is_mend = op->is_damaged;
 }
 
 /*
- * A recall is not logged. A crash before the next checkpoint brings back the stub, and the keepers
- * still have the content. But that checkpoint may already be in progress. So the catalog is updated
- * only after the content is durable on the primary.
+ * A recall is not logged. After a crash before the next checkpoint, the file is released again, and
+ * the keepers still have the content.
  */
-static bool
-recalling_applied(struct journal *self, const struct offload_task *task,
-    const struct message_applied *m)
+static void
+recall_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)
 {
-    if (m->outcome != DONE) {
-        self->offload.recalls--;
-        send_recalled(self, task->request, m->outcome, m->cause, m->reason);
-        return false;
-    }
-    host_post(self->host, "store/0",
-        &(struct message){ .tag = FLUSH, .flush = { .ticket = task->number } }, NULL);
-    return true;
-}
-
-void
-offload_flushed(struct journal *self, const struct message_flushed *m)
-{
-    struct offload_task *task = offload_task_find(self, m->ticket);
     struct catalog_redirected redirected;
     struct report report;
 
-    if (!task)
-        return;
     self->offload.recalls--;
     journal_touch(self); /* the next checkpoint makes the row durable */
     if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&
         redirected.content_id == task->content_id) {
-        redirected.is_stub = false;
+        redirected.is_released = false;
         redirected.is_open = true;
         catalog_redirected_put(self->catalog, &redirected, &report);
         map_loses(self, task->path);
@@ -459,15 +416,13 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
     if (task->is_mend && m->outcome == DONE)
         note_mended(self, task->path);
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
-    offload_task_end(self, task);
-    offload_soon(self);
 }
 
 /* ---- results and scheduling ----------------------------------------------------------------- */
 
 /* Back off, so that a failing backup is not asked again in a tight loop. */
 static void
-task_failed(struct journal *self, const struct offload_task *task, const struct message_applied *m)
+task_failed(struct journal *self, const struct offload_task *task, const struct message_result *m)
 {
     unsigned backup = (unsigned) task->store - 1;
 
@@ -478,10 +433,10 @@ task_failed(struct journal *self, const struct offload_task *task, const struct 
 }
 
 bool
-offload_answered(struct journal *self, uint64_t store, const struct message_applied *m)
+offload_answered(struct journal *self, uint64_t store, const struct message_result *m)
 {
     struct offload_task *task =
-        m->attempt & OWN_ATTEMPT ? offload_task_find(self, m->attempt) : NULL;
+        m->position & OWN_NUMBER ? offload_task_find(self, m->position) : NULL;
 
     if (!task || task->store != store)
         return false;
@@ -490,16 +445,12 @@ offload_answered(struct journal *self, uint64_t store, const struct message_appl
     switch (task->kind) {
     case KEEPING: keeping_ended(self, task, m); break;
     case CLEANING: garbage_cleaned(self, task, m); break;
-    case RECALLING:
-        if (recalling_applied(self, task, m))
-            return true;
-        break;
+    case RECALLING: recall_ended(self, task, m); break;
     case SWEEPING:
         if (m->outcome != DONE)
             self->offload.swept &= ~(UINT64_C(1) << (task->store - 1));
         break;
     case CHECKING: migrate_checked(self, task, m); break;
-    case NOTING: map_noted(self, task->path, m->outcome); break;
     case TIDYING:
         if (m->outcome == RETRY) {
             task->until_ms = clock_ms() + TIDY_AGAIN_MS;
@@ -531,7 +482,7 @@ offload_work(struct journal *self)
     struct offload *offload = &self->offload;
     bool has_more;
 
-    if (self->redo || self->is_broken || self->is_finishing || !offload->are_used || offload->later)
+    if (self->redo || self->is_broken || self->is_finishing || !offload->are_used)
         return UINT64_MAX;
     if (clock_ms() < offload->due_ms)
         return offload->due_ms;

@@ -24,7 +24,6 @@ enum offload_task_kind {
     SWEEPING,
     TIDYING,
     RECALLING,
-    NOTING,
     ASKED,
     CHECKING,
     PRUNING,       /* a file that is held or set aside */
@@ -53,9 +52,8 @@ struct offload_task *offload_task_new(struct journal *, enum offload_task_kind, 
 struct offload_task *offload_task_find(struct journal *, uint64_t number); /* or NULL */
 void offload_task_end(struct journal *, struct offload_task *);
 void offload_tasks_expire(struct journal *); /* tasks that have reached until_ms */
-/* Send an APPLY to the primary's store. The APPLY may have a path of its own. */
-struct offload_task *offload_task_send(struct journal *, enum offload_task_kind, const char *path,
-    const struct message_apply *, struct body *take_body);
+/* Start a step on the primary. The step needs no `number` and no `ended`. */
+struct offload_task *offload_task_start(struct journal *, enum offload_task_kind, struct step);
 /* Send a TASK to a backup whose place is open. */
 void offload_task_order(struct journal *, enum offload_task_kind, unsigned backup, enum task_kind,
     const struct catalog_row *, uint64_t content_id);
@@ -71,9 +69,7 @@ bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, u
 
 /* garbage.c */
 void garbage_clean(struct journal *, unsigned backup, uint64_t content_id);
-void garbage_cleaned(struct journal *, const struct offload_task *, const struct message_applied *);
-/* Remove the primary's content under a stub. Retries as often as necessary. */
-void garbage_tidy(struct journal *, const char *path, uint64_t content_id);
+void garbage_cleaned(struct journal *, const struct offload_task *, const struct message_result *);
 /* True if the primary has content under a stub, or if the check after the start is not complete. */
 bool garbage_lies(const struct journal *);
 /* Process one batch of the garbage in the catalog. True if more remains. */
@@ -85,8 +81,8 @@ void garbage_sweep(struct journal *);
 /* Start to offload a file from the primary, without a change of the file. */
 void migrate_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
-void migrate_proved(struct journal *, const struct offload_task *, const struct message_applied *);
-void migrate_checked(struct journal *, const struct offload_task *, const struct message_applied *);
+void migrate_proved(struct journal *, const struct offload_task *, const struct message_result *);
+void migrate_checked(struct journal *, const struct offload_task *, const struct message_result *);
 
 /* The recorded version of the content. Unknown if the row has no hash, or is of another version. */
 struct fingerprint redirected_wanted(struct journal *, const struct catalog_redirected *);

@@ -1,14 +1,14 @@
 /*
  * redirected - the journal's records of redirected files.
  *
- * A redirected file has a row in the catalog's table `away`. Backups (the "keepers") store
+ * A redirected file has a row in the catalog's table `redirected`. Backups (the "keepers") store
  * the content, and the primary has only a stub.
  *
  *     change of the path               effect on the row
  *     -----------------------------    ------------------------------------------------
  *     PUT, or RENAME to the path,      new row: the content is on the primary, and
  *       if a policy redirects it         offload.c will move it
- *     STUB                             the primary has only a stub
+ *     RELEASE                             the primary has only a stub
  *     RENAME of a stub or directory    the row moves; the content stays in place
  *     any other change                 the row is deleted
  *
@@ -18,10 +18,8 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/place/place.h"
 #include "actors/policy/plan.h"
-#include "actors/store/store.h"
-#include "backends/encrypted/encrypted.h"
-#include "backends/tiered/tiered.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -69,29 +67,6 @@ content_id_generate(struct journal *self)
     return self->offload.generated_id;
 }
 
-/* ---- attributes ----------------------------------------------------------------------- */
-
-void
-redirected_open_attributes(const struct journal *self, const char *path, struct view text,
-    struct attributes *plain)
-{
-    attributes_fill(plain, text);
-    if (self->primary.encrypted.keys)
-        attributes_decrypt(self->primary.encrypted.keys, path, plain);
-}
-
-void
-redirected_note_attributes(struct journal *self, const char *path, uint64_t content_id,
-    struct view text)
-{
-    struct attributes attributes;
-
-    redirected_open_attributes(self, path, text, &attributes);
-    if (is_encrypting(&self->primary.encrypted))
-        attributes_encrypt(self->primary.encrypted.keys, path, &attributes);
-    catalog_attributes_put(self->catalog, content_id, attributes_view(&attributes));
-}
-
 /* ---- following the primary's changes ------------------------------------------------ */
 
 /* If the catalog fails here, the next checkpoint fails and reports the cause. */
@@ -112,7 +87,7 @@ forget(struct journal *self, const char *path, bool is_tree)
     struct catalog_redirected redirected;
     bool is_known = catalog_redirected_get(self->catalog, path, &redirected);
 
-    if (is_known && redirected.is_stub)
+    if (is_known && redirected.is_released)
         map_changes(self, path);
     if (is_known || is_tree)
         catalog_redirected_forget(self->catalog, path);
@@ -122,10 +97,9 @@ forget(struct journal *self, const char *path, bool is_tree)
 static void
 note_content(struct journal *self, const char *path, const struct op *op)
 {
-    const struct conf_targets *targets;
 
     forget(self, path, false);
-    if (!plan_redirect(self->conf, path, op->size, &targets))
+    if (!plan_keepers(self->conf, path, op->size))
         return;
     put(self,
         &(struct catalog_redirected){ .path = path,
@@ -138,8 +112,14 @@ note_content(struct journal *self, const char *path, const struct op *op)
 
 /* The row may be missing or different: a crash loses generated content ids. */
 static void
-note_stub(struct journal *self, const struct op *op)
+note_released(struct journal *self, const struct op *op)
 {
+    struct catalog_redirected known;
+
+    if (catalog_redirected_get(self->catalog, op->path, &known) && known.is_released &&
+        known.content_id == op->content_id)
+        return; /* the checkpoint has caught the change */
+
     put(self,
         &(struct catalog_redirected){ .path = op->path,
             .content_id = op->content_id,
@@ -147,9 +127,8 @@ note_stub(struct journal *self, const struct op *op)
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
-            .is_stub = true,
+            .is_released = true,
             .is_open = true });
-    redirected_note_attributes(self, op->path, op->content_id, op_attributes(op));
     map_changes(self, op->path);
 }
 
@@ -164,8 +143,6 @@ note_mode(struct journal *self, const struct op *op)
     if (op->was_ns)
         redirected.mtime_ns = op->mtime_ns;
     put(self, &redirected);
-    if (op->was_ns) /* a crash can undo the recall that came before */
-        redirected_note_attributes(self, op->path, redirected.content_id, op_attributes(op));
 }
 
 static void
@@ -186,57 +163,23 @@ note_rename(struct journal *self, const struct op *op)
     note_content(self, op->to, op);
 }
 
-static void
-note(struct journal *self, const struct op *op)
+void
+redirected_note(struct journal *self, const struct op *op)
 {
+    if (!self->offload.are_used)
+        return;
+    if (op->content_id != 0 && op->seq > self->offload.released_seq)
+        self->offload.released_seq = op->seq;
     switch (op->kind) {
     case PUT: note_content(self, op->path, op); break;
-    case STUB: note_stub(self, op); break;
+    case RELEASE: note_released(self, op); break;
     case CHMOD: note_mode(self, op); break;
     case RENAME: note_rename(self, op); break;
     case REMOVE:
     case REMOVE_TREE: forget(self, op->path, op->kind == REMOVE_TREE); break;
     case MKDIR:
-    case LINK:
-    case CHANGE_KINDS: break;
+    case LINK: break;
     }
-}
-
-/*
- * Recovery repeats every change after the checkpoint, also in this table. So the checkpoint in
- * progress must not contain later changes.
- */
-static bool
-must_wait(const struct journal *self, uint64_t seq)
-{
-    return self->is_checkpointing && seq > self->pending_seq;
-}
-
-void
-redirected_note(struct journal *self, const struct op *op)
-{
-    struct op *copy;
-
-    if (!self->offload.are_used)
-        return;
-    if (!must_wait(self, op->seq)) {
-        note(self, op);
-        return;
-    }
-    copy = memory_new(sizeof *copy);
-    *copy = (struct op){ .seq = op->seq,
-        .kind = op->kind,
-        .path = memory_copy(op->path, strlen(op->path)),
-        .to = op->to ? memory_copy(op->to, strlen(op->to)) : NULL,
-        .size = op->size,
-        .mtime_ns = op->mtime_ns,
-        .inode = op->inode,
-        .content_id = op->content_id,
-        .mode = op->mode,
-        .was_ns = op->was_ns };
-    op_set_attributes(copy, op_attributes(op));
-    body_share(&copy->body, &op->body);
-    DL_APPEND(self->offload.later, copy);
 }
 
 void
@@ -245,11 +188,14 @@ redirected_doubt(struct journal *self, const char *path)
     struct catalog_redirected redirected;
 
     if (self->offload.are_used && catalog_redirected_get(self->catalog, path, &redirected) &&
-        redirected.is_stub)
+        redirected.is_released)
         garbage_tidy(self, path, redirected.content_id);
 }
 
-/* Queue the recall after the deferred changes, which may have moved the file. */
+/*
+ * Recovery takes the content away again for each record after the checkpoint. So the checkpoint in
+ * progress must not catch a recall that follows such a record.
+ */
 void
 on_recall(void *arg, struct envelope *envelope)
 {
@@ -263,7 +209,7 @@ on_recall(void *arg, struct envelope *envelope)
     op->is_damaged = m->damaged;
     body_init(&op->body);
     DL_APPEND(self->offload.later, op);
-    if (self->offload.later == op)
+    if (!self->is_checkpointing || self->offload.released_seq <= self->pending_seq)
         redirected_catch_up(self);
 }
 
@@ -275,29 +221,13 @@ redirected_catch_up(struct journal *self)
     DL_FOREACH_SAFE(self->offload.later, op, next)
     {
         DL_DELETE(self->offload.later, op);
-        if (op->request > 0)
-            offload_recall(self, op);
-        else
-            note(self, op);
+        offload_recall(self, op);
         op_free(&op);
     }
 }
 
-/* True if a deferred change affects the path. The table does not have that change yet. */
-static bool
-has_changed(const struct journal *self, const char *path)
-{
-    const struct op *op;
-
-    DL_FOREACH(self->offload.later, op)
-    if (path_overlaps(view_of(path), view_of(op->path)) ||
-        (op->to && path_overlaps(view_of(path), view_of(op->to))))
-        return true;
-    return false;
-}
-
 /*
- * The router has looked up the file and holds the path lock. If the file differs or is gone, the
+ * The op describes the file on the primary, and the path is locked. If the file differs or is gone, the
  * primary applied a change after reporting its failure, and the table has the previous file. An
  * equal file proves little: renames may have moved the file away and back, and then the file soon
  * gets another row.
@@ -305,12 +235,10 @@ has_changed(const struct journal *self, const char *path)
 enum outcome
 redirected_check(struct journal *self, struct op *op, struct report *report)
 {
-    const struct conf_targets *targets;
     struct catalog_redirected redirected;
 
-    if (has_changed(self, op->path) ||
-        !catalog_redirected_get(self->catalog, op->path, &redirected) ||
-        redirected.content_id != op->content_id || redirected.is_stub)
+    if (!catalog_redirected_get(self->catalog, op->path, &redirected) ||
+        redirected.content_id != op->content_id || redirected.is_released)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s has changed since", op->path);
     if (op->size == SIZE_UNKNOWN) {
         forget(self, op->path, false);
@@ -320,79 +248,12 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     }
-    if (!plan_redirect(self->conf, op->path, op->size, &targets)) /* asked for before a reload */
+    if (!plan_keepers(self->conf, op->path, op->size)) /* asked for before a reload */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
     if (redirected.keepers.length == 0)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
     body_copy(&op->body, redirected.keepers);
-    return DONE;
-}
-
-/* ---- startup --------------------------------------------------------------------------- */
-
-struct loading {
-    struct journal *journal;
-    struct backend *primary;
-    uint64_t last;
-    uint64_t stubs;
-};
-
-/* After a change of the keys or of the encryption, the catalog gets the new form at once. */
-static void
-load_attributes(struct journal *self, const struct catalog_redirected *redirected,
-    struct attributes *plain)
-{
-    const struct encrypted_args *encrypted = &self->primary.encrypted;
-    struct attributes stored;
-
-    catalog_attributes_get(self->catalog, redirected->content_id, &stored);
-    redirected_open_attributes(self, redirected->path, attributes_view(&stored), plain);
-    if (plain->length > 0 && encrypted->keys &&
-        (keys_count(encrypted->keys) > 1 ||
-            attributes_are_encrypted(attributes_view(&stored)) != is_encrypting(encrypted)))
-        redirected_note_attributes(self, redirected->path, redirected->content_id,
-            attributes_view(plain));
-}
-
-static void
-load_one(void *context, const struct catalog_redirected *redirected)
-{
-    struct loading *loading = context;
-    struct attributes attributes;
-
-    loading->last = redirected->content_id;
-    loading->stubs += redirected->is_stub;
-    if (!redirected->is_stub)
-        return;
-    load_attributes(loading->journal, redirected, &attributes);
-    tiered_know(loading->primary, redirected->path,
-        &(struct entry){ .mode = redirected->mode,
-            .size = redirected->size,
-            .mtime_ns = redirected->mtime_ns,
-            .content_id = redirected->content_id },
-        attributes_view(&attributes));
-}
-
-enum outcome
-redirected_load(struct journal *self, struct report *report)
-{
-    struct backend_args args = self->primary;
-    struct loading loading = { .journal = self };
-    enum outcome outcome;
-
-    if (!self->offload.are_used)
-        return DONE;
-    assert(self->primary_kind == tiered_kind(args.wraps));
-    args.is_reader = true;
-    outcome = self->primary_kind->open(&loading.primary, &args, report);
-    if (outcome != DONE)
-        return outcome;
-    while (catalog_redirected_files(self->catalog, false, loading.last, 1024, load_one, &loading) ==
-        1024)
-        ;
-    self->primary_kind->close(&loading.primary);
-    LOG(INFO, "stubs_known", "files=%" PRIu64, loading.stubs);
     return DONE;
 }
 
@@ -461,11 +322,9 @@ redirected_wanted(struct journal *self, const struct catalog_redirected *redirec
     return (struct fingerprint){ .size = redirected->size };
 }
 
-void
-on_locate(void *arg, struct envelope *envelope)
+static void
+send_located(struct journal *self, const struct message_locate *m)
 {
-    const struct message_locate *m = &envelope_message(envelope)->locate;
-    struct journal *self = arg;
     struct naming naming = { 0 };
     uint64_t order[BACKUPS_MAX];
     struct catalog_redirected redirected;
@@ -487,7 +346,7 @@ on_locate(void *arg, struct envelope *envelope)
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
-    if (m->damaged && count > 0)
+    if (m->mends && count > 0)
         journal_mend_primary(self, path);
     body_init(&paths);
     if (count > 0 && fingerprint_is_known(&wanted))
@@ -502,4 +361,50 @@ on_locate(void *arg, struct envelope *envelope)
                 .wanted = fingerprint_view(&wanted) },
         },
         &paths);
+}
+
+struct locate {
+    struct locate *prev, *next;
+    uint64_t seq; /* the last change before the request */
+    struct message_locate asked;
+    char path[];
+};
+
+void
+on_locate(void *arg, struct envelope *envelope)
+{
+    const struct message_locate *m = &envelope_message(envelope)->locate;
+    struct locate *locate = memory_new(sizeof *locate + m->path.length + 1);
+    struct journal *self = arg;
+
+    locate->seq = self->next_seq - 1;
+    locate->asked = *m;
+    locate->asked.path.at = memcpy(locate->path, m->path.at, m->path.length);
+    DL_APPEND(self->locates, locate);
+}
+
+void
+locates_answer(struct journal *self)
+{
+    struct locate *locate, *next;
+
+    DL_FOREACH_SAFE(self->locates, locate, next)
+    {
+        if (journal_done_seq(self) < locate->seq && journal_is_changing(self, locate->path))
+            continue;
+        send_located(self, &locate->asked);
+        DL_DELETE(self->locates, locate);
+        free(locate);
+    }
+}
+
+void
+locates_free(struct journal *self)
+{
+    struct locate *locate, *next;
+
+    DL_FOREACH_SAFE(self->locates, locate, next)
+    {
+        free(locate);
+    }
 }

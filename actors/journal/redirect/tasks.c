@@ -3,7 +3,6 @@
  */
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -82,17 +81,25 @@ offload_task_is_under_way(const struct journal *self, enum offload_task_kind kin
     return false;
 }
 
-struct offload_task *
-offload_task_send(struct journal *self, enum offload_task_kind kind, const char *path,
-    const struct message_apply *apply, struct body *take_body)
+static void
+on_step_ended(struct journal *self, struct step *step)
 {
-    struct message message = { .tag = APPLY, .apply = *apply };
-    struct offload_task *task = offload_task_new(self, kind, OWN_ATTEMPT | self->next_own++, path);
+    offload_answered(self, 0,
+        &(struct message_result){ .position = step->number,
+            .outcome = step->outcome,
+            .cause = step->report.cause,
+            .reason = view_of(step->report.text) });
+}
 
-    message.apply.attempt = task->number;
-    if (apply->path.length == 0)
-        message.apply.path = view_of(task->path);
-    host_post(self->host, "store/0", &message, take_body);
+struct offload_task *
+offload_task_start(struct journal *self, enum offload_task_kind kind, struct step step)
+{
+    struct offload_task *task = offload_task_new(self, kind, primary_number(self), step.path);
+
+    task->content_id = step.content_id;
+    step.number = task->number;
+    step.ended = on_step_ended;
+    primary_start(self, step);
     return task;
 }
 
@@ -100,8 +107,7 @@ void
 offload_task_post(struct journal *self, enum offload_task_kind kind, unsigned backup,
     struct message_task m, struct catalog_row row, struct body *take_body)
 {
-    struct offload_task *task =
-        offload_task_new(self, kind, OWN_ATTEMPT | self->next_own++, row.path);
+    struct offload_task *task = offload_task_new(self, kind, primary_number(self), row.path);
     struct bytes item = { NULL, 0, 0 };
 
     task->store = 1 + backup;
@@ -133,8 +139,10 @@ offload_lose_backup(struct journal *self, unsigned backup)
     {
         if (task->store == 1 + backup)
             offload_answered(self, task->store,
-                &(struct message_applied){ task->number, RETRY, CAUSE_BUSY,
-                    view_of("the place was closed") });
+                &(struct message_result){ .position = task->number,
+                    .outcome = RETRY,
+                    .cause = CAUSE_BUSY,
+                    .reason = view_of("the place was closed") });
     }
 }
 
@@ -151,21 +159,17 @@ void
 offload_task_prove(struct journal *self, enum offload_task_kind kind, uint64_t store,
     const char *path, uint64_t content_id)
 {
-    struct fingerprint wanted;
     struct catalog_row row;
 
     catalog_row_get(self->catalog, path, &row);
-    wanted = row_fingerprint(&row);
     if (store > 0)
         offload_task_order(self, kind, (unsigned) store - 1, TASK_PROVE, &row, content_id);
     else
-        offload_task_send(self, kind, path,
-            &(struct message_apply){ .kind = APPLY_PROVE,
-                .inlined = true,
-                .wanted = fingerprint_view(&wanted),
-                .wanted_seq = row.seq },
-            NULL)
-            ->content_id = content_id;
+        offload_task_start(self, kind,
+            (struct step){ .run = step_prove,
+                .path = path,
+                .is_long = true,
+                .content_id = content_id });
 }
 
 void

@@ -22,8 +22,6 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
-
 struct fingerprint
 row_fingerprint(const struct catalog_row *row)
 {
@@ -70,7 +68,9 @@ static bool
 find_new_parent(struct journal *self, char *path, struct catalog_row *row)
 {
     path[path_parent(view_of(path)).length] = '\0';
-    return path[1] && !(catalog_row_get(self->catalog, path, row) && row->kind == MKDIR);
+    return path[1] &&
+        !(catalog_row_get(self->catalog, path, row) && row->kind == MKDIR &&
+            row->position > self->lost_position);
 }
 
 /* A parent comes first, so a backup has the directory before the file. */
@@ -98,6 +98,12 @@ put_with_parents(struct journal *self, const struct op *op, struct catalog_row r
     put(self, op, row);
     if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
         settle_soon(self);
+}
+
+void
+rows_renew(struct journal *self, struct catalog_row row)
+{
+    put_with_parents(self, &(struct op){ .seq = row.seq }, row);
 }
 
 /* The row of op->path after the change. Another program may have put a file without a row there. */
@@ -146,10 +152,10 @@ rows_note(struct journal *self, const struct op *op)
     struct attributes attributes;
     struct catalog_row row;
 
-    if (op->kind == STUB)
+    if (op->kind == RELEASE)
         return; /* the file is unchanged */
     if (!removes) {
-        redirected_open_attributes(self, op->path, op_attributes(op), &attributes);
+        op_decrypt_attributes(self, op, &attributes);
         row = changed_row(self, op, attributes_view(&attributes));
         row.path = op->to ? op->to : op->path;
         put_with_parents(self, op, row);
@@ -165,20 +171,16 @@ rows_note(struct journal *self, const struct op *op)
 
 /* `touch`, or a copy of the workspace, changes times and no content. */
 void
-on_touched(void *arg, struct envelope *envelope)
+rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t mtime_ns)
 {
-    const struct message_touched *m = &envelope_message(envelope)->touched;
-    struct journal *self = arg;
-    char *path = view_dup(m->path);
     struct catalog_row row;
 
-    if (catalog_row_get(self->catalog, path, &row) && row.seq == m->seq) {
-        row.mtime_ns = m->mtime_ns;
+    if (catalog_row_get(self->catalog, path, &row) && row.seq == seq) {
+        row.mtime_ns = mtime_ns;
         row.position = self->migration.is_on && self->migration.request == 0 ? 0 : row.position;
         catalog_row_put(self->catalog, &row);
     }
     journal_touch(self);
-    free(path);
 }
 
 /* ---- doubts ------------------------------------------------------------------------------ */
@@ -208,7 +210,7 @@ rows_doubt(struct journal *self, const struct op *op)
     const char *const paths[] = { op->path, op->to, NULL };
     struct catalog_row row;
 
-    if (op->kind == STUB)
+    if (op->kind == RELEASE)
         return;
     self->settling.refusals++;
     for (const char *const *path = paths; *path; path++)
@@ -216,4 +218,16 @@ rows_doubt(struct journal *self, const struct op *op)
             rows_doubt_path(self, *path);
     if (!is_atomic && takes_tree(op))
         catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
+}
+
+/* A reader tells the next version from the row by size and time, or else by this doubt. */
+void
+rows_expect(struct journal *self, const struct op *op)
+{
+    struct catalog_row row;
+
+    if ((op->kind == PUT || op->kind == RENAME) &&
+        catalog_row_get(self->catalog, op->to ? op->to : op->path, &row) && row.size == op->size &&
+        row.mtime_ns == op->mtime_ns && memcmp(row.hash, op->hash, sizeof row.hash) != 0)
+        rows_doubt_path(self, row.path);
 }

@@ -16,6 +16,7 @@
 #include "actors/place/walk.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 
@@ -61,20 +62,52 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
 {
     const struct entry *entry = &walk->entry;
     struct catalog_row row;
+    struct catalog_redirected redirected;
     const bool has_row = catalog_row_get(self->catalog, walk->path, &row);
 
-    if (has_row && scan == SCAN_ADDS && entry->content_id == 0)
+    if ((has_row && scan == SCAN_ADDS && row.position > self->lost_position) ||
+        (catalog_redirected_get(self->catalog, walk->path, &redirected) && redirected.is_released))
         return;
     if (!has_row || !fits_row(walk, &row))
         row = (struct catalog_row){ .path = walk->path,
             .changed_ns = clock_wall_ns(),
             .kind = entry->is_directory ? MKDIR : PUT,
             .size = entry->size };
-    if (!entry->is_directory)
-        row.mtime_ns = entry->mtime_ns;
+    row.mtime_ns = entry->mtime_ns;
     row.mode = entry->mode;
     row.position = 0;
     catalog_row_put(self->catalog, &row);
+}
+
+void
+scan_note_released(struct journal *self, const struct catalog_redirected *file,
+    struct view attributes)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->catalog, file->path, &row) || row.kind == MKDIR ||
+        row.size != file->size || !mtime_is_near(file->mtime_ns, row.mtime_ns))
+        row = (struct catalog_row){ .path = file->path,
+            .kind = PUT,
+            .size = file->size,
+            .attributes = attributes };
+    row.mtime_ns = file->mtime_ns;
+    row.mode = file->mode;
+    rows_renew(self, row);
+}
+
+static void
+note_redirected(void *journal, const struct catalog_redirected *file)
+{
+    if (file->is_released)
+        scan_note_released(journal, file, view_of(""));
+}
+
+void
+scan_open(struct journal *self)
+{
+    self->lost_position = catalog_number(self->catalog, LOST);
+    catalog_hide_lost(self->catalog, self->lost_position);
 }
 
 /* If a directory may not be listed, the next start scans again. */
@@ -108,8 +141,6 @@ enum outcome
 scan_primary(struct journal *self, struct report *report)
 {
     const enum scan scan = (enum scan) catalog_number(self->catalog, SCAN);
-    struct backend_args args = self->primary;
-    struct backend *primary;
     enum outcome outcome;
     struct walk walk;
 
@@ -117,17 +148,13 @@ scan_primary(struct journal *self, struct report *report)
         catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
     if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
         feeds_compare_all(self->catalog);
-    self->lost_position = catalog_number(self->catalog, LOST);
+    scan_open(self);
     if (scan == SCAN_NONE)
         return DONE;
-    args.is_reader = true;
-    outcome = self->primary_kind->open(&primary, &args, report);
-    if (outcome != DONE)
-        return outcome;
-    walk_init(&walk, self->primary_kind, primary, "/", view_of(""));
+    walk_init(&walk, self->primary.kind, self->primary.backend, "/", view_of(""));
     walk.tells_closed = true;
     outcome = walk_primary(self, &walk, scan, report);
     walk_fini(&walk);
-    self->primary_kind->close(&primary);
+    catalog_redirected_files(self->catalog, false, 0, INT64_MAX, note_redirected, self);
     return outcome;
 }

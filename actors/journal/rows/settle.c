@@ -153,6 +153,9 @@ on_inspected(void *arg, struct envelope *envelope)
         struct catalog_row row;
 
         catalog_row_get(self->catalog, path, &row);
+        if (row.kind == MKDIR && message.row.kind == REMOVE &&
+            catalog_has_certain_below(self->catalog, path)) /* such as a released file */
+            message.row = (struct message_row){ .kind = MKDIR, .mode = row.mode };
         if (row.seq <= self->settling.asked_seq && !journal_is_changing(self, path) &&
             (row.is_doubted ? !has_new_doubts : row.kind != REMOVE))
             settle_row(self, &row, &message.row);

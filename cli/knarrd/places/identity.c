@@ -183,7 +183,7 @@ count_sole(void *context, const struct catalog_redirected *redirected)
     sole->last = redirected->content_id;
     for (size_t i = 0; i < sole->other_count; i++)
         is_kept |= catalog_is_keeper(redirected->keepers, sole->others[i]);
-    if (!redirected->is_stub || is_kept || !catalog_is_keeper(redirected->keepers, sole->id))
+    if (!redirected->is_released || is_kept || !catalog_is_keeper(redirected->keepers, sole->id))
         return;
     if (sole->count++ == 0)
         snprintf(sole->path, sizeof sole->path, "%s", redirected->path);

@@ -7,7 +7,6 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
-#include "backends/tiered/tiered.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"
@@ -38,7 +37,7 @@ restore_is_redirected(const struct restore *self, const struct conf_backend *bac
     if (entry->is_directory)
         return false;
     if (self->catalog)
-        return catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub;
+        return catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_released;
     return is_target(self, backup, path, entry->size);
 }
 
@@ -59,7 +58,7 @@ make_directory(void *context, const struct catalog_redirected *redirected)
     const struct metafile map = { making->primary, directory, MAP_NAME };
 
     making->last = redirected->content_id;
-    if (redirected->is_stub && making->outcome == DONE)
+    if (redirected->is_released && making->outcome == DONE)
         making->outcome = metafile_make_directory(&map, making->report);
     free(directory);
 }
@@ -243,8 +242,7 @@ restore_redirects(struct restore *self, struct report *report)
     if (self->catalog ? !catalog_has_redirected(self->catalog) : !self->conf->redirects)
         return DONE;
     backend_args_of(self->conf, backend, &args);
-    args.wraps = backend_kind_of(self->conf, backend);
-    outcome = metafile_open(&primary, tiered_kind(args.wraps), &args, report);
+    outcome = metafile_open(&primary, backend_kind_of(self->conf, backend), &args, report);
     if (outcome == DONE)
         outcome = (self->catalog ? make_directories : make_maps)(self, &primary, report);
     metafile_close(&primary);

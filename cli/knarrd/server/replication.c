@@ -11,7 +11,6 @@
 #include "actors/journal/journal.h"
 #include "actors/prover/prover.h"
 #include "actors/runtime/mailbox.h"
-#include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -130,16 +129,17 @@ start_journal(struct server *s, struct report *report)
 
     args->conf = s->conf;
     args->directory = s->workspace.directory;
-    args->primary_kind = tiered_kind(s->primary.wraps);
+    args->primary_kind = s->primary_kind;
+    args->catalog = s->catalog;
     args->primary = s->primary;
     args->marker = &s->places.primary;
     args->backup_count = (unsigned) s->conf->backup_count;
-    args->takes_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
+    args->takes_over = s->primary_kind->traits & KEEPS_OVER_RESTART;
     args->since = s->since;
     args->describe = describe_next;
     args->context = s;
     describe_backups(s, s->conf, args->backups);
-    s->journal = actor_start_in(s->team, &journal_actor, "journal", args, report);
+    s->journal = actor_start(&journal_actor, "journal", args, report);
     free(args);
     return s->journal ? DONE : REFUSED;
 }

@@ -1,10 +1,9 @@
 #include "cli/knarrd/server/serve.h"
 
+#include "actors/catalog/catalog.h"
 #include "actors/encryption/encryption.h"
 #include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
-#include "actors/store/store.h"
-#include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -36,34 +35,13 @@ enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
 enum { DESCRIPTORS_PER_S3_CONNECTION = 3 }; /* the socket, and libcurl's pair for a wake-up */
-enum { PRIMARY_HANDLES = 3 }; /* with their own connections: store, reader and router */
-
-static enum outcome
-start_primary_store(struct server *s, struct report *report)
-{
-    struct store_args args = {
-        .kind = tiered_kind(s->primary.wraps),
-        .backend = s->primary,
-    };
-
-    s->store = actor_start_in(s->team, &store_actor, "store/0", &args, report);
-    return s->store ? DONE : REFUSED;
-}
-
-/* A write passes these actors one after the other, so one thread can take all their turns. */
-static enum outcome
-start_team(struct server *s, struct report *report)
-{
-    static const char *const names[] = { "router", "policy", "encryption", "journal", "store/0" };
-
-    s->team = team_new(names, sizeof names / sizeof *names, report);
-    return s->team ? DONE : REFUSED;
-}
+enum { PRIMARY_HANDLES = 3 }; /* with their own connections: journal, reader and router */
 
 static enum outcome
 start_reader(struct server *s, struct report *report)
 {
-    struct reader_args args = { .kind = tiered_kind(s->primary.wraps),
+    struct reader_args args = { .kind = s->primary_kind,
+        .catalog = s->catalog,
         .backend = s->primary,
         .conf = s->conf };
 
@@ -107,7 +85,7 @@ server_connections_max(const struct conf *conf)
 static enum outcome
 start_encryption(struct server *s, struct report *report)
 {
-    s->encryption = actor_start_in(s->team, &encryption_actor, "encryption",
+    s->encryption = actor_start(&encryption_actor, "encryption",
         &(struct encryption_args){ .keys = s->conf->primary.is_encrypted ? s->conf->keys : NULL },
         report);
     return s->encryption ? DONE : REFUSED;
@@ -116,7 +94,7 @@ start_encryption(struct server *s, struct report *report)
 static enum outcome
 start_policy(struct server *s, struct report *report)
 {
-    s->policy = actor_start_in(s->team, &policy_actor, "policy", s->conf, report);
+    s->policy = actor_start(&policy_actor, "policy", s->conf, report);
     return s->policy ? DONE : REFUSED;
 }
 
@@ -126,12 +104,13 @@ start_router(struct server *s, struct report *report)
     s->router_args = (struct router_args){
         .conf = s->conf,
         .endpoint = s->conf->endpoint,
-        .primary_kind = tiered_kind(s->primary.wraps),
+        .primary_kind = s->primary_kind,
+        .catalog = s->catalog,
         .primary = s->primary,
         .connections_max = server_connections_max(s->conf),
         .run = s->workspace.run,
     };
-    s->router = actor_start_in(s->team, &router_actor, "router", &s->router_args, report);
+    s->router = actor_start(&router_actor, "router", &s->router_args, report);
     return s->router ? DONE : REFUSED;
 }
 
@@ -277,9 +256,7 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = places_know(s->conf, s->workspace.directory, &s->places, report);
     if (outcome == DONE)
-        outcome = start_team(s, report);
-    if (outcome == DONE)
-        outcome = start_primary_store(s, report);
+        outcome = catalog_open(&s->catalog, s->workspace.directory, report);
     if (outcome == DONE)
         outcome = start_reader(s, report);
     if (outcome == DONE)
@@ -335,17 +312,16 @@ stop(struct server *s)
     actor_stop(&s->prover);
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
         actor_stop_by(&s->backups[i], 0);
-    actor_stop(&s->store);
+    catalog_close(&s->catalog);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         actor_stop(&s->backups[i]);
     actor_stop(&s->renewer);
-    team_free(&s->team);
     bucket_lease_free(&s->lease);
     workspace_close(&s->workspace);
 }
 
 /*
- * The router, the reader and the primary's store outlive a configuration, so the server owns their
+ * The router, the reader and the journal outlive a configuration, so the server owns their
  * strings.
  */
 static struct server *
@@ -356,7 +332,7 @@ server_new(struct conf *conf, const char *named)
     s->conf = conf;
     s->named = named;
     backend_args_of(conf, &conf->primary, &s->primary);
-    s->primary.wraps = backend_kind_of(conf, &conf->primary);
+    s->primary_kind = backend_kind_of(conf, &conf->primary);
     keys_hold(s->primary.encrypted.keys);
     s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
@@ -433,7 +409,7 @@ serve(struct conf **conf, const char *named, struct report *report)
         return outcome;
     if ((*conf)->keys)
         forbid_dumps();
-    /* With a heap for each thread, an actor of the team would leave its peak in every heap. */
+    /* With a heap for each thread, each heap would keep its own peak. */
     mallopt(M_ARENA_MAX, 1);
     signals = open_signals();
     s = server_new(*conf, named);

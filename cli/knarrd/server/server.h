@@ -4,7 +4,7 @@
 /*
  * server - the running actors, and the order of their start.
  *
- *     serve.c         the primary's store, the reader, replication, encryption, policy, router
+ *     serve.c         the catalog, the reader, replication, encryption, policy, router
  *     replication.c   the journal, the prover, and an actor for each backup
  *     reload.c        the change to the next configuration
  *
@@ -26,10 +26,11 @@ struct server {
     struct workspace workspace;
     struct workers workers;
     struct known_places places;
-    uint64_t since;              /* change numbers continue above this number */
-    struct backend_args primary; /* as a tiered place */
-    struct bucket_lease *lease;  /* NULL: the primary is not in a bucket */
-    struct actor *renewer;       /* renews the lease; or NULL */
+    uint64_t since; /* change numbers continue above this number */
+    const struct backend_kind *primary_kind;
+    struct backend_args primary;
+    struct bucket_lease *lease; /* NULL: the primary is not in a bucket */
+    struct actor *renewer;      /* renews the lease; or NULL */
 
     struct http http[GATEWAYS];
     struct schedule schedule;
@@ -39,9 +40,9 @@ struct server {
     bool is_stopping;  /* after a signal */
     bool wants_reload; /* after SIGHUP */
 
-    struct team *team;                  /* the actors on the way of a write */
+    struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
-    struct actor *store, *reader, *prover, *journal, *encryption, *policy, *router;
+    struct actor *reader, *prover, *journal, *encryption, *policy, *router;
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* replication.c */

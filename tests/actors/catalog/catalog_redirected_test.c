@@ -43,7 +43,7 @@ put(const char *path, uint64_t content_id, const char *keepers)
         .size = 10 * content_id,
         .mtime_ns = 100 * content_id,
         .mode = 0640,
-        .is_stub = keepers[0],
+        .is_released = keepers[0],
         .is_open = !keepers[0] };
 
     check(catalog_redirected_put(catalog, &redirected, &report) == DONE);
@@ -95,7 +95,7 @@ a_row_is_found_by_its_path_and_by_its_content(void)
     put("/a", 7, "aaaabbbb");
     check(catalog_redirected_get(catalog, "/a", &redirected) && redirected.content_id == 7 &&
         redirected.size == 70);
-    check(redirected.mtime_ns == 700 && redirected.mode == 0640 && redirected.is_stub &&
+    check(redirected.mtime_ns == 700 && redirected.mode == 0640 && redirected.is_released &&
         !redirected.is_open);
     check(view_is(redirected.keepers, "aaaabbbb"));
     check(catalog_redirected_find(catalog, 7, &redirected) && redirected.size == 70);

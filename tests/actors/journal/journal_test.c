@@ -297,7 +297,7 @@ a_file_that_was_away_and_came_back_stays(void)
     check(journal_receive(to_primary)->tag == FLUSH);
     done_on_the_primary(RENAME, "/default/resources/a.bin", "/default/resources/b.bin");
     done_on_the_primary(RENAME, "/default/resources/b.bin", "/default/resources/a.bin");
-    commit_file(STUB, "/default/resources/a.bin", "", 1);
+    commit_file(RELEASE, "/default/resources/a.bin", "", 1);
     check(router_hears_the_end_of(1, CAUSE_CONFLICT));
     journal_end();
 }
@@ -313,7 +313,7 @@ a_file_stays_that_is_no_longer_redirected(void)
     check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_open();
-    commit_file(STUB, "/default/resources/a.bin", "", 1);
+    commit_file(RELEASE, "/default/resources/a.bin", "", 1);
     check(router_hears_the_end_of(1, CAUSE_CONFLICT));
     journal_end();
 }
@@ -348,7 +348,7 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     uint64_t attempt;
 
     begin_with_redirected_file();
-    commit_file(STUB, "/default/resources/a.bin", "", 1);
+    commit_file(RELEASE, "/default/resources/a.bin", "", 1);
     attempt = next_attempt();
     journal_send((struct message){ .tag = FINISH });
     check(journal_receive(to_primary)->tag == FLUSH);

@@ -1,6 +1,6 @@
 /* Which backups are asked to keep a redirected file, and when the primary removes the content. */
 
-#include "actors/store/store.h"
+#include "actors/journal/kinds.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 

@@ -1,8 +1,7 @@
 /* The primary's store stages new versions beside the tree. The test sends the router's messages. */
 
-#include "actors/store/staging.h"
 
-#include "actors/store/store.h"
+#include "actors/journal/kinds.h"
 #include "tests/check.h"
 
 #include <czmq.h>

@@ -1,6 +1,5 @@
 #include "tests/actors/support/journal_place.h"
 
-#include "backends/tiered/tiered.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

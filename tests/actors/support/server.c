@@ -5,7 +5,7 @@
 #include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
 #include "actors/router/router.h"
-#include "actors/store/store.h"
+#include "actors/journal/kinds.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -203,7 +203,7 @@ contract_changes_repeat(const struct subject *subject)
     scene_begin(&scene, subject);
     model_reset();
     for (int step = 0; step < steps; step++) {
-        const struct change what = { .kind = (enum change_kind) draw(&seed, STUB),
+        const struct change what = { .kind = (enum change_kind) draw(&seed, CHANGE_KINDS),
             .path = items[draw(&seed, PATHS)].path,
             .to = items[draw(&seed, PATHS)].path,
             .mode = modes[draw(&seed, 4)],

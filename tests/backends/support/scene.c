@@ -30,8 +30,6 @@ scene_open(struct scene *scene, bool is_reader)
     struct backend *backend = NULL;
     struct report report;
 
-    if (scene->subject && scene->subject->wrapper)
-        args.wraps = backend_kind_find(scene->subject->kind);
     if (scene->subject && scene->subject->encrypted)
         args.encrypted = *scene->subject->encrypted;
     if (scene->subject && scene->subject->complete)

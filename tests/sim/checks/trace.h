@@ -4,7 +4,7 @@
 /*
  * trace - what happened, in a form that a person can follow.
  *
- *     12.034567  journal   ─▶ store/1    APPLY seq=12 path=/default/resources/t0/f1 size=17
+ *     12.034567  journal   ─▶ backup/0   OFFER seq=12 path=/default/resources/t0/f1 size=17
  */
 
 #include "transport/message.h"

@@ -375,31 +375,15 @@ sim_pass(uint64_t until_ns)
 
 /* ---- the interface for the supervisor -------------------------------------------------------- */
 
-/* The seed chooses among all orders of turns, and these include the orders in a team. */
-struct team *
-team_new(const char *const *names, size_t count, struct report *report)
-{
-    (void) names, (void) count, (void) report;
-    return memory_new(1);
-}
-
-void
-team_free(struct team **team)
-{
-    free(*team);
-    *team = NULL;
-}
-
 struct actor *
-actor_start_in(struct team *team, const struct actor_kind *kind, const char *name,
-    const void *given, struct report *report)
+actor_start(const struct actor_kind *kind, const char *name, const void *given,
+    struct report *report)
 {
     struct actor *actor = memory_new(sizeof *actor);
     struct host *host = &actor->host;
     struct report why = { CAUSE_INTERNAL, "its mailbox is taken" };
     enum outcome outcome = REFUSED;
 
-    (void) team;
     host->kind = kind;
     host->site = sim_site();
     snprintf(host->name, sizeof host->name, "%s", name);

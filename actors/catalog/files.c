@@ -1,0 +1,295 @@
+/*
+ * All threads share the owner's connection, because only that connection sees the open transaction.
+ * A second connection would need a commit for each answered change, and only a checkpoint may
+ * commit. Each thread holds the lock for one short statement.
+ */
+
+#include "actors/catalog/files.h"
+
+#include "actors/catalog/catalog_internal.h"
+#include "base/clock.h"
+#include "base/mtime.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum {
+    STEPS_MAX = 4 * CHILDREN_MAX, /* rows for one lock, tombstones included */
+    WAIT_MS = 2,                  /* of the thread, before the job pauses */
+    ROOT_MODE = 0755,
+};
+
+/* The columns of SHOWN. */
+enum { PATH, KIND, POSITION, SIZE, MTIME, CHANGED, PERMISSIONS, DOUBTED, HASH, ATTRIBUTES, KEPT };
+
+/* ---- the owner ------------------------------------------------------------------------------ */
+
+static void
+lock(struct sharing *self)
+{
+    mutex_lock(&self->turnstile);
+    mutex_lock(&self->lock);
+    mutex_unlock(&self->turnstile);
+}
+
+void
+catalog_lock(struct catalog *self)
+{
+    if (self->locks++ == 0)
+        lock(&self->sharing);
+}
+
+void
+catalog_unlock(struct catalog *self)
+{
+    if (--self->locks == 0)
+        mutex_unlock(&self->sharing.lock);
+}
+
+void
+catalog_change_begin(struct catalog *self, const char *path, const char *to)
+{
+    catalog_lock(self);
+    self->sharing.path = path;
+    self->sharing.to = to;
+    catalog_unlock(self);
+}
+
+void
+catalog_change_end(struct catalog *self)
+{
+    catalog_change_begin(self, NULL, NULL);
+    condition_wake(self->sharing.changed);
+}
+
+void
+catalog_hide_lost(struct catalog *self, uint64_t position)
+{
+    catalog_lock(self);
+    self->sharing.lost_position = position;
+    catalog_unlock(self);
+}
+
+/* ---- other threads -------------------------------------------------------------------------- */
+
+static bool
+affects(const char *changed, const char *path, bool is_listed)
+{
+    return changed && path_overlaps(view_of(changed), view_of(path)) &&
+        (is_listed || strlen(changed) <= strlen(path));
+}
+
+static bool
+is_changing(const struct sharing *self, const char *path, bool is_listed)
+{
+    return affects(self->path, path, is_listed) || affects(self->to, path, is_listed);
+}
+
+/* After DONE, the caller has the lock. */
+static enum outcome
+enter(struct catalog *catalog, struct fiber *fiber, const char *path, bool is_listed,
+    struct report *report)
+{
+    struct sharing *self = &catalog->sharing;
+
+    while (!fiber_is_cancelled(fiber)) {
+        lock(self);
+        if (is_changing(self, path, is_listed))
+            condition_wait(self->changed, &self->lock, clock_ms() + WAIT_MS);
+        if (!is_changing(self, path, is_listed))
+            return DONE;
+        mutex_unlock(&self->lock);
+        fiber_pause(fiber);
+    }
+    return report_set(report, RETRY, CAUSE_BUSY, "the server stops");
+}
+
+/* A broken catalog may have returned to its last checkpoint. */
+static enum outcome
+leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
+{
+    const int error = sqlite3_reset(statement);
+    const bool is_broken = self->is_broken || sqlite3_get_autocommit(self->db);
+
+    mutex_unlock(&self->sharing.lock);
+    if (error == SQLITE_OK && !is_broken)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_IO, "the catalog cannot be read: %s",
+        is_broken ? "see the log" : sqlite3_errstr(error));
+}
+
+/* False: a tombstone, or a row whose file a restore has lost. */
+static bool
+read_entry(const struct catalog *self, sqlite3_stmt *row, struct entry *entry)
+{
+    const uint64_t kind = catalog_column_number(row, KIND);
+
+    if (kind == REMOVE || catalog_column_number(row, POSITION) <= self->sharing.lost_position)
+        return false;
+    *entry = (struct entry){ .is_directory = kind == MKDIR,
+        .mode = (uint32_t) catalog_column_number(row, PERMISSIONS),
+        .size = kind == MKDIR ? 0 : catalog_column_number(row, SIZE),
+        .mtime_ns = catalog_column_number(row, MTIME) };
+    if (entry->is_directory && entry->mtime_ns == 0)
+        entry->mtime_ns = catalog_column_number(row, CHANGED);
+    return true;
+}
+
+/* ---- one path ------------------------------------------------------------------------------- */
+
+static void
+read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
+    struct attributes *attributes)
+{
+    struct fingerprint version;
+    struct attributes hash;
+
+    file->position = catalog_column_number(row, POSITION);
+    file->is_doubted = catalog_column_number(row, DOUBTED);
+    if (!read_entry(self, row, &file->entry))
+        return;
+    file->is_redirected = sqlite3_column_type(row, KEPT) != SQLITE_NULL;
+    file->content_id = catalog_column_number(row, KEPT);
+    file->is_doubted &= file->content_id == 0; /* no failure of the primary touches that content */
+    catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
+    version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
+    content_hash_from(version.hash, file->is_doubted ? view_of("") : attributes_view(&hash));
+    file->recorded = version;
+    file->entry.version = fingerprint_is_known(&version)
+        ? XXH3_64bits(&version, sizeof version) | 1
+        : read_version(version.size, version.mtime_ns);
+    if (attributes)
+        catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES), attributes);
+}
+
+/* False: the statement has failed, and leave() tells the reason. */
+static bool
+get(struct catalog *self, struct view path, struct file *file, struct attributes *attributes)
+{
+    sqlite3_stmt *row = self->statements[SHOWN_GET];
+    int result;
+
+    if (path.length == 1) {
+        file->entry = (struct entry){ .is_directory = true, .mode = ROOT_MODE, .version = 1 };
+        return true;
+    }
+    sqlite3_reset(row);
+    sqlite3_bind_blob(row, 1, path.at, (int) path.length, SQLITE_STATIC);
+    result = sqlite3_step(row);
+    if (result == SQLITE_ROW)
+        read_file(self, row, file, attributes);
+    return result == SQLITE_ROW || result == SQLITE_DONE;
+}
+
+enum outcome
+files_find(struct catalog *self, struct fiber *fiber, const char *path, struct file *file,
+    struct attributes *attributes, struct report *report)
+{
+    struct file parent = { .position = 0 };
+    struct view at = view_of(path);
+    bool is_read;
+
+    *file = parent;
+    attributes_fill(attributes, view_of(""));
+    if (enter(self, fiber, path, false, report) != DONE)
+        return RETRY;
+    is_read = get(self, at, file, attributes);
+    while (is_read && file->entry.version == 0 && parent.entry.version == 0) {
+        at = path_parent(at);
+        is_read = get(self, at, &parent, NULL);
+    }
+    if (leave(self, self->statements[SHOWN_GET], report) != DONE)
+        return RETRY;
+    if (file->entry.version != 0)
+        return DONE;
+    if (parent.entry.is_directory || parent.is_doubted)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.400s does not exist", path);
+    return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "a parent of %.400s is a file", path);
+}
+
+/* A file that has vanished before its first hash keeps its row, like a directory without objects. */
+enum outcome
+files_lookup(struct catalog *self, struct blocking primary, const char *path, struct file *file,
+    struct attributes *attributes, struct report *report)
+{
+    struct lookup stored = { .path = path, .attributes = attributes };
+    enum outcome outcome = files_find(self, primary.fiber, path, file, attributes, report);
+    const bool lacks_hash = outcome == DONE && !file->entry.is_directory && file->content_id == 0 &&
+        !fingerprint_is_known(&file->recorded);
+
+    if (!file->is_doubted && !lacks_hash)
+        return outcome;
+    outcome = blocking_lookup(primary, &stored, report);
+    if (is_absent(outcome, report) && (!file->is_doubted || file->entry.is_directory))
+        return DONE;
+    stored.entry.version = read_version(stored.entry.size, stored.entry.mtime_ns);
+    file->entry = outcome == DONE ? stored.entry : (struct entry){ .version = 0 };
+    return outcome;
+}
+
+bool
+file_fits(const struct file *self, const struct entry *stored)
+{
+    return self->entry.version != 0 && !self->is_doubted && !self->entry.is_directory &&
+        !stored->is_directory && stored->size == self->entry.size &&
+        mtime_is_near(stored->mtime_ns, self->entry.mtime_ns);
+}
+
+/* ---- a directory ---------------------------------------------------------------------------- */
+
+/* Continue at the first name that is at least `name` with the byte `next` appended. */
+static void
+seek(sqlite3_stmt *rows, char *least, size_t prefix, struct view name, char next)
+{
+    memmove(least + prefix, name.at, name.length);
+    least[prefix + name.length] = next;
+    sqlite3_reset(rows);
+    sqlite3_bind_blob(rows, 1, least, (int) (prefix + name.length + 1), SQLITE_TRANSIENT);
+}
+
+/* True: the caller wants more names. */
+static bool
+add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struct children *into)
+{
+    struct child *child = &into->at[into->count];
+
+    memcpy(into->after, name.at, name.length);
+    into->after[name.length] = '\0';
+    if (!read_entry(self, row, &child->entry))
+        return true;
+    memcpy(child->name, into->after, name.length + 1);
+    return ++into->count < into->limit && !(into->ends_at_directory && child->entry.is_directory);
+}
+
+/* Rows are in the order of their paths. One seek skips the rows below a child: '0' follows '/'. */
+enum outcome
+files_list(struct catalog *self, struct fiber *fiber, const char *path, struct children *children,
+    struct report *report)
+{
+    const size_t prefix = path[1] ? strlen(path) + 1 : 1;
+    sqlite3_stmt *rows = self->statements[SHOWN_RANGE];
+    char least[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
+    struct catalog_range range;
+    size_t steps = 0;
+
+    children->count = 0;
+    children->has_more = false;
+    if (enter(self, fiber, path, true, report) != DONE)
+        return RETRY;
+    catalog_bind_below(rows, 1, &range, path, "");
+    seek(rows, memcpy(least, range.least, prefix), prefix, view_of(children->after), '\0');
+    while (!children->has_more && catalog_step(rows)) {
+        struct view name = view_after(catalog_column_bytes(rows, PATH), prefix);
+        const char *slash = memchr(name.at, '/', name.length);
+
+        name.length = slash ? (size_t) (slash - name.at) : name.length;
+        if (name.length > NAME_BYTES_MAX)
+            continue; /* only in a damaged catalog */
+        if (slash)
+            seek(rows, least, prefix, name, '0');
+        else
+            children->has_more = !add_child(self, rows, name, children) || ++steps == STEPS_MAX;
+    }
+    return leave(self, rows, report);
+}

@@ -1,0 +1,60 @@
+#ifndef ACTORS_CATALOG_FILES_H
+#define ACTORS_CATALOG_FILES_H
+
+/*
+ * files - the catalog as clients see it, for the threads of the router and the reader.
+ *
+ * The rows show every answered change, and a rename or the removal of a tree whole or not at all.
+ * A call waits for such a change, and for a commit of the catalog. Only the calling job waits: the
+ * job pauses, so its owner must call fibers_resume().
+ *
+ * The primary is asked only about an unsettled row: after a failed change, and between a scan and
+ * the first hash (actors/journal/settle.c).
+ */
+
+#include "backends/blocking.h"
+
+struct catalog;
+
+/* A file or a directory. */
+struct file {
+    struct entry entry; /* equal content with an equal time has an equal version; never 0 */
+    struct fingerprint recorded; /* unknown if the row is unsettled */
+    uint64_t position;           /* changes with every change of the path */
+    uint64_t content_id; /* not 0: the primary has released the content, and backups keep it */
+    bool is_redirected;  /* the content is released, or will be */
+    bool is_doubted;
+};
+
+/*
+ * `attributes` may be NULL. NOT_FOUND or NOT_A_DIRECTORY: the path has no file, and the entry is
+ * zeros. files_find() never asks the primary.
+ */
+enum outcome files_lookup(struct catalog *, struct blocking primary, const char *path,
+    struct file *, struct attributes *, struct report *);
+enum outcome files_find(struct catalog *, struct fiber *, const char *path, struct file *,
+    struct attributes *, struct report *);
+
+/* True if the size and the time of a file on the primary show no difference from the row. */
+bool file_fits(const struct file *, const struct entry *stored);
+
+enum { CHILDREN_MAX = 64 };
+
+/* The next names of a directory, in byte order. The entries have no versions. */
+struct children {
+    size_t limit;                   /* 1 to CHILDREN_MAX */
+    bool ends_at_directory;         /* for a caller that enters each directory */
+    char after[NAME_BYTES_MAX + 1]; /* "" for the start; each call moves on */
+    struct child {
+        char name[NAME_BYTES_MAX + 1];
+        struct entry entry;
+    } at[CHILDREN_MAX];
+    size_t count;
+    bool has_more; /* also possible without a name */
+};
+
+/* A path that is no directory has no children. The cost does not depend on the other rows. */
+enum outcome files_list(struct catalog *, struct fiber *, const char *path, struct children *,
+    struct report *);
+
+#endif

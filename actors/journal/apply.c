@@ -1,0 +1,239 @@
+/*
+ * apply - a client's change on the primary.
+ *
+ * The router has checked the change against the rows. But another program may have touched the
+ * primary, and a backend removes whatever is in the way of a change. So the change is examined
+ * before its record, because recovery repeats every record without a check.
+ *
+ *     the primary has                                      result
+ *     ---------------------------------------------------  -----------------------------------
+ *     no file that the change builds on                    refused; the file is mended
+ *     an edit of that file                                 refused, except for a large rename
+ *     an unknown file or directory that would be removed   refused
+ *     no directory that the change names                   only the rows change
+ *
+ * A released file has nothing on the primary but its directory, which holds the map (maps.c).
+ */
+
+#include "actors/journal/journal_internal.h"
+#include "base/fault/fault.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { PROBED_NAMES = 16 };
+
+/* ---- before the record ---------------------------------------------------------------------- */
+
+static enum outcome
+refuse_unknown(struct step *step, const char *path)
+{
+    return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
+        "Another program has put a file or directory in the way. Move it away on the primary: "
+        "%.400s",
+        path);
+}
+
+/* The whole new content of a file may replace any file. */
+static enum outcome
+examine_target(struct step *step, const struct op *op)
+{
+    const char *path = op->to ? op->to : op->path;
+    const bool expects_nothing = op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
+    const enum outcome outcome = step_look(step, path);
+
+    if (outcome != DONE && step->report.cause != CAUSE_NOT_A_DIRECTORY)
+        return step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    if (outcome != DONE || expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
+        return refuse_unknown(step, path);
+    return DONE;
+}
+
+static enum outcome
+examine_empty(struct step *step)
+{
+    const struct listing listing = { .path = step->path, .limit = PROBED_NAMES, .is_sample = true };
+    struct names names = { 0 };
+    const enum outcome outcome = blocking_list(step->place, &listing, &names, &step->report);
+    bool has_names = names.has_more;
+
+    for (size_t i = 0; i < names.count; i++)
+        has_names |= !name_is_internal(view_of(names.at[i].name), false);
+    names_free(&names);
+    if (has_names)
+        return report_set(&step->report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
+            "it has files of another program");
+    return outcome != DONE && step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+static enum outcome
+examine_directory(struct step *step, struct op *op)
+{
+    const enum outcome outcome = step_look(step, op->path);
+
+    if (outcome != DONE)
+        return is_absent(outcome, &step->report) ? DONE : outcome;
+    if (!step->entry.is_directory)
+        return refuse_unknown(step, op->path);
+    if (op->kind == RENAME)
+        op->inode = step->entry.version;
+    return DONE;
+}
+
+static enum outcome
+refuse_damaged(struct journal *self, struct step *step, const char *how)
+{
+    journal_mend_primary(self, step->path);
+    return report_set(&step->report, REFUSED, CAUSE_DAMAGED,
+        "primary: %.400s is %s. Try again after knarr verify --repair", step->path, how);
+}
+
+/* The hash of the new version would make damage in the old bytes right. A rename keeps the hash. */
+static enum outcome
+examine_base(struct journal *self, struct step *step, const struct op *op)
+{
+    const enum outcome outcome = step_look(step, op->path);
+    const struct fingerprint wanted = rows_wanted(self, op->path);
+    const bool is_edited = !fingerprint_covers(&wanted, step->entry.size, step->entry.mtime_ns);
+    const bool is_right = step->entry.size == wanted.size &&
+        (fingerprint_is_known(&op->base)
+                ? memcmp(op->base.hash, wanted.hash, sizeof wanted.hash) == 0
+                : !is_edited);
+
+    if (outcome != DONE)
+        return is_absent(outcome, &step->report) ? refuse_damaged(self, step, "missing") : outcome;
+    if (step->entry.is_directory)
+        return refuse_unknown(step, op->path);
+    if (!op->has_base || !fingerprint_is_known(&wanted) || is_right)
+        return DONE;
+    if (!is_edited)
+        return refuse_damaged(self, step, "damaged");
+    return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
+        "Another program has changed the file on the primary. Write the whole file, or see knarr "
+        "verify: %.400s",
+        op->path);
+}
+
+/* redirected_check() compares the result. A file that has vanished may be released. */
+static enum outcome
+examine_release(struct step *step, struct op *op)
+{
+    const enum outcome outcome = step_look(step, op->path);
+
+    if (outcome != DONE)
+        return step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    op->size = step->entry.is_directory ? SIZE_UNKNOWN : step->entry.size;
+    op->mtime_ns = step->entry.mtime_ns;
+    return DONE;
+}
+
+/* In a bucket, a look is a request, and a plain write or removal touches only its own object. */
+bool
+op_needs_examination(const struct journal *self, const struct op *op)
+{
+    if (primary_is_atomic(self))
+        return true;
+    return op->kind == PUT ? op->has_base || op->lacks_base || op->creates : op->kind != REMOVE;
+}
+
+enum outcome
+op_examine(struct journal *self, struct step *step)
+{
+    struct op *op = step->op;
+    enum outcome outcome = DONE;
+
+    if (op->kind == RELEASE)
+        return op->size == SIZE_UNKNOWN ? DONE : examine_release(step, op);
+    if (op->kind == REMOVE_TREE)
+        return op->inode != 0 ? examine_empty(step) : examine_directory(step, op);
+    if (op->kind != RENAME && op->kind != CHMOD)
+        return op->has_base ? examine_base(self, step, op) : examine_target(step, op);
+    if (op->content_id == 0)
+        outcome = op->inode != 0 ? examine_directory(step, op) : examine_base(self, step, op);
+    return outcome == DONE && op->to ? examine_target(step, op) : outcome;
+}
+
+/* ---- after the record ----------------------------------------------------------------------- */
+
+static enum outcome
+make_parent(struct step *step, const char *path)
+{
+    char *parent = view_dup(path_parent(view_of(path)));
+    enum outcome outcome = step_look(step, parent);
+
+    if (outcome == DONE ? !step->entry.is_directory : is_absent(outcome, &step->report))
+        outcome = step_change(step,
+            (struct change){ .kind = MKDIR, .path = parent, .mode = PARENT_MODE }, NULL);
+    free(parent);
+    return outcome;
+}
+
+/* No client reads a file that remains at a released path, so its removal may come later. */
+static enum outcome
+apply_to_released(struct journal *self, struct step *step, const struct op *op)
+{
+    const char *path = op->to ? op->to : op->path;
+    enum outcome outcome = op->to ? step_remove(self, step) : DONE;
+
+    if (outcome == DONE)
+        outcome = make_parent(step, path);
+    if (outcome == DONE &&
+        step_change(step, (struct change){ .kind = REMOVE_TREE, .path = path }, NULL) != DONE)
+        garbage_tidy(self, path, op->content_id);
+    return outcome;
+}
+
+/* A bucket may have moved every object before the failure. Released files must then move, too. */
+static bool
+has_moved(struct step *step)
+{
+    const struct report failure = step->report;
+    const bool is_gone =
+        step_look(step, step->path) != DONE && step->report.cause == CAUSE_NOT_FOUND;
+
+    step->report = failure;
+    return is_gone;
+}
+
+/* A stage is published by a link, which recovery can repeat. */
+static enum outcome
+apply_to_stored(struct journal *self, struct step *step, const struct op *op)
+{
+    const bool publishes = op->kind == PUT && op->stage;
+    struct attributes plain;
+
+    if (op->was_ns)
+        op_decrypt_attributes(self, op, &plain);
+    return step_change(step,
+        (struct change){ .kind = publishes ? LINK : op->kind,
+            .path = publishes ? op->stage : op->path,
+            .to = publishes ? op->path : op->to,
+            .size = op->is_encrypted ? body_view(&op->body).length : op->size,
+            .is_encrypted = op->is_encrypted,
+            .mode = op->mode,
+            .mtime_ns = op->mtime_ns,
+            .whole = op->is_tail ? op->size : 0,
+            .as_of = op->seq,
+            .attributes = op->was_ns ? attributes_view(&plain) : op_attributes(op),
+            .sets_attributes = op->kind == CHMOD && op->was_ns != 0 },
+        body_view(&op->body).at);
+}
+
+enum outcome
+op_apply(struct journal *self, struct step *step)
+{
+    const struct op *op = step->op;
+    enum outcome outcome;
+
+    if (op->content_id != 0)
+        return op->kind == CHMOD ? DONE : apply_to_released(self, step, op);
+    outcome = apply_to_stored(self, step, op);
+    fault_point("ack");
+    if (outcome == DONE || op->inode == 0)
+        return outcome;
+    if (step->report.cause == CAUSE_NOT_FOUND ||
+        (outcome == RETRY && op->kind == RENAME && self->offload.are_used))
+        return has_moved(step) ? DONE : outcome;
+    return outcome;
+}

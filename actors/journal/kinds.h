@@ -1,0 +1,17 @@
+#ifndef ACTORS_JOURNAL_KINDS_H
+#define ACTORS_JOURNAL_KINDS_H
+
+/*
+ * kinds - the field `kind` of a COMMIT or PROMISE: an enum change_kind or RELEASE, and flags.
+ */
+
+#include "backends/backend.h"
+
+/* The content of a redirected file leaves the primary. The file stays the same for clients. */
+#define RELEASE CHANGE_KINDS
+
+#define BODY_IS_ENCRYPTED (UINT64_C(1) << 8) /* see base/crypto/cipher.h */
+#define IS_TAIL (UINT64_C(1) << 9)           /* the stage has only the new bytes of an append */
+#define KIND_FLAGS (BODY_IS_ENCRYPTED | IS_TAIL)
+
+#endif

@@ -1,0 +1,86 @@
+#include "actors/policy/explain.h"
+
+#include "actors/policy/plan.h"
+#include "base/memory.h"
+#include "base/names/uri.h"
+#include "conf/policy.h"
+
+#include <stdlib.h>
+
+/* The configured count, limited to the backups that get the file. */
+static uint64_t
+required_of(const struct conf *conf, uint64_t targets)
+{
+    const uint64_t eligible = (uint64_t) __builtin_popcountll(targets);
+
+    if (conf->sync_type != SYNC_SYNC)
+        return 0;
+    return conf->write_ack_count < eligible ? conf->write_ack_count : eligible;
+}
+
+static void
+add_fates(const struct conf *conf, const struct subject *subject, uint64_t targets,
+    struct bytes *page)
+{
+    for (unsigned b = 0; b < conf->backup_count; b++) {
+        const bool gets = targets >> b & 1;
+        const char *rule = conf->backups[b].receives && !gets
+            ? plan_rule(conf, b, subject->path, subject->size)
+            : "";
+
+        message_append(&(struct message){ .tag = FATE,
+                           .fate = { .backup = view_of(conf->backups[b].name),
+                               .gets = gets,
+                               .rule = view_of(rule) } },
+            page);
+    }
+}
+
+/* The places that a read would ask, in order: "cache, far, primary". */
+static void
+name_readers(const struct conf *conf, const struct message_evaluate *m,
+    const struct conf_targets *keepers, struct bytes *names)
+{
+    bytes_add(names, m->readers);
+    if (!m->is_released || !keepers) {
+        bytes_add(names,
+            view_of(m->is_released ? "the backups that keep the content" : conf->primary.name));
+        return;
+    }
+    for (size_t i = 0; i < keepers->count; i++) {
+        bytes_add(names, view_of(i > 0 ? ", " : ""));
+        bytes_add(names, view_of(conf->backups[keepers->at[i]].name));
+    }
+}
+
+void
+explain_path(const struct conf *conf, const struct message_evaluate *m, struct bytes *page)
+{
+    char uri[URI_BYTES_MAX + 1] = "", *path = view_dup(m->path);
+    const struct subject subject = { .kind = PUT,
+        .path = path,
+        .size = m->size,
+        .is_directory = m->is_directory };
+    const uint64_t targets = plan_targets(conf, conf_receivers(conf), &subject);
+    const struct conf_targets *keepers = NULL;
+    const struct policy *redirect =
+        m->is_directory ? NULL : plan_redirect(conf, path, m->size, &keepers);
+    struct bytes readers = { NULL, 0, 0 };
+
+    name_readers(conf, m, keepers, &readers);
+    path_to_uri(m->path, uri);
+    message_append(&(struct message){ .tag = EXPLAINED,
+                       .explained = { .uri = view_of(uri),
+                           .path = m->path,
+                           .exists = m->exists,
+                           .is_directory = m->is_directory,
+                           .size = m->size,
+                           .read = bytes_view(&readers),
+                           .redirect = view_of(redirect ? redirect->text : ""),
+                           .required = required_of(conf, targets),
+                           .timeout_ms = conf->write_ack_timeout_ms } },
+        page);
+    add_fates(conf, &subject, targets, page);
+    bytes_free(&readers);
+    free(path);
+}

@@ -1,0 +1,491 @@
+#include "actors/reader/source.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/mtime.h"
+#include "conf/conf.h"
+
+#include <assert.h>
+#include <string.h>
+#include <utlist.h>
+
+enum {
+    PATIENCE_MS = 1000,       /* for a backup, if another backup remains */
+    LAST_PATIENCE_MS = 10000, /* for the last backup */
+    OPENING_MS = 3000,        /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,        /* at a reload, the old backups end before that */
+    BACKOFF_MS = 20,          /* between attempts during that time */
+};
+
+struct question {
+    struct question *prev, *next;
+    struct fiber *fiber;
+    uint64_t ticket, due_ms;
+    uint64_t backup; /* as in sources.slow; 0: the journal */
+    struct envelope *answer;
+    bool is_over;
+};
+
+/* One call of source_read(). */
+struct job {
+    struct sources *all;
+    struct fiber *fiber;
+    enum source_choice choice;
+    struct reading *reading;
+    struct report *report;
+    struct file file;
+    uint64_t served_by;
+    bool mends; /* as in LOCATE */
+    bool begins_again;
+};
+
+/* ---- questions ------------------------------------------------------------------------------ */
+
+/* Wait for the answer to the newest ticket. NULL: a timeout, or the reader ends. */
+static struct envelope *
+await_answer(struct job *job, uint64_t backup, uint64_t due_ms)
+{
+    struct question question = { .fiber = job->fiber,
+        .ticket = job->all->next_ticket,
+        .due_ms = due_ms,
+        .backup = backup };
+
+    DL_APPEND(job->all->questions, &question);
+    host_wake_at(job->all->host, due_ms);
+    fiber_wait(job->fiber, &question.is_over);
+    DL_DELETE(job->all->questions, &question);
+    return question.answer;
+}
+
+static void
+end_question(struct question *question)
+{
+    question->is_over = true;
+    fiber_wake_later(question->fiber);
+}
+
+void
+sources_hear(struct sources *self, struct envelope *envelope)
+{
+    const struct message *m = envelope_message(envelope);
+
+    if (m->tag == KEPT_RESPONSE && self->slow == 1 + m->kept_response.backup)
+        self->slow = 0;
+    for (struct question *question = self->questions; question; question = question->next) {
+        if (m->tag == HASHING) {
+            if (question->backup == 1 + m->hashing.backup)
+                question->due_ms = clock_ms() + LAST_PATIENCE_MS;
+        } else if (!question->answer &&
+            question->ticket == (m->tag == LOCATED ? m->located.ticket : m->kept_response.ticket)) {
+            question->answer = envelope_make(m, envelope_body(envelope));
+            end_question(question);
+        }
+    }
+}
+
+void
+sources_woken(struct sources *self)
+{
+    for (struct question *question = self->questions; question; question = question->next)
+        if (question->due_ms <= clock_ms())
+            end_question(question);
+        else
+            host_wake_at(self->host, question->due_ms);
+}
+
+void
+sources_renew(struct sources *self)
+{
+    self->opening_until_ms = clock_ms() + OPENING_MS + (self->opening_until_ms ? CLOSING_MS : 0);
+    for (struct question *question = self->questions; question; question = question->next)
+        if (question->backup > 0)
+            end_question(question);
+}
+
+/* NULL: the reader ends. */
+static struct envelope *
+locate(struct job *job, bool is_damaged)
+{
+    if (fiber_is_cancelled(job->fiber))
+        return NULL;
+    host_post(job->all->host, "journal",
+        &(struct message){ .tag = LOCATE,
+            .locate = { .ticket = ++job->all->next_ticket,
+                .content_id = job->file.content_id,
+                .path = view_of(job->reading->path),
+                .damaged = is_damaged,
+                .mends = job->mends } },
+        NULL);
+    return await_answer(job, 0, UINT64_MAX);
+}
+
+static enum outcome
+begin_again(struct job *job)
+{
+    job->begins_again = true;
+    return report_set(job->report, RETRY, CAUSE_CONFLICT, "the file was replaced during the read");
+}
+
+/* Read the row again. True: the file is another version now, or is in another place. */
+static bool
+has_changed(struct job *job)
+{
+    const struct file old = job->file;
+    struct report untold;
+
+    files_find(job->all->catalog, job->fiber, job->reading->path, &job->file, NULL, &untold);
+    return job->file.position != old.position || job->file.content_id != old.content_id ||
+        job->file.is_doubted != old.is_doubted;
+}
+
+/* ---- from backups --------------------------------------------------------------------------- */
+
+static struct envelope *
+ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t patience_ms)
+{
+    const struct reading *reading = job->reading;
+    struct body paths;
+
+    body_share(&paths, envelope_body(located));
+    if (reading->shows_damage)
+        body_clear(&paths);
+    host_post(job->all->host, "prover",
+        &(struct message){ .tag = READ_KEPT,
+            .read_kept = { .backup = backup,
+                .ticket = ++job->all->next_ticket,
+                .content_id = job->file.content_id,
+                .path = view_of(reading->path),
+                .offset = reading->offset,
+                .length = reading->length,
+                .shows_damage = reading->shows_damage,
+                .wanted =
+                    reading->shows_damage ? view_of("") : fingerprint_view(&job->file.recorded) } },
+        &paths);
+    return await_answer(job, 1 + backup, clock_ms() + patience_ms);
+}
+
+/*
+ * The prover has compared the hash. Without a hash, compare the time, and the size unless damage
+ * hides the size. A mend sets the primary's bytes aside, so this guess loses nothing.
+ */
+static bool
+is_same(const struct job *job, const struct message_kept_response *m)
+{
+    const struct entry *entry = &job->reading->entry;
+    struct entry copy = *entry;
+
+    if (job->file.content_id)
+        return m->size == entry->size;
+    copy.size = entry->size > 0 ? m->size : 0;
+    copy.mtime_ns = m->mtime_ns;
+    copy.least_ns = m->least_ns;
+    copy.most_ns = m->most_ns;
+    return fingerprint_is_known(&job->file.recorded) || !entry_difference(entry, &copy);
+}
+
+/* CONFLICT: earlier pieces may be wrong, too. */
+static enum outcome
+take_answer(struct job *job, struct envelope *answer, struct report *why)
+{
+    const struct message_kept_response *m = &envelope_message(answer)->kept_response;
+    const struct view bytes = body_view(envelope_body(answer));
+    struct reading *reading = job->reading;
+
+    if (m->cause == CAUSE_CONFLICT)
+        return report_set(why, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
+    if (m->cause == CAUSE_DAMAGED)
+        return report_set(why, m->outcome, CAUSE_DAMAGED, "its content is kept elsewhere: %.*s",
+            VIEW(m->reason));
+    if (m->outcome != DONE)
+        return report_set(why, RETRY, CAUSE_NETWORK,
+            "its content is kept elsewhere, and cannot be had from there now: %.*s",
+            VIEW(m->reason));
+    if (bytes.length > reading->length || !is_same(job, m))
+        return report_set(why, RETRY, CAUSE_DAMAGED, "the copy on a backup is damaged");
+    if (bytes.length > 0)
+        memcpy(reading->into, bytes.at, bytes.length);
+    reading->got = bytes.length;
+    reading->entry.size = m->size; /* a damaged file may show a wrong size */
+    job->served_by = 1 + m->backup;
+    return DONE;
+}
+
+/* A slow backup comes last, or each piece would wait again. Returns the number of backups. */
+static size_t
+order_backups(const struct sources *self, struct view serials, uint64_t backups[BACKUPS_MAX])
+{
+    const size_t count = serials.length / sizeof *backups;
+
+    assert(count <= BACKUPS_MAX);
+    memcpy(backups, serials.at, serials.length);
+    for (size_t i = 0; i + 1 < count; i++)
+        if (1 + backups[i] == self->slow) {
+            backups[i] = backups[i + 1];
+            backups[i + 1] = self->slow - 1;
+        }
+    return count;
+}
+
+/* The first backup that times out gets a second try: the backup may have the only right copy. */
+static enum outcome
+ask_backups(struct job *job, struct envelope *located, struct report *why)
+{
+    const struct message_located *m = &envelope_message(located)->located;
+    const uint64_t renewed_ms = job->all->opening_until_ms;
+    uint64_t backups[BACKUPS_MAX + 1];
+    const size_t count = order_backups(job->all, m->keepers, backups);
+    enum outcome outcome =
+        report_set(why, RETRY, CAUSE_NETWORK, "no backup is known to keep the content");
+
+    if (m->absent.length > 0)
+        report_set(why, RETRY, CAUSE_NETWORK,
+            "its content is kept by %.*s, which is not configured any more, or is a disk that is "
+            "not plugged in",
+            VIEW(m->absent));
+    for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
+         i++) {
+        struct envelope *answer =
+            ask_backup(job, backups[i], located, i + 1 < count ? PATIENCE_MS : LAST_PATIENCE_MS);
+
+        if (answer) {
+            outcome = take_answer(job, answer, why);
+            envelope_close(&answer);
+            continue;
+        }
+        if (fiber_is_cancelled(job->fiber) || renewed_ms != job->all->opening_until_ms)
+            break;
+        job->all->slow = 1 + backups[i];
+        if (i + 1 < count && end == count)
+            backups[end++] = backups[i];
+        outcome = report_set(why, RETRY, CAUSE_TIMEOUT,
+            "its content is kept elsewhere, and does not come from there");
+    }
+    return outcome;
+}
+
+/* True after a pause, if some place may not be open yet. */
+static bool
+await_opening(struct job *job)
+{
+    if (clock_ms() >= job->all->opening_until_ms)
+        return false;
+    job->all->next_ticket++;
+    await_answer(job, 0, clock_ms() + BACKOFF_MS);
+    return true;
+}
+
+/*
+ * `failure` and the report are the primary's, and stay if no backup helps. DONE: the file is
+ * released. 
+ */
+static enum outcome
+read_backups(struct job *job, enum outcome failure)
+{
+    struct report why;
+    enum outcome outcome;
+
+    job->reading->got = 0;
+    job->reading->encrypted_size = 0;
+    do {
+        struct envelope *located = locate(job, failure != DONE);
+
+        if (!located)
+            return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+        if (job->choice == READ_BACKUPS) /* also for a row that clients do not see */
+            job->file.recorded = fingerprint_from(envelope_message(located)->located.wanted);
+        outcome = ask_backups(job, located, &why);
+        envelope_close(&located);
+        if (outcome != DONE && has_changed(job))
+            return begin_again(job);
+    } while (outcome != DONE && why.cause != CAUSE_CONFLICT && await_opening(job));
+    if (outcome != DONE && failure != DONE && why.cause != CAUSE_CONFLICT)
+        return failure;
+    if (outcome != DONE)
+        *job->report = why;
+    return outcome;
+}
+
+static enum outcome
+read_released(struct job *job)
+{
+    struct reading *reading = job->reading;
+
+    reading->entry = job->file.entry;
+    reading->got = 0;
+    reading->encrypted_size = 0;
+    return reading->length == 0 || reading->offset >= reading->entry.size ? DONE
+                                                                          : read_backups(job, DONE);
+}
+
+/* ---- from the primary ----------------------------------------------------------------------- */
+
+/* A file with block checksums is rarely wrong, and a bucket would deliver the file twice. */
+static enum outcome
+prove(struct job *job)
+{
+    const uint64_t checked_bytes = job->all->proved.is_near ? PROVED_FIRST_BYTES : 0;
+    struct reading again = *job->reading;
+
+    again.if_version = again.entry.version;
+    again.shows_damage = true;
+    return proved_read(&job->all->proved, source_primary(job->all, job->fiber), &again,
+        &job->file.recorded, again.is_unchecked ? PROVED_FIRST_DISK_BYTES : checked_bytes,
+        job->report);
+}
+
+static bool
+needs_proof(const struct job *job)
+{
+    return job->choice == READ_PROVED || job->reading->is_unchecked;
+}
+
+/* True: the bytes that were read belong to the row. Else *outcome may say why not. */
+static bool
+is_recorded(struct job *job, enum outcome *outcome)
+{
+    const bool fits = file_fits(&job->file, &job->reading->entry);
+
+    if (!fingerprint_is_known(&job->file.recorded) || (fits && !needs_proof(job)) ||
+        job->reading->entry.size != job->file.entry.size)
+        return fits;
+    *outcome = prove(job);
+    return *outcome == DONE;
+}
+
+/* A service that fails to answer says nothing about the file. */
+static bool
+is_about_file(const struct job *job)
+{
+    const enum cause cause = job->report->cause;
+
+    if (cause == CAUSE_DAMAGED || cause == CAUSE_IO)
+        return job->reading->entry.version != 0 && !job->reading->shows_damage;
+    return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY;
+}
+
+static enum outcome
+take_as_stored(struct reading *reading)
+{
+    reading->entry.version = read_version(reading->entry.size, reading->entry.mtime_ns);
+    return DONE;
+}
+
+/* No change explains the primary's answer. */
+static enum outcome
+read_instead(struct job *job, enum outcome outcome)
+{
+    struct reading *reading = job->reading;
+    const struct fingerprint *recorded = &job->file.recorded;
+    const bool is_missing = is_absent(outcome, job->report);
+    const bool is_known = fingerprint_is_known(recorded);
+    const bool is_unreadable =
+        outcome != DONE && !is_missing && job->report->cause != CAUSE_IS_A_DIRECTORY;
+    const bool is_edited = is_known && !is_missing &&
+        !fingerprint_covers(recorded, is_unreadable ? 0 : reading->entry.size,
+            reading->entry.mtime_ns);
+
+    if (outcome == DONE && !is_known)
+        return take_as_stored(reading);
+    if ((job->choice == READ_STORED || job->file.is_doubted) && (!is_unreadable || is_edited))
+        return outcome;
+    if (is_edited || !is_unreadable)
+        outcome = report_set(job->report, REFUSED, CAUSE_DAMAGED,
+            "%s %s, and no backup delivers the recorded version. See knarr verify",
+            path_excerpt(reading->path).text,
+            is_missing      ? "is missing on the primary"
+                : is_edited ? "was changed by another program"
+                            : "is damaged");
+    if (job->choice != READ_STORED && (is_known || is_missing))
+        reading->entry = job->file.entry;
+    else if (job->choice != READ_STORED)
+        take_as_stored(reading);
+    job->mends = !is_edited;
+    return read_backups(job, outcome);
+}
+
+/*  Content may leave and return between two looks, so a missing file counts only the second time. */
+static enum outcome
+read_primary(struct job *job, bool is_second_look)
+{
+    struct reading *reading = job->reading;
+    struct envelope *located;
+    enum outcome stored, outcome;
+
+    reading->entry = (struct entry){ .version = 0 };
+    stored = outcome = blocking_read(source_primary(job->all, job->fiber), reading, job->report);
+    if (outcome == DONE ? job->choice == READ_STORED : !is_about_file(job))
+        return outcome;
+    if (outcome == DONE && is_recorded(job, &outcome)) {
+        reading->entry = job->file.entry;
+        /* The next version may have the same size and time, and must not continue a download. */
+        return reading->offset > 0 && has_changed(job) ? begin_again(job) : DONE;
+    }
+    located = locate(job, false);
+    envelope_close(&located);
+    if (has_changed(job)) /* under constant writes, no read might ever fit its row */
+        return stored == DONE && !needs_proof(job) ? take_as_stored(reading) : begin_again(job);
+    if (is_absent(outcome, job->report) && !is_second_look)
+        return read_primary(job, true);
+    if (stored == DONE && outcome != DONE && job->report->cause == CAUSE_BUSY)
+        return begin_again(job); /* a mend has replaced the file during the proof */
+    if (stored == DONE && outcome != DONE &&
+        job->report->cause == CAUSE_CONFLICT) /* found at the last piece */
+        host_post(job->all->host, "router",
+            &(struct message){ .tag = OFFLOAD,
+                .offload = { .path = view_of(reading->path), .damaged = true } },
+            NULL);
+    if (outcome != DONE && !is_about_file(job))
+        return outcome;
+    return read_instead(job, outcome);
+}
+
+static enum outcome
+read_once(struct job *job)
+{
+    const char *path = job->reading->path;
+    const enum outcome outcome =
+        files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report);
+
+    job->mends = job->begins_again = false;
+    if (outcome == RETRY)
+        return outcome;
+    if (job->file.content_id)
+        return read_released(job);
+    if (job->choice == READ_BACKUPS)
+        return read_backups(job,
+            report_set(job->report, REFUSED, CAUSE_DAMAGED,
+                "no copy has the recorded hash: the file is damaged or lost"));
+    if (job->choice == READ_STORED || job->file.is_doubted)
+        return read_primary(job, false);
+    if (job->file.entry.is_directory)
+        return report_set(job->report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s is a directory",
+            path_excerpt(path).text);
+    return outcome == DONE ? read_primary(job, false) : outcome;
+}
+
+enum outcome
+source_read(struct sources *self, struct fiber *fiber, enum source_choice choice,
+    struct reading *reading, uint64_t *served_by, struct report *report)
+{
+    enum { TRIES = 32 };
+    struct job job = { self, fiber, choice, reading, .report = report };
+    enum outcome outcome = read_once(&job);
+
+    for (int i = 1; i < TRIES && job.begins_again; i++)
+        outcome = read_once(&job);
+    if (served_by)
+        *served_by = job.served_by;
+    return outcome;
+}
+
+enum outcome
+readable_path(struct view path, struct report *report)
+{
+    const char *flaw = path_flaw(path);
+
+    if (flaw)
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "the path %s", flaw);
+    if (path_is_internal(path))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing is there");
+    return DONE;
+}

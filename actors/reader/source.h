@@ -1,0 +1,66 @@
+#ifndef ACTORS_READER_SOURCE_H
+#define ACTORS_READER_SOURCE_H
+
+/*
+ * source - reads a file from the place that has its recorded content.
+ *
+ *     the row says     the primary has                  the bytes come from
+ *     ---------------  -------------------------------  ---------------------------------------
+ *     released         anything                         a backup that keeps the content
+ *     on the primary   the recorded file                the primary
+ *                      a damaged file, or no file       any right copy; the primary is mended
+ *                      an edit by another program       any right copy; the edit stays
+ *
+ * A change reaches the primary before its row. So a difference counts only if the difference is
+ * still there after a LOCATE, which the journal answers behind the changes in progress.
+ *
+ *     LOCATE ──▶ the journal ──LOCATED──▶ READ_KEPT to each backup in turn ──▶ KEPT_RESPONSE
+ */
+
+#include "actors/catalog/files.h"
+#include "actors/place/proved.h"
+#include "actors/runtime/actor.h"
+
+/* The reader's view of the files. Set the first four fields, and call sources_renew(). */
+struct sources {
+    struct host *host;
+    struct catalog *catalog;
+    const struct backend_kind *kind;
+    struct backend *primary;
+
+    struct proved proved;
+    struct question *questions; /* without an answer */
+    uint64_t next_ticket;
+    uint64_t slow; /* 1 + the serial number of the backup that has timed out last; or 0 */
+    uint64_t opening_until_ms;
+};
+
+enum source_choice {
+    READ_RECORDED, /* as in the table; the entry is the row's */
+    READ_PROVED,   /* the same, and compare the hash even if the file has block checksums */
+    READ_STORED,   /* the primary's file with or without a row, unless released or unreadable */
+    READ_BACKUPS,  /* any right copy on a backup */
+};
+
+/*
+ * Like blocking_read, for a job that may pause. `served_by` gets 1 + the serial number of the backup
+ * that has answered, or 0; the pointer may be NULL. With `shows_damage`, no backup stands in for an unreadable file.
+ */
+enum outcome source_read(struct sources *, struct fiber *, enum source_choice, struct reading *,
+    uint64_t *served_by, struct report *);
+
+static inline struct blocking
+source_primary(const struct sources *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->kind, self->primary, fiber };
+}
+
+/* May clients and backups see the path? REFUSED for an illegal or internal path. */
+enum outcome readable_path(struct view path, struct report *);
+
+void sources_hear(struct sources *, struct envelope *); /* LOCATED, KEPT_RESPONSE or HASHING */
+/* At a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
+void sources_renew(struct sources *);
+void sources_woken(struct sources *); /* for timeouts */
+
+#endif
