@@ -20,7 +20,7 @@ metafile_open(struct metafile_home *home, const struct backend_kind *kind,
     home->root = -1;
     outcome = kind->open(&home->backend, &own, report);
     if (outcome == DONE)
-        home->root = kind->directory(home->backend);
+        home->root = kind->directory ? kind->directory(home->backend) : -1;
     return outcome;
 }
 
