@@ -272,8 +272,8 @@ keep_file(struct job *job, const struct occupant *here, struct report *report)
     const struct message_item *row = &job->item.row;
     const bool relabels =
         !has_attributes(job, here) || !looks_like(here, here->entry.size, row->mtime_ns);
-    const bool is_doubtful =
-        job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash);
+    const bool is_doubtful = here->found.label == LABEL_UNKNOWN ||
+        (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
     struct change change = content_change(job, here->entry.size);
 
     if (backup_has(job->backup, ENDS_AT_ONCE) &&

@@ -303,7 +303,10 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
     return outcome;
 }
 
-/* Two names of one file share mode, time and attributes. A bucket copies without a transfer. */
+/*
+ * Two names of one file share mode, time and attributes, and also bytes that a failed flush has
+ * lost (LABEL_UNKNOWN). A bucket copies without a transfer.
+ */
 static enum outcome
 copy_from(struct job *job, const struct item *other, struct report *report)
 {

@@ -10,6 +10,9 @@
 
 enum item_state { ITEM_ANNOUNCED, ITEM_APPLIED, ITEM_FAILED };
 
+/* The label of a file that was found without its item. No flush is known to cover its bytes. */
+#define LABEL_UNKNOWN UINT64_MAX
+
 struct copy {
     bool exists;
     uint64_t seq, mtime_ns, label;    /* of the row that has brought the file */

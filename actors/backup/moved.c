@@ -34,7 +34,10 @@ moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct copy found = { .exists = true, .mtime_ns = entry->mtime_ns, .stored.size = entry->size };
+    struct copy found = { .exists = true,
+        .mtime_ns = entry->mtime_ns,
+        .label = LABEL_UNKNOWN,
+        .stored.size = entry->size };
     struct proof proof = { .path = job->item.path };
     const enum outcome outcome = prove_copy(job_place(job), &proof, &found.stored, report);
 

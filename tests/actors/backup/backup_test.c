@@ -80,6 +80,8 @@ hear(void)
     }
     if (m->tag == PULL && m->pull.kind == PULL_CONTENT)
         heard.pull = m->pull.ticket;
+    if (m->tag == PULL && m->pull.kind == PULL_PRESENCE)
+        say((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket }, view_of(""));
     if (m->tag == ACCESSED) {
         heard.was_accessed = true;
         heard.access = m->accessed.outcome;
@@ -241,6 +243,17 @@ begin(void)
     check(heard.is_open);
     offer(1, "/a", "old", inlined);
     check(result_of(1) == DONE && heard.cursor == 1 && shell("grep -qx old a"));
+}
+
+/* Row 2 has brought /b with the content "new", but no flush has followed. /cached is that file. */
+static void
+begin_with_unflushed_file(void)
+{
+    begin();
+    check(pulls(2, "/b", "new"));
+    stop();
+    check(shell("printf new >b && chmod 644 b && touch -d @1 b && ln b cached"));
+    start();
 }
 
 static void
@@ -430,6 +443,28 @@ the_place_of_another_workspace_is_not_read(void)
     end();
 }
 
+/* After a failed flush, a disk's cache may show bytes that the disk lacks. */
+static void
+a_comparison_writes_an_unflushed_file_again(void)
+{
+    begin_with_unflushed_file();
+    offer(2, "/b", "new", (struct message_offer){ .checks = true });
+    check(result_of(2) == DONE && shell("grep -qx new b && test ! b -ef cached"));
+    end();
+}
+
+static void
+a_rename_writes_an_unflushed_file_again(void)
+{
+    begin_with_unflushed_file();
+    check(!pulls(3, "/a/blocked", "new") && result_of(3) == RETRY);
+    offer(4, "/b", NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == RETRY);
+    check(!pulls(5, "/c", "new") && shell("grep -qx new c && test ! c -ef cached"));
+    check(!pulls(6, "/b", "new") && shell("grep -qx new b && test ! b -ef cached"));
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -452,6 +487,8 @@ static const struct test tests[] = {
     { "a place whose flush fails is down", a_place_whose_flush_fails_is_down },
     { "a place opens only after its other writer has ended",
         a_place_opens_only_after_its_other_writer_has_ended },
+    { "a comparison writes an unflushed file again", a_comparison_writes_an_unflushed_file_again },
+    { "a rename writes an unflushed file again", a_rename_writes_an_unflushed_file_again },
 };
 
 TEST_MAIN(tests)
