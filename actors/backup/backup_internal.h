@@ -64,7 +64,7 @@ struct job {
     struct mark floor; /* the cursor stays here until the job is durable */
     uint64_t reserved; /* bytes of memory */
     struct fiber *fiber;
-    const char *source;     /* a path that the job copies; or NULL */
+    const char *source;     /* a path that no other job may change; or NULL */
     struct upload *upload;  /* in progress; or NULL */
     bool is_awaited_source; /* another job waits to change that path */
     bool is_replacing;      /* the old file at the path may go at any moment */
@@ -214,6 +214,8 @@ void job_free(struct job *);
 bool job_await_news(struct job *); /* until the next jobs_wake(); false: cancelled */
 void jobs_wake(struct backup *);
 bool job_await_index(struct job *); /* call before a change of the index; false: cancelled */
+void job_hold_source(struct job *, const char *path);
+void job_drop_source(struct job *);
 enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
 /* Give the row up for now, without a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);

@@ -355,13 +355,9 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
             path_overlaps(other.row.path, job->item.row.path) || is_changing(job, other.path))
             continue;
-        job->source = other.path;
-        self->jobs.source_count++;
+        job_hold_source(job, other.path);
         *outcome = copy_from(job, &other, report);
-        job->source = NULL;
-        self->jobs.source_count--;
-        if (job->is_awaited_source)
-            jobs_wake(self);
+        job_drop_source(job);
     }
     bytes_free(&found);
     return *outcome == DONE;

@@ -418,6 +418,22 @@ job_await_index(struct job *job)
     return !fiber_is_cancelled(job->fiber);
 }
 
+void
+job_hold_source(struct job *job, const char *path)
+{
+    job->source = path;
+    job->backup->jobs.source_count++;
+}
+
+void
+job_drop_source(struct job *job)
+{
+    job->source = NULL;
+    job->backup->jobs.source_count--;
+    if (job->is_awaited_source)
+        jobs_wake(job->backup);
+}
+
 enum outcome
 job_change(struct job *job, struct change change, struct report *report)
 {

@@ -134,52 +134,76 @@ is_in_the_way(const struct job *job)
 }
 
 static bool
-is_being_copied(const struct job *job)
+is_in_use(const struct job *job, const char *path)
 {
     const struct jobs *jobs = &job->backup->jobs;
 
     for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
-        if (other->source && strcmp(other->source, job->item.path) == 0) {
+        if (other->source && strcmp(other->source, path) == 0) {
             other->is_awaited_source = true;
             return true;
         }
     return false;
 }
 
-/* After a crash, the path may already have its new file. The first link then stays. */
+static void
+await_unused(struct job *job, const char *path)
+{
+    while (is_in_use(job, path) && job_await_news(job))
+        ;
+}
+
+/*
+ * After a crash, the job's path may already have its new file. The first link then stays. A crash
+ * during a release leaves an item without a file.
+ */
+static enum outcome
+link_content(struct job *job, struct item *moved, struct report *report)
+{
+    struct item known = { .path = NULL };
+    const bool is_known = manifest_get(&job->backup->manifest, moved->path, &known);
+    enum outcome outcome;
+
+    moved->copy = known.copy;
+    item_fini(&known);
+    if (is_known) {
+        outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = moved->path }, report);
+        if (!is_absent(outcome, report))
+            return outcome;
+    }
+    moved->copy = job->old.copy;
+    outcome = job_change(job,
+        (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
+    if (outcome != DONE)
+        return outcome;
+    return job_change(job,
+        (struct change){ .kind = LINK, .path = job->item.path, .to = moved->path, .mode = 0600 },
+        report);
+}
+
 static enum outcome
 keep_content(struct job *job, struct report *report)
 {
     struct backup *self = job->backup;
     char path[MOVED_PATH_BYTES];
-    struct item known = { .path = NULL };
-    const bool is_known =
-        manifest_get(&self->manifest, moved_path(job->old.copy.hash, path), &known);
     struct item moved = { .path = path,
-        .copy = known.copy,
-        .row = { .path = view_of(path),
+        .row = { .path = view_of(moved_path(job->old.copy.hash, path)),
             .position = job->item.row.position,
             .seq = job->item.row.seq,
             .kind = NO_ROW,
             .state = ITEM_APPLIED,
             .series = self->manifest.head.series } };
-    enum outcome outcome = DONE;
+    enum outcome outcome;
 
-    item_fini(&known);
-    if (!is_known)
-        outcome = job_change(job,
-            (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
-    if (!is_known && outcome == DONE)
-        outcome = job_change(job,
-            (struct change){ .kind = LINK, .path = job->item.path, .to = path, .mode = 0600 },
-            report);
+    await_unused(job, path);
+    job_hold_source(job, path);
+    outcome = link_content(job, &moved, report);
+    if (outcome == DONE && job_await_index(job))
+        manifest_put(&self->manifest, &moved, 0);
+    job_drop_source(job);
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
-    if (!is_known)
-        moved.copy = job->old.copy;
-    if (job_await_index(job))
-        manifest_put(&self->manifest, &moved, 0);
     self->rounds.release_ms = clock_ms() + RELEASE_MS;
     return job_await_flush(job, true, report);
 }
@@ -206,13 +230,13 @@ moved_protect(struct job *job, struct report *report)
     const struct copy *copy = &job->old.copy;
     enum outcome outcome = DONE;
 
-    while (copy->exists && is_being_copied(job) && job_await_news(job))
-        ;
+    if (copy->exists)
+        await_unused(job, job->item.path);
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
         (job->offer.moved || job->old.row.state != ITEM_APPLIED))
         outcome = protect(job, copy, report);
-    while (outcome == DONE && copy->exists && is_being_copied(job) && job_await_news(job))
-        ;
+    if (outcome == DONE && copy->exists)
+        await_unused(job, job->item.path);
     job->is_replacing = outcome == DONE;
     return outcome;
 }
@@ -258,8 +282,12 @@ release_all(struct job *job, struct report *report)
         self->rounds.release_ms = clock_ms() + RELEASE_MS;
         if ((item.row.position <= self->rounds.cursor.complete.position ||
                 item.row.series != self->manifest.head.series) &&
-            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy))
+            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy) &&
+            !is_in_use(job, item.path)) {
+            job_hold_source(job, item.path);
             release(job, &item, report);
+            job_drop_source(job);
+        }
         fiber_pause(job->fiber);
     }
     item_fini(&item);

@@ -465,6 +465,19 @@ a_rename_writes_an_unflushed_file_again(void)
     end();
 }
 
+/* A crash may come between the release of moved content and the next segment. */
+static void
+an_item_without_its_file_keeps_no_content(void)
+{
+    begin();
+    check(!pulls(2, "/b", "old") && !pulls(3, "/a/blocked", "old") && result_of(3) == RETRY);
+    offer(4, "/a", "new", moved);
+    check(result_of(4) == DONE && shell("rm .knarr-moved/*"));
+    offer(5, "/b", "new", moved);
+    check(result_of(5) == DONE && shell("grep -qx old .knarr-moved/*"));
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -489,6 +502,7 @@ static const struct test tests[] = {
         a_place_opens_only_after_its_other_writer_has_ended },
     { "a comparison writes an unflushed file again", a_comparison_writes_an_unflushed_file_again },
     { "a rename writes an unflushed file again", a_rename_writes_an_unflushed_file_again },
+    { "an item without its file keeps no content", an_item_without_its_file_keeps_no_content },
 };
 
 TEST_MAIN(tests)
