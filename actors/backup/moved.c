@@ -295,12 +295,22 @@ release_all(struct job *job, struct report *report)
     return DONE;
 }
 
+/* In a bucket, each further removal of a key in doubt would prolong the doubt. */
+static bool
+is_releasing(const struct backup *self)
+{
+    for (const struct job *job = self->jobs.running; job; job = job->next)
+        if (job->run == release_all)
+            return true;
+    return false;
+}
+
 void
 moved_release(struct backup *self)
 {
     struct bytes found = { NULL, 0, 0 };
 
-    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all)
+    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all || is_releasing(self))
         return;
     self->rounds.release_ms = UINT64_MAX;
     if (catalog_items(self->manifest.index,
