@@ -495,8 +495,7 @@ apply_is_simple(struct job *job)
 
     begin(job);
     if (row->excluded || row->kind == NO_ROW || (row->kind == PUT && !job->offer.inlined) ||
-        job->offer.moved || is_comparison(job) || job->old.row.state != ITEM_APPLIED ||
-        path_is_internal(row->path))
+        moved_is_possible(job) || is_comparison(job) || path_is_internal(row->path))
         return false;
     if (row->kind != MKDIR && (look(job, &here, &untold) != DONE || here.kind == A_DIRECTORY))
         return false;

@@ -270,6 +270,7 @@ uint64_t pulls_work(struct backup *); /* returns the next due time */
 enum outcome moved_identify(struct job *, const struct entry *,
     struct report *);                                      /* sets both copies */
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
+bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 void moved_release(struct backup *);
 
 /* retries.c */

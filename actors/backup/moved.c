@@ -222,6 +222,14 @@ protect(struct job *job, const struct copy *copy, struct report *report)
     return rounds->placed > rounds->flushed ? job_await_flush(job, false, report) : DONE;
 }
 
+/* The catalog forgets renames that only a place of an earlier series has missed. */
+bool
+moved_is_possible(const struct job *job)
+{
+    return job->offer.moved || job->old.row.state != ITEM_APPLIED ||
+        (job->old.copy.exists && job->old.row.series != job->backup->manifest.head.series);
+}
+
 /* A cache keeps nothing: the primary has the only copy that counts. */
 enum outcome
 moved_protect(struct job *job, struct report *report)
@@ -233,7 +241,7 @@ moved_protect(struct job *job, struct report *report)
     if (copy->exists)
         await_unused(job, job->item.path);
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
-        (job->offer.moved || job->old.row.state != ITEM_APPLIED))
+        moved_is_possible(job))
         outcome = protect(job, copy, report);
     if (outcome == DONE && copy->exists)
         await_unused(job, job->item.path);

@@ -12,7 +12,7 @@
 
 #define WORKSPACE "7d1c1e5a-0000-4000-8000-000000000001"
 
-enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16, SERIES = 7 };
+enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16 };
 
 static char place[64];
 static struct actor *backup;
@@ -33,7 +33,7 @@ static struct heard {
     enum outcome access;
     char read[8];
 } heard;
-static uint64_t deadline_ms;
+static uint64_t deadline_ms, series = 7;
 
 /* ---- the server ----------------------------------------------------------------------------- */
 
@@ -75,7 +75,7 @@ hear(void)
     if (m->tag == FOLLOW) {
         heard = (struct heard){ .session = m->follow.session, .followed = m->follow.cursor };
         say((struct message){ .tag = FEED,
-                .feed = { .session = heard.session, .series = SERIES, .cursor = heard.followed } },
+                .feed = { .session = heard.session, .series = series, .cursor = heard.followed } },
             view_of(""));
     }
     if (m->tag == PULL && m->pull.kind == PULL_CONTENT)
@@ -478,6 +478,19 @@ an_item_without_its_file_keeps_no_content(void)
     end();
 }
 
+static void
+needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
+{
+    begin();
+    stop();
+    series++;
+    start();
+    check(!pulls(2, "/a/blocked", "old") && result_of(2) == RETRY);
+    offer(3, "/a", "new", inlined);
+    check(result_of(3) == DONE && shell("grep -qx old .knarr-moved/*"));
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -503,6 +516,8 @@ static const struct test tests[] = {
     { "a comparison writes an unflushed file again", a_comparison_writes_an_unflushed_file_again },
     { "a rename writes an unflushed file again", a_rename_writes_an_unflushed_file_again },
     { "an item without its file keeps no content", an_item_without_its_file_keeps_no_content },
+    { "needed content survives a rename that the catalog has forgotten",
+        needed_content_survives_a_rename_that_the_catalog_has_forgotten },
 };
 
 TEST_MAIN(tests)
