@@ -140,13 +140,17 @@ log_name(const struct marker *found, const char *name)
     LOG(INFO, "backup_renamed", "reason=%s", log_quote(text));
 }
 
-/* A full disk keeps its old marker and stays usable, because files can still be removed. */
+/*
+ * A full disk keeps its old marker and stays usable, because files can still be removed. But the
+ * first marker of a place may not be durable yet, so the server must not learn its id.
+ */
 static enum outcome
 take_place(struct backup *self, struct place *place, struct report *report)
 {
     const struct claim *claim = self->claim;
     struct marker wanted = claim->places.primary;
     const struct place found = *place;
+    const bool is_new = found.is_empty && !claim->places.backups[claim->index].id[0];
     enum outcome outcome;
 
     /* The check may have taken long. Then a new actor has the place, and writes the marker. */
@@ -160,7 +164,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     wanted.used_s = clock_wall_ns() / 1000000000;
     log_name(&found.marker, wanted.name);
     outcome = place_mark(self->args.kind, &self->args.backend, &wanted, place, report);
-    if (outcome != DONE && wanted.id[0] && report->cause == CAUSE_NO_SPACE) {
+    if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;
         place->marker = wanted;
         outcome = DONE;

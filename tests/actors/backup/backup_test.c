@@ -491,6 +491,20 @@ needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
     end();
 }
 
+static void
+a_new_place_opens_only_with_a_durable_marker(void)
+{
+    check(mkdtemp(strcpy(place, "/tmp/knarr-backup-XXXXXX")));
+    fault_plan("call=syncfs do=EIO");
+    start();
+    stop();
+    check(shell("test -s .knarr-place"));
+    fault_plan("call=write do=ENOSPC");
+    start();
+    check(heard.is_down && !heard.session);
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -518,6 +532,8 @@ static const struct test tests[] = {
     { "an item without its file keeps no content", an_item_without_its_file_keeps_no_content },
     { "needed content survives a rename that the catalog has forgotten",
         needed_content_survives_a_rename_that_the_catalog_has_forgotten },
+    { "a new place opens only with a durable marker",
+        a_new_place_opens_only_with_a_durable_marker },
 };
 
 TEST_MAIN(tests)
