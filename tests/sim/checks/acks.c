@@ -64,6 +64,7 @@ may_be_gone(void)
     return false;
 }
 
+/* A worker's power may fail while its report is on the way. Then only its log has the file. */
 static unsigned
 count_copies(const struct step *step, uint64_t id)
 {
@@ -73,7 +74,9 @@ count_copies(const struct step *step, uint64_t id)
 
     payload_fill(id, 0, bytes, step->size);
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        count += look_has(i, path, bytes, step->size);
+        count += look_has(i, path, bytes, step->size) ||
+            (world->is_damaged && settings_is_far(&world->settings, i) &&
+                look_has_logged(i, path, (struct view){ bytes, step->size }));
     free(path);
     free(bytes);
     return count;

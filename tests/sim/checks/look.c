@@ -1,5 +1,6 @@
 #include "tests/sim/checks/look.h"
 
+#include "actors/backup/intake_internal.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
@@ -165,4 +166,68 @@ look_attributes(unsigned place, const char *path, struct attributes *found)
         attributes_decrypt(keys, path, found);
     keys_free(&keys);
     free(whole);
+}
+
+/* Keep the content of the path's last record since a flush. The layout is in base/wal/wal.c. */
+static void
+read_segment(struct view file, const char *path, struct bytes *content, bool *is_logged)
+{
+    enum { FIRST = 4096, TYPE = 7, LENGTH = 8, NUMBER = 16, HEAD = 40 };
+    struct message m;
+    uint32_t length;
+
+    for (size_t at = FIRST; at + HEAD <= file.length; at += HEAD + (length + 7) / 8 * 8) {
+        const char *record = file.at + at;
+        struct view data;
+
+        memcpy(&length, record + LENGTH, sizeof length);
+        if (memcmp(record + NUMBER, file.at + NUMBER, 8) != 0 || length > file.length - at - HEAD)
+            return;
+        data = (struct view){ record + HEAD, length };
+        *is_logged &= record[TYPE] != INTAKE_FLUSHED;
+        if (record[TYPE] == INTAKE_CHANGE && message_next(&data, &m) &&
+            view_is(m.item.path, path)) {
+            *is_logged = m.item.kind == PUT;
+            content->length = 0;
+            bytes_add(content, data);
+        }
+    }
+}
+
+static bool
+read_logged(unsigned place, const char *path, struct bytes *content)
+{
+    char *directory = memory_print("/d%u/copy/" INTAKE_NAME, place);
+    struct snapshot segments = { 0 };
+    bool is_logged = false;
+
+    sim_disk_snapshot(&segments, directory);
+    for (size_t i = 0; i < segments.count; i++) {
+        char *name = memory_print("%s%s", directory, segments.at[i].path);
+        struct bytes file = { 0 };
+
+        if (strstr(name, ".wal") && sim_disk_read(name, &file))
+            read_segment(bytes_view(&file), path, content, &is_logged);
+        bytes_free(&file);
+        free(name);
+    }
+    snapshot_free(&segments);
+    free(directory);
+    return is_logged;
+}
+
+bool
+look_has_logged(unsigned place, const char *path, struct view content)
+{
+    struct keys *keys = settings_encrypts(&world->settings, place) ? look_keys() : NULL;
+    struct bytes stored = { 0 }, plain = { 0 };
+    struct report report;
+    const bool has = read_logged(place, path, &stored) &&
+        (!keys || cipher_decrypt(keys, path, bytes_view(&stored), &plain, &report) == DONE) &&
+        view_equal(bytes_view(keys ? &plain : &stored), content);
+
+    bytes_free(&stored);
+    bytes_free(&plain);
+    keys_free(&keys);
+    return has;
 }

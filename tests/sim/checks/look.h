@@ -23,4 +23,7 @@ struct keys *look_keys(void);
 /* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
 bool look_read(struct keys *, unsigned place, const char *path, struct bytes *content);
 
+/* True if a redo of the backup's intake log would write this file. */
+bool look_has_logged(unsigned place, const char *path, struct view content);
+
 #endif
