@@ -24,9 +24,10 @@ static struct report report;
 static struct heard {
     uint64_t session, followed, cursor, saved;
     uint64_t pull;   /* the ticket of an unanswered PULL */
+    uint64_t offset; /* of that PULL */
     uint64_t failed; /* the position of a failed path of an earlier session */
     struct {
-        bool has_ended;
+        bool has_ended, is_orphaned;
         enum outcome outcome;
     } rows[ROWS_MAX]; /* by position */
     bool is_open, is_down, was_accessed;
@@ -60,6 +61,7 @@ on_progress(const struct message_progress *progress, struct view results)
         if (m.result.kind == RESULT_FAILED)
             heard.failed = m.result.position;
         heard.rows[m.result.position].has_ended = m.result.kind == RESULT_ROW;
+        heard.rows[m.result.position].is_orphaned = m.result.orphaned;
         heard.rows[m.result.position].outcome = m.result.outcome;
     }
 }
@@ -78,8 +80,10 @@ hear(void)
                 .feed = { .session = heard.session, .series = series, .cursor = heard.followed } },
             view_of(""));
     }
-    if (m->tag == PULL && m->pull.kind == PULL_CONTENT)
+    if (m->tag == PULL && m->pull.kind == PULL_CONTENT) {
         heard.pull = m->pull.ticket;
+        heard.offset = m->pull.offset;
+    }
     if (m->tag == PULL && m->pull.kind == PULL_PRESENCE)
         say((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket }, view_of(""));
     if (m->tag == ACCESSED) {
@@ -132,16 +136,10 @@ stop(void)
     inbox_close(&server);
 }
 
-/* Without content, the row is a tombstone. */
 static void
-offer(uint64_t position, const char *path, const char *content, struct message_offer m)
+offer_row(struct message_item row, const char *content, struct message_offer m)
 {
-    struct item item = { .row = { .path = view_of(path),
-                             .position = position,
-                             .seq = position,
-                             .kind = content ? PUT : REMOVE,
-                             .mode = 0644,
-                             .mtime_ns = 1000000000 } };
+    struct item item = { .row = row };
     struct bytes packed = { NULL, 0, 0 };
     uint8_t hash[CONTENT_HASH_BYTES];
 
@@ -155,9 +153,27 @@ offer(uint64_t position, const char *path, const char *content, struct message_o
     m.item = bytes_view(&packed);
     say((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
     say((struct message){ .tag = OFFERED,
-            .offered = { .session = heard.session, .position = position, .is_last = true } },
+            .offered = { .session = heard.session, .position = row.position, .is_last = true } },
         view_of(""));
     bytes_free(&packed);
+}
+
+static struct message_item
+row_at(uint64_t position, const char *path, uint64_t kind)
+{
+    return (struct message_item){ .path = view_of(path),
+        .position = position,
+        .seq = position,
+        .kind = kind,
+        .mode = 0644,
+        .mtime_ns = 1000000000 };
+}
+
+/* Without content, the row is a tombstone. */
+static void
+offer(uint64_t position, const char *path, const char *content, struct message_offer m)
+{
+    offer_row(row_at(position, path, content ? PUT : REMOVE), content, m);
 }
 
 static const struct message_offer plain, inlined = { .inlined = true },
@@ -505,6 +521,41 @@ a_new_place_opens_only_with_a_durable_marker(void)
     end();
 }
 
+/* Any other result takes the file from the list of held files. */
+static void
+a_file_without_a_row_is_reported_with_each_offer(void)
+{
+    begin();
+    for (int i = 0; i < 2; i++) {
+        heard.rows[2].has_ended = false;
+        offer_row(row_at(2, "/a", NO_ROW), NULL, plain);
+        check(result_of(2) == DONE && heard.rows[2].is_orphaned && shell("grep -qx old a"));
+    }
+    end();
+}
+
+/* An append in place would keep the old attributes. */
+static void
+an_append_with_other_attributes_brings_the_whole_file(void)
+{
+    const struct message_offer appended = { .appended = true };
+    struct message_item row = row_at(3, "/a", PUT);
+
+    begin();
+    offer(2, "/a", "older", appended);
+    while (!heard.pull)
+        hear();
+    check(heard.offset == 3);
+    supply("er");
+    check(result_of(2) == DONE);
+    row.label = 1;
+    offer_row(row, "older still", appended);
+    for (heard.pull = 0; !heard.pull;)
+        hear();
+    check(heard.offset == 0);
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -534,6 +585,10 @@ static const struct test tests[] = {
         needed_content_survives_a_rename_that_the_catalog_has_forgotten },
     { "a new place opens only with a durable marker",
         a_new_place_opens_only_with_a_durable_marker },
+    { "a file without a row is reported with each offer",
+        a_file_without_a_row_is_reported_with_each_offer },
+    { "an append with other attributes brings the whole file",
+        an_append_with_other_attributes_brings_the_whole_file },
 };
 
 TEST_MAIN(tests)

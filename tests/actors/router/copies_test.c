@@ -239,6 +239,21 @@ every_turn_is_counted_as_one_thing(void)
     scene_end();
 }
 
+/* During a reload, the same index may mean another backup. */
+static void
+a_route_of_another_configuration_is_asked_for_again(void)
+{
+    struct message_routed routed = { .copies = 1 << LAST, .refused = 7 & ~(1 << LAST) };
+
+    scene_begin();
+    read_with((struct message_read){ 0 }, (struct message_routed){ .read_ns = 1 });
+    check(envelope_message(scene_next(scene_journal))->tag == ROUTE);
+    routed.request = envelope_message(scene_heard)->route.request;
+    scene_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
+    last_answers();
+    scene_end();
+}
+
 static const struct test tests[] = {
     { "the lowest priority comes first, and the primary last",
         the_lowest_priority_comes_first_and_the_primary_last },
@@ -253,6 +268,8 @@ static const struct test tests[] = {
     { "a change that is not made yet is refused", a_change_that_is_not_made_yet_is_refused },
     { "an answer tells how old it may be", an_answer_tells_how_old_it_may_be },
     { "every turn is counted as one thing", every_turn_is_counted_as_one_thing },
+    { "a route of another configuration is asked for again",
+        a_route_of_another_configuration_is_asked_for_again },
 };
 
 TEST_MAIN(tests)
