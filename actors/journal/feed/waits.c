@@ -10,6 +10,7 @@
  *
  * The cursor alone proves nothing, because a later change moves a row behind the cursor. After a
  * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
+ * The same holds for a later row of a removed directory: older tombstones below may be pending.
  */
 #include "actors/journal/journal_internal.h"
 
@@ -37,7 +38,7 @@ struct wait {
     uint64_t size;
     struct need *rows, *trees;
     size_t row_count, tree_count;
-    bool is_wide;
+    bool is_wide, removes_directory;
     enum { OF_CHANGE, OF_NUMBER, OF_TREE } kind; /* a COMMIT, or an AWAIT with or without a seq */
     uint64_t after, position; /* the end of the catalog before the change, and after it */
 };
@@ -205,8 +206,10 @@ waits_note_applied(struct journal *self, unsigned b, const char *path, uint64_t 
     for (struct wait *wait = self->waits; wait; wait = wait->next)
         for (struct need *row = wait->rows; row; row = row->next)
             if ((row->pending >> b & 1) && position >= row->position &&
-                strcmp(row->path, path) == 0)
+                strcmp(row->path, path) == 0) {
                 row->pending &= ~(UINT64_C(1) << b);
+                wait->is_wide |= wait->removes_directory && position > row->position;
+            }
 }
 
 static bool
@@ -353,6 +356,7 @@ offer_new_row(void *context, const struct catalog_row *row)
     wait->is_wide = wait->row_count++ == NARROW_ROWS;
     if (wait->is_wide)
         return false;
+    wait->removes_directory |= row->kind == REMOVE && !wait->file;
     if (wait->required > 0)
         add_need(&wait->rows, row->path, row->position, wait->targets);
     for (unsigned b = 0; b < self->backup_count; b++) {

@@ -178,6 +178,19 @@ def restored_in_a_rename(place):
     assert [place.knarr("read", ROOT + name) for name in "ab"] == ["new", "x" * LARGE]
 
 
+def removed_with_an_older_tombstone(place):
+    """A later row makes the directory again. That row says nothing about the old file."""
+    place.configure([steered(place)])
+    place.start()
+    put(place, "d/old", os.urandom(LARGE), "--wait")
+    place.say("control", "remove fail retry io path=/d/old")
+    place.knarr("rm", ROOT + "d/old")
+    removal = place.begin("rm", "-r", ROOT + "d", "--wait", "--timeout", "3")
+    until(lambda: not os.path.exists(on(place, "data/viking", "d")), "the primary has removed the tree")
+    put(place, "d/new", os.urandom(LARGE), "--wait")
+    assert removal.wait(60) != 0 and os.path.exists(on(place, "b1", "d/old"))
+
+
 # ---- the manifest -------------------------------------------------------------------------------
 
 
@@ -326,6 +339,7 @@ if __name__ == "__main__":
         ("the old version of a rotated file waits for the new version", rotated),
         ("no change builds on junk", built_on_junk),
         ("a restore finds a file whose rename was under way", restored_in_a_rename),
+        ("the removal of a tree waits for earlier removals in the tree", removed_with_an_older_tombstone),
         ("another program can read the manifest", listed),
         ("a manifest that lacks a segment is written again", written_again),
         ("a manifest of a later format is refused, and stays", of_a_later_format),
