@@ -41,11 +41,17 @@ redirected_note_id(void *context, const struct catalog_redirected *redirected)
     *(uint64_t *) context = redirected->content_id;
 }
 
+/* A number in the catalog. Backups may keep unknown content after the last redirect is gone. */
+#define WERE_USED "redirects_used"
+
 /* After a crash, each open file may have an unknown keeper. Generated ids are above all seqs. */
 void
 redirected_open(struct journal *self)
 {
-    self->offload.are_used |= self->conf->redirects || catalog_has_redirected(self->catalog);
+    self->offload.are_used |= self->conf->redirects || catalog_has_redirected(self->catalog) ||
+        catalog_number(self->catalog, WERE_USED) > 0;
+    if (self->offload.are_used)
+        catalog_note_number(self->catalog, WERE_USED, 1);
     self->offload.due_ms = self->offload.are_used ? 0 : UINT64_MAX;
     self->offload.doubted = self->next_seq - 1;
     catalog_redirected_files(self->catalog, true, self->offload.doubted, INT32_MAX,

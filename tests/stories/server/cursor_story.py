@@ -191,6 +191,19 @@ def removed_with_an_older_tombstone(place):
     assert removal.wait(60) != 0 and os.path.exists(on(place, "b1", "d/old"))
 
 
+def swept_without_redirects(place):
+    """The server may stop before it hears that a backup keeps some content."""
+    place.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
+    place.start()
+    place.write(ROOT + "a", "1", "--wait")
+    same(place.stop(), 0)
+    os.makedirs(place.path("b1/.knarr-kept"), exist_ok=True)
+    os.link(on(place, "b1", "a"), place.path("b1/.knarr-kept/%016x" % 1))
+    place.configure()
+    place.start()
+    until(lambda: not os.listdir(place.path("b1/.knarr-kept")), "the unused content goes")
+
+
 # ---- the manifest -------------------------------------------------------------------------------
 
 
@@ -340,6 +353,7 @@ if __name__ == "__main__":
         ("no change builds on junk", built_on_junk),
         ("a restore finds a file whose rename was under way", restored_in_a_rename),
         ("the removal of a tree waits for earlier removals in the tree", removed_with_an_older_tombstone),
+        ("unused content goes after the last redirect was removed", swept_without_redirects),
         ("another program can read the manifest", listed),
         ("a manifest that lacks a segment is written again", written_again),
         ("a manifest of a later format is refused, and stays", of_a_later_format),
