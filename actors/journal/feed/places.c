@@ -307,6 +307,10 @@ struct horizon {
     uint64_t position;
 };
 
+/*
+ * The saved cursor alone is too far. Its failed paths may not have come yet, and later changes move
+ * the rows of a rename behind that cursor.
+ */
 static void
 lower_horizon(void *context, const struct catalog_backup *row)
 {
@@ -320,8 +324,8 @@ lower_horizon(void *context, const struct catalog_backup *row)
         if (!self->backups[b].receives || (!is_in_use && !is_disk_of(row, self->backups[b].name)))
             continue;
         standing = load_standing(self->catalog, row->id);
-        if (standing.cursor < standing.saved) /* the failed paths have not come yet */
-            standing.saved = standing.cursor;
+        if (standing.complete < standing.saved)
+            standing.saved = standing.complete;
         if (standing.saved < horizon->position &&
             (is_in_use || clock_wall_ns() / 1000000000 < standing.seen_s + DISK_AWAY_S))
             horizon->position = standing.saved;

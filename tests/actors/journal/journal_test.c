@@ -388,6 +388,64 @@ a_backup_gets_write_concurrency_as_its_limit(void)
     journal_end();
 }
 
+/* ---- what the catalog keeps for a backup ---------------------------------------------------- */
+
+/* The row of a path, after a checkpoint has dropped all that the backup seems to have passed. */
+static struct message_offer
+offer_after_checkpoint(struct backup_work work)
+{
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
+    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    check(journal_receive(to_supervisor)->tag == FINISHED);
+    journal_send((struct message){ .tag = RESEND,
+        .resend = { .session = work.session, .path = view_of(work.path) } });
+    check(backup_await_offer(to_backup, work.path).position == work.position);
+    return envelope_message(journal_heard)->offer;
+}
+
+/* A later change, or a migration, moves the rows of a rename behind the cursor. */
+static void
+a_rename_is_kept_until_the_backup_has_all_its_rows(void)
+{
+    struct backup_work work;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    done_on_the_primary(RENAME, "/d/a", "/d/b");
+    done_on_the_primary(PUT, "/d/c", "");
+    done_on_the_primary(PUT, "/d/a", "");
+    work = backup_await_offer(to_backup, "/d/a");
+    journal_send((struct message){ .tag = PROGRESS,
+        .progress = { .session = work.session,
+            .state = PLACE_OPEN,
+            .cursor = work.position - 1,
+            .saved = work.position - 1 } });
+    check(offer_after_checkpoint(work).moved);
+    journal_end();
+}
+
+/* The cursor in the place may have passed a tombstone that has failed. */
+static void
+a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths(void)
+{
+    struct backup_work work;
+    struct message_feed feed;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    done_on_the_primary(REMOVE, "/d/a", "");
+    work = backup_await_offer(to_backup, "/d/a");
+    journal_send((struct message){ .tag = FOLLOW, .follow.session = ++work.session });
+    while (journal_receive(to_backup)->tag != FEED)
+        ;
+    feed = envelope_message(journal_heard)->feed;
+    journal_send((struct message){ .tag = FOLLOW,
+        .follow = { .session = ++work.session, .series = feed.series, .cursor = work.position } });
+    offer_after_checkpoint(work);
+    journal_end();
+}
+
 static const struct test tests[] = {
     { "a backup gets write_concurrency as its limit",
         a_backup_gets_write_concurrency_as_its_limit },
@@ -408,6 +466,10 @@ static const struct test tests[] = {
     { "a rename that waits holds up no checkpoint", a_rename_that_waits_holds_up_no_checkpoint },
     { "what comes behind the rename of a directory waits for its flush",
         what_comes_behind_the_rename_of_a_directory_waits_for_its_flush },
+    { "a rename is kept until the backup has all its rows",
+        a_rename_is_kept_until_the_backup_has_all_its_rows },
+    { "a tombstone is kept until the backup has reported its failed paths",
+        a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths },
 };
 
 TEST_MAIN(tests)
