@@ -22,8 +22,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <xxhash.h>
 
-enum { TRIES_MAX = 8, VERSION_BYTES = 128 };
+enum { TRIES_MAX = 8, VERSION_BYTES = 160 };
 
 /* ---- parts ---------------------------------------------------------------------------------- */
 
@@ -213,17 +214,23 @@ note_read(struct view note, char **key)
 
 /* ---- beginning ------------------------------------------------------------------------------ */
 
-/* Without a time from the caller, the file cannot be told apart from another version. */
+/*
+ * Without a time from the caller, the file cannot be told apart from another version. An upload
+ * keeps the attributes of its creation, and a new root key changes only these.
+ */
 static void
 print_version(const struct multipart *upload, char version[VERSION_BYTES])
 {
     const struct change *change = upload->task->change;
-    char hash[S3_HASH_TEXT_BYTES];
+    char hash[S3_HASH_TEXT_BYTES], label[18] = "";
 
     object_hash(change, hash);
-    snprintf(version, VERSION_BYTES, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %o %s",
+    if (change->attributes.length > 0)
+        snprintf(label, sizeof label, "/%" PRIx64,
+            XXH3_64bits(change->attributes.at, change->attributes.length));
+    snprintf(version, VERSION_BYTES, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %o%s %s",
         change->mtime_ns ? change->mtime_ns : clock_wall_ns(), change->size, upload->part_bytes,
-        change->mode, hash);
+        change->mode, label, hash);
 }
 
 /* The version ends with a hash, which a repeated PUT may lack. The parts are compared anyway. */
