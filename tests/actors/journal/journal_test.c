@@ -202,8 +202,8 @@ a_checkpoint_whose_flush_failed_is_none(void)
     journal_end();
 }
 
-static bool
-is_down(void)
+static struct message_lag
+surveyed(void)
 {
     struct view page;
     struct message lag;
@@ -215,7 +215,13 @@ is_down(void)
     while (page.length > 0 && message_next(&page, &lag) && !is_told)
         is_told = lag.tag == LAG;
     check(is_told && view_is(lag.lag.backup, "b1"));
-    return view_is(lag.lag.state, "down");
+    return lag.lag;
+}
+
+static bool
+is_down(void)
+{
+    return view_is(surveyed().state, "down");
 }
 
 static void
@@ -446,6 +452,30 @@ a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths(void)
     journal_end();
 }
 
+static void
+a_prune_forgets_a_held_file_that_has_got_a_row(void)
+{
+    struct bytes results = { NULL, 0, 0 };
+    struct body body;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    message_append(&(struct message){ .tag = RESULT,
+                       .result = { .kind = RESULT_EXTRA_FILE, .path = view_of("/d/b") } },
+        &results);
+    body_take(&body, &results);
+    journal_send_with((struct message){ .tag = PROGRESS,
+                          .progress = { .session = backup_await_offer(to_backup, "/d/a").session,
+                              .state = PLACE_OPENING } },
+        &body);
+    done_on_the_primary(PUT, "/d/b", "");
+    check(surveyed().held == 1);
+    journal_send((struct message){ .tag = RETRY_PATHS,
+        .retry_paths = { .request = 1, .holder = view_of("b1") } });
+    check(router_hears_the_end_of(1, CAUSE_NONE) && surveyed().held == 0);
+    journal_end();
+}
+
 static const struct test tests[] = {
     { "a backup gets write_concurrency as its limit",
         a_backup_gets_write_concurrency_as_its_limit },
@@ -470,6 +500,8 @@ static const struct test tests[] = {
         a_rename_is_kept_until_the_backup_has_all_its_rows },
     { "a tombstone is kept until the backup has reported its failed paths",
         a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths },
+    { "a prune forgets a held file that has got a row",
+        a_prune_forgets_a_held_file_that_has_got_a_row },
 };
 
 TEST_MAIN(tests)
