@@ -39,7 +39,10 @@ struct backup_args {
     const char *relay;     /* a mailbox that gets all messages for the server; or NULL */
     uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */
     size_t piece_bytes;    /* of content in one answer */
+    size_t small_pulls;    /* a disk pulls this many small files at once; 0: no limit */
 };
+
+enum { NEAR_PULLS = 32 }; /* small_pulls, if the content comes from the same process */
 
 #define INDEX_DIRECTORY "/" INTERNAL_PREFIX "-index" /* for an index inside the place */
 

@@ -14,8 +14,7 @@
 
 enum {
     RUNNING_MAX = 768,
-    NEAR_PULLS_MAX = 32, /* of small files */
-    TURN_NS = 5000000,   /* then the mailbox is read again */
+    TURN_NS = 5000000, /* then the mailbox is read again */
     SMALL_BYTES = 64 << 10,
     RESERVED_MAX = 64 << 20,
     RESERVED_MIN = 512 << 10,   /* for a file that is not small */
@@ -358,8 +357,8 @@ job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct repo
 static bool
 has_enough_pulls(const struct backup *self)
 {
-    return !self->args.relay && backup_has(self, ENDS_AT_ONCE) &&
-        pulls_count(self) >= NEAR_PULLS_MAX + self->jobs.reserved / RESERVED_MIN;
+    return self->args.small_pulls > 0 && backup_has(self, ENDS_AT_ONCE) &&
+        pulls_count(self) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
 }
 
 /* Rows that clients wait for may use some more fibers. */

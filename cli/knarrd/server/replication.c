@@ -61,7 +61,8 @@ start_backup(struct server *s, const struct conf_backend *backend, struct report
     char name[MAILBOX_NAME_BYTES], *indexes = indexes_of(s, backend);
     struct backup_args args = { .kind = backend_kind_find(backend->kind),
         .indexes = indexes,
-        .piece_bytes = SIZE_MAX };
+        .piece_bytes = SIZE_MAX,
+        .small_pulls = NEAR_PULLS };
     struct actor **actor = &s->backups[backend->serial % BACKUPS_MAX];
 
     backend_args_of(s->conf, backend, &args.backend);
