@@ -572,9 +572,12 @@ manifest_check(struct manifest *self, struct blocking place)
     struct segment segment = { .is_valid = false };
     struct report untold;
 
+    if (self->sweep.first > 0 || number > self->head.number)
+        return;
     self->checked = number;
-    if (number <= self->head.number && read_segment(place, number, &segment, &untold) == DONE &&
-        !segment.is_valid && number >= self->head.first && self->sweep.first == 0) {
+    /* A sweep may begin, and even end, during the read. */
+    if (read_segment(place, number, &segment, &untold) == DONE && !segment.is_valid &&
+        number >= self->head.first && self->sweep.first == 0) {
         LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
         self->has_gap = true;
     }
