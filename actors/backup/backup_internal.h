@@ -236,6 +236,7 @@ bool apply_is_simple(struct job *); /* one change applies the row, and destroys 
 enum outcome apply_simply(struct job *, struct report *);
 
 /* content.c */
+struct copy content_found(const struct proof *, uint64_t mtime_ns); /* as a plain file */
 /* As prove_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_prove(struct job *, struct proof *, const struct copy *recorded,
     struct copy *found, struct report *);

@@ -53,6 +53,16 @@ prove_with_key(struct job *job, const char *path, struct copy *found, struct rep
     return outcome;
 }
 
+struct copy
+content_found(const struct proof *proof, uint64_t mtime_ns)
+{
+    struct copy found = { .exists = true, .mtime_ns = mtime_ns, .stored.size = proof->hashed };
+
+    content_hash_result(proof->hash, found.stored.hash);
+    memcpy(found.hash, found.stored.hash, sizeof found.hash);
+    return found;
+}
+
 enum outcome
 content_prove(struct job *job, struct proof *proof, const struct copy *recorded, struct copy *found,
     struct report *report)
@@ -63,10 +73,7 @@ content_prove(struct job *job, struct proof *proof, const struct copy *recorded,
 
     if (outcome != DONE)
         return outcome;
-    *found =
-        (struct copy){ .exists = true, .mtime_ns = row->mtime_ns, .stored.size = proof->hashed };
-    content_hash_result(proof->hash, found->stored.hash);
-    memcpy(found->hash, found->stored.hash, sizeof found->hash);
+    *found = content_found(proof, row->mtime_ns);
     if (recorded->exists && content_hash_is(proof->hash, recorded->stored.hash))
         *found = *recorded;
     if (copy_has(found, row->hash))

@@ -34,17 +34,14 @@ moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct copy found = { .exists = true,
-        .mtime_ns = entry->mtime_ns,
-        .label = LABEL_UNKNOWN,
-        .stored.size = entry->size };
     struct proof proof = { .path = job->item.path };
-    const enum outcome outcome = prove_copy(job_place(job), &proof, &found.stored, report);
+    const enum outcome outcome =
+        prove_copy(job_place(job), &proof, &(struct fingerprint){ .size = entry->size }, report);
 
     if (outcome == DONE && !content_hash_is(proof.hash, job->old.copy.stored.hash)) {
-        content_hash_result(proof.hash, found.stored.hash);
-        memcpy(found.hash, found.stored.hash, sizeof found.hash);
-        job->old.copy = job->item.copy = found;
+        job->old.copy = content_found(&proof, entry->mtime_ns);
+        job->old.copy.label = LABEL_UNKNOWN;
+        job->item.copy = job->old.copy;
     }
     proof_fini(&proof);
     return outcome == RETRY ? RETRY : DONE;
