@@ -44,11 +44,29 @@ pack(struct packing *p, const struct message *message)
 /* ---- retries ------------------------------------------------------------------- */
 
 static bool
-count_one(void *context, const struct catalog_failed *failed)
+add_path(void *paths, const struct catalog_failed *failed)
 {
-    (void) failed;
-    ++*(uint64_t *) context;
+    bytes_add(paths, (struct view){ failed->path, strlen(failed->path) + 1 });
     return true;
+}
+
+/* The cause of an old refusal would end a wait before the new attempt. Counts the failed paths. */
+static uint64_t
+forget_refusals(struct journal *self, unsigned b, const char *path)
+{
+    struct bytes paths = { NULL, 0, 0 };
+    struct catalog_failed failed;
+    uint64_t count = 0;
+
+    catalog_failed_each(self->catalog, self->ids[b], path, add_path, &paths);
+    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1, count++)
+        if (catalog_failed_get(self->catalog, self->ids[b], paths.at + at, &failed) &&
+            failed.is_refused) {
+            failed.cause = CAUSE_NONE;
+            catalog_failed_put(self->catalog, &failed);
+        }
+    bytes_free(&paths);
+    return count;
 }
 
 void
@@ -66,7 +84,7 @@ on_retry_paths(void *arg, struct envelope *envelope)
         if (feed_down_by(self, b))
             count += feed_backlog(self, b)->rows;
         else
-            catalog_failed_each(self->catalog, self->ids[b], path, count_one, &count);
+            count += forget_refusals(self, b, path);
         feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
             NULL);
     }

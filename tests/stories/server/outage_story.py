@@ -70,6 +70,12 @@ def waiting_for_nothing(place):
     has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
     has(place.refused("write", A + "long", "--content", "y", "--wait"), "was told to fail")
     place.write(A, "x", "--wait")
+    place.knarr("sync", "retry")
+    has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
+    place.say("control", "put slow 1000 path=long")
+    place.write(A, "y", "--wait")  # no earlier refusal is on its way any more
+    place.knarr("sync", "retry")
+    place.in_sync()
 
 
 # ---- monitors -----------------------------------------------------------------------------------
