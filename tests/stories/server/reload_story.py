@@ -254,7 +254,7 @@ def removed_files_stay_removed(place):
     place.knarr("rm", "-r", ROOT + "tree")
     place.write(ROOT + "tree/b", "x")
     place.write(ROOT + "tree/a.tmp", "new")
-    until(lambda: place.status()["state"] == "down", "the backup has dropped the excluded row")
+    until(lambda: place.status("slow")["state"] == "down", "the backup has dropped the excluded row")
     reload(place, slow)
     place.say("control", "")
     place.in_sync()
