@@ -64,7 +64,7 @@ struct job {
     struct mark floor; /* the cursor stays here until the job is durable */
     uint64_t reserved; /* bytes of memory */
     struct fiber *fiber;
-    const char *source;     /* a path that the job copies; or NULL */
+    const char *source;     /* a path that no other job may change; or NULL */
     struct upload *upload;  /* in progress; or NULL */
     bool is_awaited_source; /* another job waits to change that path */
     bool is_replacing;      /* the old file at the path may go at any moment */
@@ -214,6 +214,8 @@ void job_free(struct job *);
 bool job_await_news(struct job *); /* until the next jobs_wake(); false: cancelled */
 void jobs_wake(struct backup *);
 bool job_await_index(struct job *); /* call before a change of the index; false: cancelled */
+void job_hold_source(struct job *, const char *path);
+void job_drop_source(struct job *);
 enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
 /* Give the row up for now, without a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);
@@ -234,6 +236,7 @@ bool apply_is_simple(struct job *); /* one change applies the row, and destroys 
 enum outcome apply_simply(struct job *, struct report *);
 
 /* content.c */
+struct copy content_found(const struct proof *, uint64_t mtime_ns); /* as a plain file */
 /* As prove_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_prove(struct job *, struct proof *, const struct copy *recorded,
     struct copy *found, struct report *);
@@ -268,6 +271,7 @@ uint64_t pulls_work(struct backup *); /* returns the next due time */
 enum outcome moved_identify(struct job *, const struct entry *,
     struct report *);                                      /* sets both copies */
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
+bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 void moved_release(struct backup *);
 
 /* retries.c */

@@ -53,6 +53,16 @@ prove_with_key(struct job *job, const char *path, struct copy *found, struct rep
     return outcome;
 }
 
+struct copy
+content_found(const struct proof *proof, uint64_t mtime_ns)
+{
+    struct copy found = { .exists = true, .mtime_ns = mtime_ns, .stored.size = proof->hashed };
+
+    content_hash_result(proof->hash, found.stored.hash);
+    memcpy(found.hash, found.stored.hash, sizeof found.hash);
+    return found;
+}
+
 enum outcome
 content_prove(struct job *job, struct proof *proof, const struct copy *recorded, struct copy *found,
     struct report *report)
@@ -63,10 +73,7 @@ content_prove(struct job *job, struct proof *proof, const struct copy *recorded,
 
     if (outcome != DONE)
         return outcome;
-    *found =
-        (struct copy){ .exists = true, .mtime_ns = row->mtime_ns, .stored.size = proof->hashed };
-    content_hash_result(proof->hash, found->stored.hash);
-    memcpy(found->hash, found->stored.hash, sizeof found->hash);
+    *found = content_found(proof, row->mtime_ns);
     if (recorded->exists && content_hash_is(proof->hash, recorded->stored.hash))
         *found = *recorded;
     if (copy_has(found, row->hash))
@@ -303,7 +310,10 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
     return outcome;
 }
 
-/* Two names of one file share mode, time and attributes. A bucket copies without a transfer. */
+/*
+ * Two names of one file share mode, time and attributes, and also bytes that a failed flush has
+ * lost (LABEL_UNKNOWN). A bucket copies without a transfer.
+ */
 static enum outcome
 copy_from(struct job *job, const struct item *other, struct report *report)
 {
@@ -352,13 +362,9 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
             path_overlaps(other.row.path, job->item.row.path) || is_changing(job, other.path))
             continue;
-        job->source = other.path;
-        self->jobs.source_count++;
+        job_hold_source(job, other.path);
         *outcome = copy_from(job, &other, report);
-        job->source = NULL;
-        self->jobs.source_count--;
-        if (job->is_awaited_source)
-            jobs_wake(self);
+        job_drop_source(job);
     }
     bytes_free(&found);
     return *outcome == DONE;

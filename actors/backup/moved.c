@@ -34,14 +34,14 @@ moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct copy found = { .exists = true, .mtime_ns = entry->mtime_ns, .stored.size = entry->size };
     struct proof proof = { .path = job->item.path };
-    const enum outcome outcome = prove_copy(job_place(job), &proof, &found.stored, report);
+    const enum outcome outcome =
+        prove_copy(job_place(job), &proof, &(struct fingerprint){ .size = entry->size }, report);
 
     if (outcome == DONE && !content_hash_is(proof.hash, job->old.copy.stored.hash)) {
-        content_hash_result(proof.hash, found.stored.hash);
-        memcpy(found.hash, found.stored.hash, sizeof found.hash);
-        job->old.copy = job->item.copy = found;
+        job->old.copy = content_found(&proof, entry->mtime_ns);
+        job->old.copy.label = LABEL_UNKNOWN;
+        job->item.copy = job->old.copy;
     }
     proof_fini(&proof);
     return outcome == RETRY ? RETRY : DONE;
@@ -131,52 +131,76 @@ is_in_the_way(const struct job *job)
 }
 
 static bool
-is_being_copied(const struct job *job)
+is_in_use(const struct job *job, const char *path)
 {
     const struct jobs *jobs = &job->backup->jobs;
 
     for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
-        if (other->source && strcmp(other->source, job->item.path) == 0) {
+        if (other->source && strcmp(other->source, path) == 0) {
             other->is_awaited_source = true;
             return true;
         }
     return false;
 }
 
-/* After a crash, the path may already have its new file. The first link then stays. */
+static void
+await_unused(struct job *job, const char *path)
+{
+    while (is_in_use(job, path) && job_await_news(job))
+        ;
+}
+
+/*
+ * After a crash, the job's path may already have its new file. The first link then stays. A crash
+ * during a release leaves an item without a file.
+ */
+static enum outcome
+link_content(struct job *job, struct item *moved, struct report *report)
+{
+    struct item known = { .path = NULL };
+    const bool is_known = manifest_get(&job->backup->manifest, moved->path, &known);
+    enum outcome outcome;
+
+    moved->copy = known.copy;
+    item_fini(&known);
+    if (is_known) {
+        outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = moved->path }, report);
+        if (!is_absent(outcome, report))
+            return outcome;
+    }
+    moved->copy = job->old.copy;
+    outcome = job_change(job,
+        (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
+    if (outcome != DONE)
+        return outcome;
+    return job_change(job,
+        (struct change){ .kind = LINK, .path = job->item.path, .to = moved->path, .mode = 0600 },
+        report);
+}
+
 static enum outcome
 keep_content(struct job *job, struct report *report)
 {
     struct backup *self = job->backup;
     char path[MOVED_PATH_BYTES];
-    struct item known = { .path = NULL };
-    const bool is_known =
-        manifest_get(&self->manifest, moved_path(job->old.copy.hash, path), &known);
     struct item moved = { .path = path,
-        .copy = known.copy,
-        .row = { .path = view_of(path),
+        .row = { .path = view_of(moved_path(job->old.copy.hash, path)),
             .position = job->item.row.position,
             .seq = job->item.row.seq,
             .kind = NO_ROW,
             .state = ITEM_APPLIED,
             .series = self->manifest.head.series } };
-    enum outcome outcome = DONE;
+    enum outcome outcome;
 
-    item_fini(&known);
-    if (!is_known)
-        outcome = job_change(job,
-            (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
-    if (!is_known && outcome == DONE)
-        outcome = job_change(job,
-            (struct change){ .kind = LINK, .path = job->item.path, .to = path, .mode = 0600 },
-            report);
+    await_unused(job, path);
+    job_hold_source(job, path);
+    outcome = link_content(job, &moved, report);
+    if (outcome == DONE && job_await_index(job))
+        manifest_put(&self->manifest, &moved, 0);
+    job_drop_source(job);
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
-    if (!is_known)
-        moved.copy = job->old.copy;
-    if (job_await_index(job))
-        manifest_put(&self->manifest, &moved, 0);
     self->rounds.release_ms = clock_ms() + RELEASE_MS;
     return job_await_flush(job, true, report);
 }
@@ -195,6 +219,14 @@ protect(struct job *job, const struct copy *copy, struct report *report)
     return rounds->placed > rounds->flushed ? job_await_flush(job, false, report) : DONE;
 }
 
+/* The catalog forgets renames that only a place of an earlier series has missed. */
+bool
+moved_is_possible(const struct job *job)
+{
+    return job->offer.moved || job->old.row.state != ITEM_APPLIED ||
+        (job->old.copy.exists && job->old.row.series != job->backup->manifest.head.series);
+}
+
 /* A cache keeps nothing: the primary has the only copy that counts. */
 enum outcome
 moved_protect(struct job *job, struct report *report)
@@ -203,13 +235,13 @@ moved_protect(struct job *job, struct report *report)
     const struct copy *copy = &job->old.copy;
     enum outcome outcome = DONE;
 
-    while (copy->exists && is_being_copied(job) && job_await_news(job))
-        ;
+    if (copy->exists)
+        await_unused(job, job->item.path);
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
-        (job->offer.moved || job->old.row.state != ITEM_APPLIED))
+        moved_is_possible(job))
         outcome = protect(job, copy, report);
-    while (outcome == DONE && copy->exists && is_being_copied(job) && job_await_news(job))
-        ;
+    if (outcome == DONE && copy->exists)
+        await_unused(job, job->item.path);
     job->is_replacing = outcome == DONE;
     return outcome;
 }
@@ -255,8 +287,12 @@ release_all(struct job *job, struct report *report)
         self->rounds.release_ms = clock_ms() + RELEASE_MS;
         if ((item.row.position <= self->rounds.cursor.complete.position ||
                 item.row.series != self->manifest.head.series) &&
-            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy))
+            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy) &&
+            !is_in_use(job, item.path)) {
+            job_hold_source(job, item.path);
             release(job, &item, report);
+            job_drop_source(job);
+        }
         fiber_pause(job->fiber);
     }
     item_fini(&item);
@@ -264,12 +300,22 @@ release_all(struct job *job, struct report *report)
     return DONE;
 }
 
+/* In a bucket, each further removal of a key in doubt would prolong the doubt. */
+static bool
+is_releasing(const struct backup *self)
+{
+    for (const struct job *job = self->jobs.running; job; job = job->next)
+        if (job->run == release_all)
+            return true;
+    return false;
+}
+
 void
 moved_release(struct backup *self)
 {
     struct bytes found = { NULL, 0, 0 };
 
-    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all)
+    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all || is_releasing(self))
         return;
     self->rounds.release_ms = UINT64_MAX;
     if (catalog_items(self->manifest.index,

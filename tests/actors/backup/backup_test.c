@@ -12,7 +12,7 @@
 
 #define WORKSPACE "7d1c1e5a-0000-4000-8000-000000000001"
 
-enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16, SERIES = 7 };
+enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16 };
 
 static char place[64];
 static struct actor *backup;
@@ -24,16 +24,17 @@ static struct report report;
 static struct heard {
     uint64_t session, followed, cursor, saved;
     uint64_t pull;   /* the ticket of an unanswered PULL */
+    uint64_t offset; /* of that PULL */
     uint64_t failed; /* the position of a failed path of an earlier session */
     struct {
-        bool has_ended;
+        bool has_ended, is_orphaned;
         enum outcome outcome;
     } rows[ROWS_MAX]; /* by position */
     bool is_open, is_down, was_accessed;
     enum outcome access;
     char read[8];
 } heard;
-static uint64_t deadline_ms;
+static uint64_t deadline_ms, series = 7;
 
 /* ---- the server ----------------------------------------------------------------------------- */
 
@@ -60,6 +61,7 @@ on_progress(const struct message_progress *progress, struct view results)
         if (m.result.kind == RESULT_FAILED)
             heard.failed = m.result.position;
         heard.rows[m.result.position].has_ended = m.result.kind == RESULT_ROW;
+        heard.rows[m.result.position].is_orphaned = m.result.orphaned;
         heard.rows[m.result.position].outcome = m.result.outcome;
     }
 }
@@ -75,11 +77,15 @@ hear(void)
     if (m->tag == FOLLOW) {
         heard = (struct heard){ .session = m->follow.session, .followed = m->follow.cursor };
         say((struct message){ .tag = FEED,
-                .feed = { .session = heard.session, .series = SERIES, .cursor = heard.followed } },
+                .feed = { .session = heard.session, .series = series, .cursor = heard.followed } },
             view_of(""));
     }
-    if (m->tag == PULL && m->pull.kind == PULL_CONTENT)
+    if (m->tag == PULL && m->pull.kind == PULL_CONTENT) {
         heard.pull = m->pull.ticket;
+        heard.offset = m->pull.offset;
+    }
+    if (m->tag == PULL && m->pull.kind == PULL_PRESENCE)
+        say((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket }, view_of(""));
     if (m->tag == ACCESSED) {
         heard.was_accessed = true;
         heard.access = m->accessed.outcome;
@@ -130,16 +136,10 @@ stop(void)
     inbox_close(&server);
 }
 
-/* Without content, the row is a tombstone. */
 static void
-offer(uint64_t position, const char *path, const char *content, struct message_offer m)
+offer_row(struct message_item row, const char *content, struct message_offer m)
 {
-    struct item item = { .row = { .path = view_of(path),
-                             .position = position,
-                             .seq = position,
-                             .kind = content ? PUT : REMOVE,
-                             .mode = 0644,
-                             .mtime_ns = 1000000000 } };
+    struct item item = { .row = row };
     struct bytes packed = { NULL, 0, 0 };
     uint8_t hash[CONTENT_HASH_BYTES];
 
@@ -153,9 +153,27 @@ offer(uint64_t position, const char *path, const char *content, struct message_o
     m.item = bytes_view(&packed);
     say((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
     say((struct message){ .tag = OFFERED,
-            .offered = { .session = heard.session, .position = position, .is_last = true } },
+            .offered = { .session = heard.session, .position = row.position, .is_last = true } },
         view_of(""));
     bytes_free(&packed);
+}
+
+static struct message_item
+row_at(uint64_t position, const char *path, uint64_t kind)
+{
+    return (struct message_item){ .path = view_of(path),
+        .position = position,
+        .seq = position,
+        .kind = kind,
+        .mode = 0644,
+        .mtime_ns = 1000000000 };
+}
+
+/* Without content, the row is a tombstone. */
+static void
+offer(uint64_t position, const char *path, const char *content, struct message_offer m)
+{
+    offer_row(row_at(position, path, content ? PUT : REMOVE), content, m);
 }
 
 static const struct message_offer plain, inlined = { .inlined = true },
@@ -241,6 +259,17 @@ begin(void)
     check(heard.is_open);
     offer(1, "/a", "old", inlined);
     check(result_of(1) == DONE && heard.cursor == 1 && shell("grep -qx old a"));
+}
+
+/* Row 2 has brought /b with the content "new", but no flush has followed. /cached is that file. */
+static void
+begin_with_unflushed_file(void)
+{
+    begin();
+    check(pulls(2, "/b", "new"));
+    stop();
+    check(shell("printf new >b && chmod 644 b && touch -d @1 b && ln b cached"));
+    start();
 }
 
 static void
@@ -430,6 +459,103 @@ the_place_of_another_workspace_is_not_read(void)
     end();
 }
 
+/* After a failed flush, a disk's cache may show bytes that the disk lacks. */
+static void
+a_comparison_writes_an_unflushed_file_again(void)
+{
+    begin_with_unflushed_file();
+    offer(2, "/b", "new", (struct message_offer){ .checks = true });
+    check(result_of(2) == DONE && shell("grep -qx new b && test ! b -ef cached"));
+    end();
+}
+
+static void
+a_rename_writes_an_unflushed_file_again(void)
+{
+    begin_with_unflushed_file();
+    check(!pulls(3, "/a/blocked", "new") && result_of(3) == RETRY);
+    offer(4, "/b", NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == RETRY);
+    check(!pulls(5, "/c", "new") && shell("grep -qx new c && test ! c -ef cached"));
+    check(!pulls(6, "/b", "new") && shell("grep -qx new b && test ! b -ef cached"));
+    end();
+}
+
+/* A crash may come between the release of moved content and the next segment. */
+static void
+an_item_without_its_file_keeps_no_content(void)
+{
+    begin();
+    check(!pulls(2, "/b", "old") && !pulls(3, "/a/blocked", "old") && result_of(3) == RETRY);
+    offer(4, "/a", "new", moved);
+    check(result_of(4) == DONE && shell("rm .knarr-moved/*"));
+    offer(5, "/b", "new", moved);
+    check(result_of(5) == DONE && shell("grep -qx old .knarr-moved/*"));
+    end();
+}
+
+static void
+needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
+{
+    begin();
+    stop();
+    series++;
+    start();
+    check(!pulls(2, "/a/blocked", "old") && result_of(2) == RETRY);
+    offer(3, "/a", "new", inlined);
+    check(result_of(3) == DONE && shell("grep -qx old .knarr-moved/*"));
+    end();
+}
+
+static void
+a_new_place_opens_only_with_a_durable_marker(void)
+{
+    check(mkdtemp(strcpy(place, "/tmp/knarr-backup-XXXXXX")));
+    fault_plan("call=syncfs do=EIO");
+    start();
+    stop();
+    check(shell("test -s .knarr-place"));
+    fault_plan("call=write do=ENOSPC");
+    start();
+    check(heard.is_down && !heard.session);
+    end();
+}
+
+/* Any other result takes the file from the list of held files. */
+static void
+a_file_without_a_row_is_reported_with_each_offer(void)
+{
+    begin();
+    for (int i = 0; i < 2; i++) {
+        heard.rows[2].has_ended = false;
+        offer_row(row_at(2, "/a", NO_ROW), NULL, plain);
+        check(result_of(2) == DONE && heard.rows[2].is_orphaned && shell("grep -qx old a"));
+    }
+    end();
+}
+
+/* An append in place would keep the old attributes. */
+static void
+an_append_with_other_attributes_brings_the_whole_file(void)
+{
+    const struct message_offer appended = { .appended = true };
+    struct message_item row = row_at(3, "/a", PUT);
+
+    begin();
+    offer(2, "/a", "older", appended);
+    while (!heard.pull)
+        hear();
+    check(heard.offset == 3);
+    supply("er");
+    check(result_of(2) == DONE);
+    row.label = 1;
+    offer_row(row, "older still", appended);
+    for (heard.pull = 0; !heard.pull;)
+        hear();
+    check(heard.offset == 0);
+    end();
+}
+
 static const struct test tests[] = {
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
@@ -452,6 +578,17 @@ static const struct test tests[] = {
     { "a place whose flush fails is down", a_place_whose_flush_fails_is_down },
     { "a place opens only after its other writer has ended",
         a_place_opens_only_after_its_other_writer_has_ended },
+    { "a comparison writes an unflushed file again", a_comparison_writes_an_unflushed_file_again },
+    { "a rename writes an unflushed file again", a_rename_writes_an_unflushed_file_again },
+    { "an item without its file keeps no content", an_item_without_its_file_keeps_no_content },
+    { "needed content survives a rename that the catalog has forgotten",
+        needed_content_survives_a_rename_that_the_catalog_has_forgotten },
+    { "a new place opens only with a durable marker",
+        a_new_place_opens_only_with_a_durable_marker },
+    { "a file without a row is reported with each offer",
+        a_file_without_a_row_is_reported_with_each_offer },
+    { "an append with other attributes brings the whole file",
+        an_append_with_other_attributes_brings_the_whole_file },
 };
 
 TEST_MAIN(tests)

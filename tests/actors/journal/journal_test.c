@@ -202,8 +202,8 @@ a_checkpoint_whose_flush_failed_is_none(void)
     journal_end();
 }
 
-static bool
-is_down(void)
+static struct message_lag
+surveyed(void)
 {
     struct view page;
     struct message lag;
@@ -215,7 +215,13 @@ is_down(void)
     while (page.length > 0 && message_next(&page, &lag) && !is_told)
         is_told = lag.tag == LAG;
     check(is_told && view_is(lag.lag.backup, "b1"));
-    return view_is(lag.lag.state, "down");
+    return lag.lag;
+}
+
+static bool
+is_down(void)
+{
+    return view_is(surveyed().state, "down");
 }
 
 static void
@@ -388,6 +394,88 @@ a_backup_gets_write_concurrency_as_its_limit(void)
     journal_end();
 }
 
+/* ---- what the catalog keeps for a backup ---------------------------------------------------- */
+
+/* The row of a path, after a checkpoint has dropped all that the backup seems to have passed. */
+static struct message_offer
+offer_after_checkpoint(struct backup_work work)
+{
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
+    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    check(journal_receive(to_supervisor)->tag == FINISHED);
+    journal_send((struct message){ .tag = RESEND,
+        .resend = { .session = work.session, .path = view_of(work.path) } });
+    check(backup_await_offer(to_backup, work.path).position == work.position);
+    return envelope_message(journal_heard)->offer;
+}
+
+/* A later change, or a migration, moves the rows of a rename behind the cursor. */
+static void
+a_rename_is_kept_until_the_backup_has_all_its_rows(void)
+{
+    struct backup_work work;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    done_on_the_primary(RENAME, "/d/a", "/d/b");
+    done_on_the_primary(PUT, "/d/c", "");
+    done_on_the_primary(PUT, "/d/a", "");
+    work = backup_await_offer(to_backup, "/d/a");
+    journal_send((struct message){ .tag = PROGRESS,
+        .progress = { .session = work.session,
+            .state = PLACE_OPEN,
+            .cursor = work.position - 1,
+            .saved = work.position - 1 } });
+    check(offer_after_checkpoint(work).moved);
+    journal_end();
+}
+
+/* The cursor in the place may have passed a tombstone that has failed. */
+static void
+a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths(void)
+{
+    struct backup_work work;
+    struct message_feed feed;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    done_on_the_primary(REMOVE, "/d/a", "");
+    work = backup_await_offer(to_backup, "/d/a");
+    journal_send((struct message){ .tag = FOLLOW, .follow.session = ++work.session });
+    while (journal_receive(to_backup)->tag != FEED)
+        ;
+    feed = envelope_message(journal_heard)->feed;
+    journal_send((struct message){ .tag = FOLLOW,
+        .follow = { .session = ++work.session, .series = feed.series, .cursor = work.position } });
+    offer_after_checkpoint(work);
+    journal_end();
+}
+
+static void
+a_prune_forgets_a_held_file_that_has_got_a_row(void)
+{
+    struct bytes results = { NULL, 0, 0 };
+    struct body body;
+
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    message_append(&(struct message){ .tag = RESULT,
+                       .result = { .kind = RESULT_EXTRA_FILE, .path = view_of("/d/b") } },
+        &results);
+    body_take(&body, &results);
+    journal_send_with((struct message){ .tag = PROGRESS,
+                          .progress = { .session = backup_await_offer(to_backup, "/d/a").session,
+                              .state = PLACE_OPENING } },
+        &body);
+    done_on_the_primary(PUT, "/d/b", "");
+    check(surveyed().held == 1);
+    journal_send((struct message){ .tag = RETRY_PATHS,
+        .retry_paths = { .request = 1, .holder = view_of("b1") } });
+    check(router_hears_the_end_of(1, CAUSE_NONE) && surveyed().held == 0);
+    journal_end();
+}
+
 static const struct test tests[] = {
     { "a backup gets write_concurrency as its limit",
         a_backup_gets_write_concurrency_as_its_limit },
@@ -408,6 +496,12 @@ static const struct test tests[] = {
     { "a rename that waits holds up no checkpoint", a_rename_that_waits_holds_up_no_checkpoint },
     { "what comes behind the rename of a directory waits for its flush",
         what_comes_behind_the_rename_of_a_directory_waits_for_its_flush },
+    { "a rename is kept until the backup has all its rows",
+        a_rename_is_kept_until_the_backup_has_all_its_rows },
+    { "a tombstone is kept until the backup has reported its failed paths",
+        a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths },
+    { "a prune forgets a held file that has got a row",
+        a_prune_forgets_a_held_file_that_has_got_a_row },
 };
 
 TEST_MAIN(tests)

@@ -49,7 +49,8 @@ def waiting_for_rights(place):
     place.write(A, "x")
     until(lambda: place.status()["state"] == "down", "the backup is down")
     heard = place.refused("sync", "wait", "--timeout", "3")
-    same(heard.count("still waiting for b1: put was told to fail"), 1)
+    # If the first write is still in the backup's log, the reason names the log first.
+    same(len(re.findall("still waiting for b1: .*put was told to fail", heard)), 1, heard)
     has(heard, "b1: failed")
     waiting = place.begin("sync", "wait")
     place.say("control", "")
@@ -69,6 +70,12 @@ def waiting_for_nothing(place):
     has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
     has(place.refused("write", A + "long", "--content", "y", "--wait"), "was told to fail")
     place.write(A, "x", "--wait")
+    place.knarr("sync", "retry")
+    has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
+    place.say("control", "put slow 1000 path=long")
+    place.write(A, "y", "--wait")  # no earlier refusal is on its way any more
+    place.knarr("sync", "retry")
+    place.in_sync()
 
 
 # ---- monitors -----------------------------------------------------------------------------------
