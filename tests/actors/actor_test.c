@@ -286,7 +286,7 @@ one_that_is_not_made_welcome_is_shown_out(void)
 static void
 nobody_within_speaks_as_a_client(void)
 {
-    struct message ping = { .tag = PING }, foreign = { .tag = APPLY }, inner = surveyed(0);
+    struct message ping = { .tag = PING }, foreign = { .tag = COMMIT }, inner = surveyed(0);
 
     begin(NULL);
     tell(&ping);

@@ -10,8 +10,6 @@
 enum { TRIES_MS = 2500 /* the journal retries each second */, PUT_BYTES = 60000, PUTS_MAX = 100 };
 
 static char content[PUT_BYTES];
-/* A FLUSH that came while the journal was filled. An answer would free a segment. */
-static struct envelope *kept_flush;
 
 static void
 commit(uint64_t request, enum change_kind kind, const char *path)
@@ -28,20 +26,14 @@ commit(uint64_t request, enum change_kind kind, const char *path)
     journal_send_with(message, &body);
 }
 
-static uint64_t
+/* A checkpoint may begin at any time. Its flush never ends, because that would free a segment. */
+static struct gate_call *
 hear_apply(void)
 {
-    if (journal_receive(to_primary)->tag == FLUSH) /* a checkpoint may begin at any time */
-        journal_receive(to_primary);
-    check(envelope_message(journal_heard)->tag == APPLY);
-    return envelope_message(journal_heard)->apply.attempt;
-}
+    struct gate_call *call = gate_next(UINT16_MAX);
 
-static void
-say_applied(uint64_t attempt, enum outcome outcome, enum cause cause)
-{
-    journal_send((struct message){ .tag = APPLIED,
-        .applied = { .attempt = attempt, .outcome = outcome, .cause = cause } });
+    check(call);
+    return call->is_flush ? gate_change() : call;
 }
 
 static enum cause
@@ -53,31 +45,24 @@ hear_answer(uint64_t request)
     return m->committed.cause;
 }
 
-/* Does the primary receive the last committed change? If yes, report the change as applied. */
+/* Does the primary receive the last committed change? If yes, the change passes. */
 static bool
 is_promised(void)
 {
     for (;;) {
-        struct envelope *heard = inbox_wait(to_router, -1, 1);
-        const bool is_answered = heard;
-        bool is_applied;
+        struct gate_call *call = gate_next(1);
+        struct envelope *answer;
 
-        if (!heard)
-            heard = inbox_wait(to_primary, -1, 1);
-        if (!heard)
-            continue;
-        is_applied = !is_answered && envelope_message(heard)->tag == APPLY;
-        if (!is_answered && !is_applied) {
-            check(!kept_flush && envelope_message(heard)->tag == FLUSH);
-            kept_flush = heard;
-            continue;
+        if (call && !call->is_flush) {
+            gate_pass(call);
+            return true;
         }
-        if (is_answered)
-            check(envelope_message(heard)->committed.cause == CAUSE_NO_SPACE);
-        else
-            say_applied(envelope_message(heard)->apply.attempt, DONE, CAUSE_NONE);
-        envelope_close(&heard);
-        return is_applied;
+        answer = inbox_wait(to_router, -1, 0);
+        if (answer) {
+            check(envelope_message(answer)->committed.cause == CAUSE_NO_SPACE);
+            envelope_close(&answer);
+            return false;
+        }
     }
 }
 
@@ -87,7 +72,6 @@ fill_journal(void)
 {
     uint64_t request = 100;
 
-    envelope_close(&kept_flush);
     fault_plan("call=allocate do=ENOSPC");
     for (commit(request, PUT, "/f"); is_promised(); commit(++request, PUT, "/f")) {
         check(hear_answer(request) == CAUSE_NONE);
@@ -110,7 +94,7 @@ writes_go_on_when_there_is_space_again(void)
     check(hear_answer(1) == CAUSE_NO_SPACE);
     make_room();
     commit(2, MKDIR, "/d");
-    say_applied(hear_apply(), DONE, CAUSE_NONE);
+    gate_pass(hear_apply());
     check(hear_answer(2) == CAUSE_NONE);
     check(!inbox_wait(to_supervisor, -1, 1)); /* the supervisor gets no report of an end */
     journal_end();
@@ -120,13 +104,13 @@ writes_go_on_when_there_is_space_again(void)
 static void
 begin_with_an_untold_refusal(void)
 {
-    uint64_t attempt;
+    struct gate_call *attempt;
 
     journal_begin();
     commit(1, MKDIR, "/d");
     attempt = hear_apply();
     fill_journal();
-    say_applied(attempt, REFUSED, CAUSE_NOT_A_DIRECTORY);
+    gate_refuse(attempt, CAUSE_NOT_A_DIRECTORY);
 }
 
 /* Otherwise, a start would repeat the refused change. */

@@ -1,5 +1,6 @@
 /* The journal's messages to the primary, a backup and the router, and their order. */
 
+#include "actors/journal/kinds.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
@@ -20,46 +21,50 @@ commit_mkdirs(unsigned count)
 static void
 commit_rename(uint64_t request)
 {
+    const char path[] = { '/', 'a', (char) ('0' + request % 10), 0 },
+               to[] = { '/', 'b', path[2], 0 };
+
     journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = request,
             .kind = RENAME,
-            .path = view_of("/a"),
-            .to = view_of("/b"),
+            .path = view_of(path),
+            .to = view_of(to),
             .inode = 7 } });
 }
 
-/*
- * A start does not repeat changes from before the rename. A flush must cover these changes first.
- */
+/* A start does not repeat changes from before the rename. A flush must cover these changes first. */
 static void
 a_flush_follows_all_changes_before_the_rename_of_a_directory(void)
 {
+    struct gate_call *first;
+
     journal_begin();
     commit_mkdirs(PUTS);
     commit_rename(PUTS + 1);
-    for (unsigned i = 0; i < PUTS; i++)
-        check(journal_receive(to_primary)->tag == APPLY);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_primary)->tag == APPLY);
-    check(envelope_message(journal_heard)->apply.kind == RENAME);
+    first = gate_change();
+    for (unsigned i = 1; i < PUTS; i++)
+        gate_pass(gate_change());
+    check(!gate_next(SOON_MS));
+    gate_pass(first);
+    gate_pass(gate_flush());
+    check(gate_change()->kind == RENAME);
     journal_end();
 }
 
 static void
 what_comes_behind_the_rename_of_a_directory_waits_for_its_flush(void)
 {
+    struct gate_call *flush;
+
     journal_begin();
     commit_rename(1);
     commit_mkdirs(PUTS);
-    commit_rename(2);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_primary)->tag == APPLY);
-    check(envelope_message(journal_heard)->apply.kind == RENAME);
+    flush = gate_flush();
+    check(!gate_next(SOON_MS));
+    gate_pass(flush);
+    check(gate_change()->kind == RENAME);
     for (unsigned i = 0; i < PUTS; i++)
-        check(journal_receive(to_primary)->tag == APPLY);
-    check(journal_receive(to_primary)->tag == FLUSH);
+        check(gate_change()->kind == MKDIR);
     journal_end();
 }
 
@@ -67,40 +72,27 @@ what_comes_behind_the_rename_of_a_directory_waits_for_its_flush(void)
 static void
 a_rename_that_waits_holds_up_no_checkpoint(void)
 {
-    uint64_t ticket;
+    struct gate_call *flush;
 
     journal_begin();
     commit_rename(1);
     commit_rename(2);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    ticket = envelope_message(journal_heard)->flush.ticket;
-    journal_flushed(ticket);
-    check(journal_receive(to_primary)->tag == APPLY);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    check(envelope_message(journal_heard)->flush.ticket == ticket); /* the second rename waits */
+    gate_pass(gate_flush());
+    gate_pass(gate_change());
+    flush = gate_flush(); /* the second rename waits */
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    check(envelope_message(journal_heard)->flush.ticket != ticket);
+    journal_send((struct message){ .tag = SURVEY });
+    while (journal_receive(to_router)->tag != SURVEYED)
+        ;
+    gate_pass(flush);
+    gate_flush(); /* of the checkpoint, which has begun before the record of the rename */
     journal_end();
-}
-
-static uint64_t
-next_attempt(void)
-{
-    check(journal_receive(to_primary)->tag == APPLY);
-    return envelope_message(journal_heard)->apply.attempt;
-}
-
-static void
-say_applied(uint64_t attempt)
-{
-    journal_send((struct message){ .tag = APPLIED, .applied = { .attempt = attempt } });
 }
 
 static void
 applied(void)
 {
-    say_applied(next_attempt());
+    gate_pass(gate_change());
 }
 
 static bool
@@ -141,7 +133,7 @@ who_gives_up_is_waited_for_no_longer(void)
 static void
 a_last_checkpoint_covers_all(void)
 {
-    uint64_t ticket;
+    struct gate_call *flush;
 
     journal_begin();
     journal_send((struct message){ .tag = FINISH });
@@ -150,13 +142,11 @@ a_last_checkpoint_covers_all(void)
     commit_mkdirs(1);
     applied();
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    ticket = envelope_message(journal_heard)->flush.ticket;
+    flush = gate_flush();
     commit_mkdirs(1);
     applied();
-    journal_flushed(ticket);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(ticket);
+    gate_pass(flush);
+    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 2);
     journal_end();
@@ -166,19 +156,17 @@ a_last_checkpoint_covers_all(void)
 static void
 one_checkpoint_ends_before_the_next_begins(void)
 {
-    uint64_t ticket;
+    struct gate_call *flush;
 
     journal_begin();
     journal_send((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    ticket = envelope_message(journal_heard)->flush.ticket;
+    flush = gate_flush();
     commit_mkdirs(1);
     applied();
     journal_send((struct message){ .tag = FINISH });
-    check(!inbox_wait(to_primary, -1, SOON_MS));
-    journal_flushed(ticket);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(ticket);
+    check(!gate_next(SOON_MS));
+    gate_pass(flush);
+    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 1);
     journal_end();
@@ -192,12 +180,7 @@ a_checkpoint_whose_flush_failed_is_none(void)
     commit_mkdirs(1);
     applied();
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_send((struct message){ .tag = FLUSHED,
-        .flushed = { .ticket = envelope_message(journal_heard)->flush.ticket,
-            .outcome = RETRY,
-            .cause = CAUSE_IO,
-            .reason = view_of("as the test wants") } });
+    gate_refuse(gate_flush(), CAUSE_IO);
     check(journal_receive(to_supervisor)->tag == FATAL);
     journal_end();
 }
@@ -256,16 +239,12 @@ a_backup_is_down_by_its_own_place_only(void)
 static void
 commit_file(enum change_kind kind, const char *path, const char *to, uint64_t content_id)
 {
-    journal_send((struct message){ .tag = COMMIT,
-        .commit = { .request = 1,
-            .kind = kind,
-            .path = view_of(path),
-            .to = view_of(to),
-            .size = 1,
-            .hash = view_of("the 32 bytes of the file's hash."),
-            .mtime_ns = 5,
-            .targets = 1,
-            .content_id = content_id } });
+    journal_commit((struct message_commit){ .request = 1,
+        .kind = kind,
+        .path = view_of(path),
+        .to = view_of(to),
+        .targets = 1,
+        .content_id = content_id });
 }
 
 static void
@@ -286,21 +265,17 @@ begin_with_redirected_file(void)
     journal_redirects = "";
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     backup_answer(backup_await_keep(to_backup), DONE, CAUSE_NONE);
-    applied(); /* the primary proves its file */
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
 }
 
-/*
- * The renames are recorded only after the running checkpoint. At that time, the file is named after
- * a different change.
- */
+/* After the renames, the content is named after a different change. */
 static void
 a_file_that_was_away_and_came_back_stays(void)
 {
     begin_with_redirected_file();
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
+    gate_flush();
     done_on_the_primary(RENAME, "/default/resources/a.bin", "/default/resources/b.bin");
     done_on_the_primary(RENAME, "/default/resources/b.bin", "/default/resources/a.bin");
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
@@ -314,8 +289,7 @@ a_file_stays_that_is_no_longer_redirected(void)
 {
     begin_with_redirected_file();
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_open();
@@ -334,14 +308,13 @@ a_number_is_never_used_twice(void)
     journal_begin();
     commit_mkdirs(CHANGES);
     for (unsigned i = 0; i < CHANGES; i++)
-        last = journal_receive(to_primary)->apply.seq;
+        last = gate_change()->seq;
     journal_stop(); /* without a checkpoint */
     journal_open();
     for (unsigned i = 0; i < CHANGES; i++)
-        say_applied(journal_receive(to_primary)->apply.attempt);
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    say_applied(journal_receive(to_primary)->apply.attempt); /* stages are removed */
+        applied();
+    gate_pass(gate_flush());
+    applied(); /* stages are removed */
     check(journal_receive(to_supervisor)->tag == SERVING);
     check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
     journal_end();
@@ -351,37 +324,58 @@ a_number_is_never_used_twice(void)
 static void
 a_checkpoint_has_the_maps_of_all_its_changes(void)
 {
-    uint64_t attempt;
+    struct gate_call *attempt;
 
     begin_with_redirected_file();
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
-    attempt = next_attempt();
+    attempt = gate_change();
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    say_applied(attempt);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_primary)->tag == APPLY);
-    check(
-        view_is(envelope_message(journal_heard)->apply.path, "/default/resources/.redirect.json"));
-    check(journal_receive(to_primary)->tag == FLUSH);
+    check(!gate_next(SOON_MS));
+    gate_pass(attempt);
+    gate_pass(gate_flush());
+    attempt = gate_change();
+    check(strcmp(attempt->path, "/default/resources/.redirect.json") == 0);
+    gate_pass(attempt);
+    gate_flush();
     journal_end();
 }
 
-/* An unreadable directory may contain misplaced files. */
+/* Else recovery would remove the content again, after its keepers have dropped the content. */
 static void
-what_cannot_be_read_is_not_all_right(void)
+a_recall_waits_for_a_checkpoint_that_began_before_the_release(void)
 {
+    struct gate_call *flush;
+
+    begin_with_redirected_file();
+    journal_send((struct message){ .tag = FINISH });
+    flush = gate_flush();
+    commit_file(RELEASE, "/default/resources/a.bin", "", 1);
+    applied();
+    check(router_hears_the_end_of(1, CAUSE_NONE));
+    journal_send((struct message){ .tag = RECALL,
+        .recall = { 2, view_of("/default/resources/a.bin"), .rewrite = true } });
+    check(!journal_receive_soon(to_reader));
+    gate_pass(flush);
+    applied(); /* the map */
+    gate_pass(gate_flush());
+    check(journal_receive(to_reader)->tag == READ_REQUEST);
+    journal_end();
+}
+
+/* The reader may have seen the primary's new file, and must then see its row. */
+static void
+a_locate_is_answered_after_the_change_in_progress(void)
+{
+    struct gate_call *change;
+
     journal_begin();
-    journal_send((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_reader)->tag == WALK);
-    journal_send((struct message){ .tag = WALKED,
-        .walked = { .ticket = envelope_message(journal_heard)->walk.ticket,
-            .outcome = REFUSED,
-            .cause = CAUSE_PERMISSION_DENIED,
-            .reason = view_of("as the test wants") } });
-    check(journal_receive(to_reader)->tag == WALK);
+    commit_file(PUT, "/d/a", "", 0);
+    change = gate_change();
+    journal_send((struct message){ .tag = LOCATE, .locate = { 1, .path = view_of("/d/a") } });
+    journal_send((struct message){ .tag = LOCATE, .locate = { 2, .path = view_of("/d/b") } });
+    check(journal_receive(to_reader)->located.ticket == 2);
+    gate_pass(change);
+    check(journal_receive(to_reader)->located.ticket == 1);
     journal_end();
 }
 
@@ -401,8 +395,7 @@ static struct message_offer
 offer_after_checkpoint(struct backup_work work)
 {
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_send((struct message){ .tag = RESEND,
         .resend = { .session = work.session, .path = view_of(work.path) } });
@@ -479,8 +472,11 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
 static const struct test tests[] = {
     { "a backup gets write_concurrency as its limit",
         a_backup_gets_write_concurrency_as_its_limit },
+    { "a recall waits for a checkpoint that began before the release",
+        a_recall_waits_for_a_checkpoint_that_began_before_the_release },
+    { "a LOCATE is answered after the change in progress",
+        a_locate_is_answered_after_the_change_in_progress },
     { "a number is never used twice", a_number_is_never_used_twice },
-    { "what cannot be read is not taken for all right", what_cannot_be_read_is_not_all_right },
     { "a checkpoint has the maps of all its changes",
         a_checkpoint_has_the_maps_of_all_its_changes },
     { "a file that was away and came back is not let go for what it was",

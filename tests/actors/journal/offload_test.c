@@ -1,6 +1,5 @@
 /* Which backups are asked to keep a redirected file, and when the primary removes the content. */
 
-#include "actors/journal/kinds.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
@@ -28,17 +27,11 @@ begin_with_two_targets(void)
 static void
 write_redirected(void)
 {
-    journal_send((struct message){ .tag = COMMIT,
-        .commit = { .request = 1,
-            .kind = PUT,
-            .path = view_of("/default/resources/a.bin"),
-            .size = 1,
-            .mtime_ns = 5,
-            .hash = view_of("the 32 bytes of the file's hash."),
-            .targets = 3 } });
-    check(journal_receive(to_primary)->tag == APPLY);
-    journal_send((struct message){ .tag = APPLIED,
-        .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
+    journal_commit((struct message_commit){ .request = 1,
+        .kind = PUT,
+        .path = view_of("/default/resources/a.bin"),
+        .targets = 3 });
+    gate_pass(gate_change());
     check(journal_receive(to_router)->tag == COMMITTED);
 }
 
@@ -49,10 +42,6 @@ a_target_that_can_keep_nothing_holds_up_no_other(void)
     write_redirected();
     backup_answer(backup_await_keep(to_backup), REFUSED, CAUSE_UNSUPPORTED);
     backup_answer(backup_await_keep(to_other), DONE, CAUSE_NONE);
-    check(!journal_receive_soon(to_router)); /* until the primary's file is proved */
-    check(journal_receive(to_primary)->apply.kind == APPLY_PROVE);
-    journal_send((struct message){ .tag = APPLIED,
-        .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
     journal_end();

@@ -44,8 +44,7 @@ a_place_that_had_another_name_keeps_its_cursor(void)
     journal_begin();
     series = follow(assigned_session(), 0, 0).series;
     journal_send((struct message){ .tag = FINISH });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_start_with(&(struct journal_backup){ .name = "new",

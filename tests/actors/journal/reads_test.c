@@ -19,7 +19,7 @@ begin(bool receives)
 }
 
 /* Returns the attempt at the primary. */
-static uint64_t
+static struct gate_call *
 commit(enum change_kind kind, const char *path)
 {
     journal_send((struct message){ .tag = COMMIT,
@@ -27,14 +27,13 @@ commit(enum change_kind kind, const char *path)
             .kind = kind,
             .path = view_of(path),
             .hash = view_of(kind == PUT ? "the 32 bytes of the file's hash." : "") } });
-    check(journal_receive(to_primary)->tag == APPLY);
-    return envelope_message(journal_heard)->apply.attempt;
+    return gate_change();
 }
 
 static void
-finish(uint64_t attempt)
+finish(struct gate_call *attempt)
 {
-    journal_send((struct message){ .tag = APPLIED, .applied.attempt = attempt });
+    gate_pass(attempt);
     check(journal_receive(to_router)->tag == COMMITTED);
 }
 
@@ -54,7 +53,7 @@ a_backup_answers_only_when_it_has_every_change_of_the_path_and_its_parents(void)
 {
     begin(true);
     for (int removes = 0; removes < 2; removes++) {
-        const uint64_t attempt = removes ? commit(REMOVE_TREE, "/d") : commit(PUT, "/d/f");
+        struct gate_call *attempt = removes ? commit(REMOVE_TREE, "/d") : commit(PUT, "/d/f");
 
         check(!may_answer("/d/f", 0, 0) && may_answer("/other", 0, 0));
         finish(attempt);

@@ -15,7 +15,7 @@ backup(const char *name, const char *place)
 }
 
 /* For the first backup of the router's configuration. */
-static uint64_t
+static struct gate_call *
 commit(uint64_t request, const char *path)
 {
     journal_send((struct message){ .tag = COMMIT,
@@ -26,14 +26,13 @@ commit(uint64_t request, const char *path)
             .hash = view_of("the 32 bytes of the file's hash."),
             .targets = 1,
             .acks = 1 } });
-    check(journal_receive(to_primary)->tag == APPLY);
-    return envelope_message(journal_heard)->apply.attempt;
+    return gate_change();
 }
 
 static void
-begin_wait(uint64_t attempt)
+begin_wait(struct gate_call *attempt)
 {
-    journal_send((struct message){ .tag = APPLIED, .applied = { .attempt = attempt } });
+    gate_pass(attempt);
     check(journal_receive(to_router)->tag == COMMITTED &&
         !envelope_message(journal_heard)->committed.is_final);
 }
@@ -88,7 +87,7 @@ changes_follow_their_backup_to_another_index_and_reach_a_new_backup(void)
     const struct journal_backup next[] = { backup("new", "there"), backup("b1", "here") };
     static const char *const paths[] = { "/sent", "/logged", "/planned" };
     struct backup_work sent;
-    uint64_t logged;
+    struct gate_call *logged;
     struct inbox *to_new;
 
     begin();

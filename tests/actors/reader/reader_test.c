@@ -40,6 +40,7 @@ a_large_file_comes_in_chunks_of_one_version(void)
     char *content = malloc(SIZE), *got = malloc(SIZE);
     struct message_read_request what = bytes("/default/resources/large", 0, UINT64_MAX);
     size_t length = 0;
+    uint64_t version = 0;
 
     check(content && got);
     for (size_t i = 0; i < SIZE; i++)
@@ -55,14 +56,14 @@ a_large_file_comes_in_chunks_of_one_version(void)
         memcpy(got + length, body.at, body.length);
         length += body.length;
         what.offset = length;
-        what.version = read_response->version;
+        check(version == 0 || version == read_response->version);
+        version = read_response->version;
     } while (length < SIZE);
     check(memcmp(content, got, SIZE) == 0);
 
     run_in_place("cd '%s/default/resources' && echo other >n && mv n large%s", "");
     what.offset = 0;
-    check(ask_reader(what)->outcome == RETRY);
-    check(envelope_message(heard)->read_response.cause == CAUSE_CONFLICT);
+    check(ask_reader(what)->version != version);
     end_reader();
     free(content);
     free(got);
@@ -85,31 +86,16 @@ what_cannot_be_read_is_told_as_the_backend_said_it(void)
 }
 
 static void
-the_store_fetches_bytes(void)
+the_journal_fetches_bytes(void)
 {
-    struct message fetch = { .tag = FETCH,
-        .fetch = { .attempt = 42,
-            .path = view_of("/default/resources/a.txt"),
-            .offset = 4,
-            .length = 100 } };
-    struct inbox *store;
-    const struct message_chunk *chunk;
+    struct message fetch = { .tag = READ_REQUEST,
+        .read_request = bytes("/default/resources/a.txt", 4, 100) };
 
     begin_reader();
-    store = inbox_open("store/0");
+    fetch.read_request.kind = READER_FETCH;
     tell_reader(&fetch);
-    check(hear(store)->tag == CHUNK);
-    chunk = &envelope_message(heard)->chunk;
-    check(chunk->attempt == 42 && chunk->outcome == DONE && chunk->offset == 4);
-    check(chunk->size == 8 && chunk->version != 0 && (chunk->mode & 0777) == 0640);
-    check(view_is(body_view(envelope_body(heard)), "two\n"));
-
-    fetch.fetch.path = view_of("/default/resources/gone");
-    tell_reader(&fetch);
-    chunk = &hear(store)->chunk;
-    check(chunk->attempt == 42 && chunk->outcome == REFUSED && chunk->cause == CAUSE_NOT_FOUND);
-    check(chunk->reason.length > 0);
-    inbox_close(&store);
+    check(hear(journal_inbox)->tag == READ_RESPONSE &&
+        view_is(body_view(envelope_body(heard)), "two\n"));
     end_reader();
 }
 
@@ -314,7 +300,15 @@ static void
 the_searches_of_a_user_leave_room_for_others(void)
 {
     check_places(grep("/default/resources", "x"), 144);
-    check_places(list("/default/resources", 0), 256);
+}
+
+static void
+listings_do_not_wait_for_the_primary(void)
+{
+    begin_late(true);
+    check(gives(list("/default/resources/a", 0), "a/b/ a/b/c.txt a/b.txt "));
+    check(gives(glob("/default/resources", "*.txt"), "a.txt "));
+    end_reader();
 }
 
 static void
@@ -332,7 +326,7 @@ static const struct test tests[] = {
     { "a large file comes in chunks of one version", a_large_file_comes_in_chunks_of_one_version },
     { "what cannot be read is told as the backend said it",
         what_cannot_be_read_is_told_as_the_backend_said_it },
-    { "the store fetches bytes", the_store_fetches_bytes },
+    { "the journal fetches bytes", the_journal_fetches_bytes },
     { "a long search keeps nobody waiting", a_long_search_keeps_nobody_waiting },
     { "a backend that ends late gives the same answers",
         a_backend_that_ends_late_gives_the_same_answers },
@@ -341,6 +335,7 @@ static const struct test tests[] = {
     { "it stops though requests never end", it_stops_though_requests_never_end },
     { "the searches of a user leave room for others",
         the_searches_of_a_user_leave_room_for_others },
+    { "listings do not wait for the primary", listings_do_not_wait_for_the_primary },
     { "a place that cannot be opened is told", a_place_that_cannot_be_opened_is_told },
 };
 

@@ -156,53 +156,6 @@ matches_of_one_large_file_come_in_pages(void)
     free(content);
 }
 
-static const char *
-walk(const char *path, uint64_t limit)
-{
-    struct message message = { .tag = WALK,
-        .walk = { .ticket = 9, .path = view_of(path), .limit = limit } };
-    char *after = memory_print("%s", "");
-    const struct message_walked *walked;
-
-    gathered[0] = '\0';
-    do {
-        message.walk.after = view_of(after);
-        tell_reader(&message);
-        check(hear(journal_inbox)->tag == WALKED);
-        walked = &envelope_message(heard)->walked;
-        check(walked->ticket == 9 && walked->outcome == DONE);
-        check(gather_body() == walked->count);
-        free(after);
-        after = view_dup(walked->next);
-    } while (walked->more);
-    free(after);
-    return gathered;
-}
-
-static void
-the_journal_walks_all_there_is(void)
-{
-    struct message missing = { .tag = WALK,
-        .walk = { .ticket = 3, .path = view_of("/default/none") } };
-
-    begin_reader();
-    for (uint64_t limit = 0; limit < 4; limit++) {
-        check(strcmp(walk("/default/resources/a", limit),
-                  "/default/resources/a/ /default/resources/a/b/ /default/resources/a/b/c.txt "
-                  "/default/resources/a/b.txt ") == 0);
-        check(strcmp(walk("/default/resources/a.txt", limit), "/default/resources/a.txt ") == 0);
-        check(strcmp(walk("/default/temp", limit),
-                  "/default/temp/ /default/temp/not-a-scope.txt ") == 0);
-    }
-    check(strncmp(walk("/", 2), "// /default/ /default/resources/ ", 33) == 0);
-    tell_reader(&missing);
-    check(hear(journal_inbox)->tag == WALKED);
-    check(envelope_message(heard)->walked.ticket == 3);
-    check(envelope_message(heard)->walked.outcome == REFUSED);
-    check(envelope_message(heard)->walked.cause == CAUSE_NOT_FOUND);
-    end_reader();
-}
-
 static const struct test tests[] = {
     { "a directory is listed in byte order", a_directory_is_listed_in_byte_order },
     { "a tree is listed to its depth", a_tree_is_listed_to_its_depth },
@@ -215,7 +168,6 @@ static const struct test tests[] = {
     { "paths are found by pattern", paths_are_found_by_pattern },
     { "lines are found by expression", lines_are_found_by_expression },
     { "matches of one large file come in pages", matches_of_one_large_file_come_in_pages },
-    { "the journal walks all there is", the_journal_walks_all_there_is },
 };
 
 TEST_MAIN(tests)

@@ -2,6 +2,7 @@
 
 #include "actors/reader/search.h"
 #include "base/memory.h"
+#include "tests/actors/support/scanned.h"
 #include "tests/check.h"
 
 #include <inttypes.h>
@@ -9,6 +10,7 @@
 static char place[64];
 static const struct backend_kind *kind;
 static struct backend *backend;
+static struct catalog *catalog;
 static struct report report;
 static char gathered[1 << 16];
 
@@ -31,6 +33,7 @@ begin(void)
     run("mkdir -p %s/default/resources/a/b/c %1$s/default/resources/d &&"
         "cd %1$s/default/resources && seq 1 300 > a/1.txt && seq 300 > a/b/2.txt &&"
         "echo 17 > a/b/c/3.txt && seq 10 20 > d/4.txt && seq 17 17 > z");
+    scan_into(&catalog, "local", place);
     kind = backend_kind_find("local");
     check(kind->open(&backend, &args, &report) == DONE);
 }
@@ -39,6 +42,7 @@ static void
 end(void)
 {
     kind->close(&backend);
+    catalog_close(&catalog);
     run("rm -r %s");
 }
 
@@ -55,11 +59,7 @@ gather(struct page *page)
             snprintf(gathered + used, sizeof gathered - used, "%.*s:%" PRIu64 " ",
                 VIEW(message.match.uri), message.match.line);
         else
-            snprintf(gathered + used, sizeof gathered - used, "%.*s%s ",
-                VIEW(message.tag == ENTRY         ? message.entry.uri
-                        : message.tag == UNLISTED ? message.unlisted.path
-                                                  : message.place.path),
-                message.tag == UNLISTED ? "?" : "");
+            snprintf(gathered + used, sizeof gathered - used, "%.*s ", VIEW(message.entry.uri));
     }
 }
 
@@ -74,7 +74,8 @@ one_page(struct search_args args, int steps, struct page *page)
 {
     args.has_time = has_steps;
     args.context = &steps;
-    return search_run((struct blocking){ kind, backend, NULL }, &args, page, &report);
+    return search_run(&(struct sources){ .catalog = catalog, .kind = kind, .primary = backend },
+        NULL, &args, page, &report);
 }
 
 /* Read all pages, and cut each page after `steps` steps. Returns the number of pages. */
@@ -110,7 +111,6 @@ pages_cut_anywhere_make_the_same_whole(void)
         { SEARCH_LIST, "", "viking://resources/a/b/c/3.txt viking://resources/d " },
         { SEARCH_GLOB, "**/*.txt", "viking://resources/a/b/c/3.txt viking://resources/d/4.txt " },
         { SEARCH_GREP, "17$", "a/1.txt:217 viking://resources/a/b/2.txt:17 " },
-        { SEARCH_WALK, "", "/default/resources/d /default/resources/d/4.txt " },
     };
 
     begin();
@@ -132,27 +132,6 @@ pages_cut_anywhere_make_the_same_whole(void)
         free(whole);
     }
     end();
-}
-
-static void
-what_may_not_be_listed_is_named_and_the_rest_goes_on(void)
-{
-    struct search_args args = { .kind = SEARCH_WALK, .path = view_of("/default/resources") };
-    struct backend_args flaky = { .name = "primary" };
-    char *told;
-
-    begin();
-    run("echo 'list fail refused permission_denied path=/a/b' > %s/control");
-    kind->close(&backend);
-    kind = backend_kind_find("flaky");
-    flaky.place = told = memory_print("local:%s?%s/control", place, place);
-    check(kind->open(&backend, &flaky, &report) == DONE);
-    for (args.limit = 0; args.limit < 4; args.limit++) {
-        all(args, 1000000);
-        check(strstr(gathered, "/a/b /default/resources/a/b? ") && strstr(gathered, "/d/4.txt "));
-    }
-    end();
-    free(told);
 }
 
 static void
@@ -209,8 +188,6 @@ a_search_too_hard_is_refused(void)
 
 static const struct test tests[] = {
     { "pages cut anywhere make the same whole", pages_cut_anywhere_make_the_same_whole },
-    { "what may not be listed is named, and the rest goes on",
-        what_may_not_be_listed_is_named_and_the_rest_goes_on },
     { "one file is searched in pages, too", one_file_is_searched_in_pages_too },
     { "scopes without files are empty", scopes_without_files_are_empty },
     { "a search too hard is refused", a_search_too_hard_is_refused },

@@ -118,13 +118,11 @@ silence_of_an_operators_own_copy_is_not_that_there_is_none(void)
     has_none(LAST);
     has_none(OWN);
     check(client_is_told(REFUSED, CAUSE_NOT_FOUND));
-    check(envelope_message(scene_next(scene_journal))->tag == UNFOUND);
     read_from_all();
     has_none(FIRST);
     has_none(LAST);
     fails(OWN);
     check(client_is_told(RETRY, CAUSE_NETWORK));
-    check(envelope_message(scene_next(scene_journal))->tag == UNFOUND);
     read_from_all(); /* the failed copy backs off */
     has_none(FIRST);
     has_none(LAST);

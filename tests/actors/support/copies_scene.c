@@ -2,6 +2,7 @@
 
 #include "actors/router/router.h"
 #include "base/memory.h"
+#include "tests/actors/support/scanned.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -15,6 +16,7 @@ struct inbox *scene_journal, *scene_prover;
 struct envelope *scene_heard, *scene_answer;
 
 static struct conf *conf;
+static struct catalog *catalog;
 static struct actor *router;
 static zsock_t *mouth, *client;
 
@@ -116,6 +118,8 @@ scene_begin(void)
     check(mkdtemp(scene_place));
     configure();
     put_on_primary();
+    scan_into(&catalog, "local", conf->primary.place);
+    args.catalog = catalog;
     args.conf = conf;
     args.endpoint = conf->endpoint;
     args.primary.place = conf->primary.place;
@@ -139,6 +143,7 @@ scene_end(void)
     zsock_destroy(&client);
     zsock_destroy(&mouth);
     actor_stop(&router);
+    catalog_close(&catalog);
     inbox_close(&scene_journal);
     inbox_close(&scene_prover);
     conf_free(&conf);

@@ -1,5 +1,6 @@
 #include "tests/actors/support/journal_place.h"
 
+#include "actors/catalog/catalog.h"
 #include "base/memory.h"
 #include "tests/check.h"
 
@@ -10,7 +11,8 @@ enum { PATIENCE_MS = 60000, SOON_MS = 100 };
 char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
-struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
+static struct catalog *catalog;
+struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
 static struct inbox *to_prover;
 static struct actor *journal;
 static zsock_t *mouth; /* sends to the journal */
@@ -78,18 +80,27 @@ configure(struct conf **into, const struct journal_backup *backups, unsigned cou
 }
 
 void
-journal_flushed(uint64_t ticket)
+journal_commit(struct message_commit commit)
 {
-    journal_send((struct message){ .tag = FLUSHED, .flushed = { .ticket = ticket } });
+    uint8_t hash[CONTENT_HASH_BYTES];
+    struct body body;
+
+    content_hash_of(view_of("x"), hash);
+    commit.hash = content_hash_view(hash);
+    commit.size = 1;
+    commit.mode = 0644;
+    commit.mtime_ns = 5;
+    body_copy(&body, view_of(commit.kind == PUT ? "x" : ""));
+    journal_send_with((struct message){ .tag = COMMIT, .commit = commit }, &body);
 }
 
 static struct journal_backup next_backups[BACKUPS_MAX];
 
 static enum outcome
-describe(void *context, struct catalog *catalog, struct journal_backup *backups,
+describe(void *context, struct catalog *unused, struct journal_backup *backups,
     struct report *report)
 {
-    (void) context, (void) catalog, (void) report;
+    (void) context, (void) unused, (void) report;
     memcpy(backups, next_backups, sizeof next_backups);
     return DONE;
 }
@@ -98,10 +109,8 @@ static void
 open_with(const struct journal_backup *backups, unsigned count, unsigned concurrency)
 {
     struct journal_args args = { .directory = journal_place,
-        .primary_kind = &backend_tiered,
-        .primary = { .name = "primary",
-            .place = journal_place,
-            .wraps = backend_kind_find("local") },
+        .primary_kind = gate_kind(),
+        .primary = { .name = "primary", .place = journal_place },
         .backup_count = count,
         .describe = describe };
     struct report report = { CAUSE_NONE, "" };
@@ -113,7 +122,8 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     to_router = inbox_open("router");
     to_prover = inbox_open("prover");
     to_reader = inbox_open("reader");
-    to_primary = inbox_open("store/0");
+    check(catalog_open(&catalog, journal_place, &report) == DONE);
+    args.catalog = catalog;
     to_backup = inbox_open("backup/0");
     journal = actor_start(&journal_actor, "journal", &args, &report);
     check(journal);
@@ -123,12 +133,8 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
 static void
 await_serving(void)
 {
-    check(journal_receive(to_primary)->tag == FLUSH); /* the checkpoint that ends recovery */
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_primary)->tag ==
-        APPLY); /* uncommitted stages are removed before new stages come */
-    journal_send((struct message){ .tag = APPLIED,
-        .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
+    gate_pass(gate_flush());  /* the checkpoint that ends recovery */
+    gate_pass(gate_change()); /* uncommitted stages are removed before new stages come */
     check(journal_receive(to_supervisor)->tag == SERVING);
 }
 
@@ -156,8 +162,7 @@ journal_reload(const struct journal_backup *backups, unsigned count)
     memcpy(next_backups, backups, count * sizeof *backups);
     configure(&conf->next, backups, count, JOURNAL_CONCURRENCY);
     journal_send((struct message){ .tag = RECONFIGURE });
-    check(journal_receive(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    gate_pass(gate_flush());
     check(journal_receive(to_prover)->tag == RECONFIGURE);
     conf_follow(&conf);
     return conf->backups[0].serial;
@@ -217,7 +222,7 @@ journal_stop(void)
     inbox_close(&to_router);
     inbox_close(&to_prover);
     inbox_close(&to_reader);
-    inbox_close(&to_primary);
+    catalog_close(&catalog);
     inbox_close(&to_backup);
     conf_free(&conf);
 }

@@ -8,13 +8,14 @@
 
 #include "actors/backup/backup.h"
 #include "actors/journal/journal.h"
+#include "tests/actors/support/gate.h"
 
 enum { JOURNAL_CONCURRENCY = 3 };
 
 extern char journal_place[64];
 /* Policies for the next journal, as in ov.conf. */
 extern const char *journal_redirects, *journal_excludes;
-extern struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
+extern struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
 extern struct envelope *journal_heard; /* the last received message */
 
 void journal_begin(void);
@@ -34,7 +35,8 @@ const struct message *journal_receive(struct inbox *);
 const struct message *journal_receive_soon(struct inbox *); /* NULL: no message */
 void journal_send(struct message);
 void journal_send_with(struct message, struct body *take_body);
-void journal_flushed(uint64_t ticket);
+/* A PUT gets one byte of content. */
+void journal_commit(struct message_commit);
 
 /* The test as a backup. These functions also open a session when the journal asks. */
 struct backup_work {

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "conf/conf.h"
+#include "tests/actors/support/scanned.h"
 #include "tests/check.h"
 
 #include <fcntl.h>
@@ -18,6 +19,7 @@ struct inbox *router_inbox, *journal_inbox;
 zsock_t *reader_mouth; /* sends to the reader */
 struct report reader_report;
 struct envelope *heard;
+static struct catalog *catalog;
 
 /* ---- a place with files --------------------------------------------------------------- */
 
@@ -33,6 +35,7 @@ make_file(const char *path, const void *bytes, size_t length)
     fd = open(full, O_WRONLY | O_CREAT | O_TRUNC, 0640);
     check(fd >= 0 && write(fd, bytes, length) == (ssize_t) length);
     close(fd);
+    scan_into(&catalog, "local", reader_place);
 }
 
 void
@@ -48,6 +51,8 @@ run_in_place(const char *format, const char *what)
 
     snprintf(command, sizeof command, format, reader_place, what);
     check(system(command) == 0);
+    if (catalog)
+        scan_into(&catalog, "local", reader_place);
 }
 
 void
@@ -90,6 +95,7 @@ begin_reader_with(const struct backend_kind *kind)
     struct reader_args args = { .kind = kind,
         .backend = { .name = "primary", .place = reader_place } };
 
+    args.catalog = catalog;
     args.conf = reader_conf = configure();
     router_inbox = inbox_open("router");
     journal_inbox = inbox_open("journal");
@@ -114,6 +120,7 @@ end_reader(void)
     envelope_close(&heard);
     actor_stop(&the_reader);
     conf_free(&reader_conf);
+    catalog_close(&catalog);
     zsock_destroy(&reader_mouth);
     inbox_close(&router_inbox);
     inbox_close(&journal_inbox);
@@ -128,11 +135,20 @@ tell_reader(const struct message *message)
     check(message_send(zsock_resolve(reader_mouth), view_of(""), message, NULL));
 }
 
+/* Meanwhile the test is a journal without backups. */
 const struct message *
 hear(struct inbox *inbox)
 {
     envelope_close(&heard);
-    heard = inbox_wait(inbox, -1, PATIENCE_MS);
+    for (int i = 0; i < PATIENCE_MS && !heard; i++) {
+        struct envelope *asked = inbox == journal_inbox ? NULL : inbox_wait(journal_inbox, -1, 0);
+
+        if (asked)
+            tell_reader(&(struct message){ .tag = LOCATED,
+                .located.ticket = envelope_message(asked)->locate.ticket });
+        envelope_close(&asked);
+        heard = inbox_wait(inbox, -1, 1);
+    }
     check(heard);
     return envelope_message(heard);
 }
@@ -207,9 +223,6 @@ gather_body(void)
         switch (message.tag) {
         case ENTRY:
             gather(message.entry.is_directory ? "%.*s/ " : "%.*s ", message.entry.uri);
-            break;
-        case PLACE:
-            gather(message.place.is_directory ? "%.*s/ " : "%.*s ", message.place.path);
             break;
         case MATCH:
             snprintf(format, sizeof format, "%%.*s:%" PRIu64 " ", message.match.line);

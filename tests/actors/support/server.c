@@ -1,11 +1,11 @@
 #include "tests/actors/support/server.h"
 
+#include "actors/catalog/catalog.h"
 #include "actors/encryption/encryption.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
 #include "actors/router/router.h"
-#include "actors/journal/kinds.h"
 #include "base/memory.h"
 #include "tests/check.h"
 
@@ -17,10 +17,10 @@ char server_place[64];
 
 static struct conf *conf;
 static struct inbox *inbox;
-static struct team *team;
+static struct catalog *catalog;
 static struct backend_args primary;
 static struct router_args router_args;
-static struct actor *store, *reader, *journal, *encryption, *policy, *router;
+static struct actor *reader, *journal, *encryption, *policy, *router;
 static void *context, *clients[CLIENTS_MAX];
 static size_t client_count;
 static struct envelope *heard;
@@ -56,7 +56,7 @@ static struct actor *
 start(const struct actor_kind *kind, const char *name, const void *args)
 {
     struct report report = { CAUSE_NONE, "" };
-    struct actor *actor = actor_start_in(team, kind, name, args, &report);
+    struct actor *actor = actor_start(kind, name, args, &report);
 
     if (!actor)
         fprintf(stderr, "%s\n", report.text);
@@ -79,11 +79,13 @@ start_journal(void)
     char directory[96];
 
     snprintf(directory, sizeof directory, "%s/.knarr", server_place);
+    check(catalog_open(&catalog, directory, &(struct report){ 0 }) == DONE);
     journal = start(&journal_actor, "journal",
         &(struct journal_args){ .conf = conf,
             .directory = directory,
             .primary_kind = backend_kind_find("local"),
-            .primary = primary });
+            .primary = primary,
+            .catalog = catalog });
     await(SERVING);
 }
 
@@ -99,14 +101,12 @@ server_begin(const char *settings)
     primary = (struct backend_args){ .name = "primary" };
     primary.place = memory_copy(conf->primary.place, strlen(conf->primary.place));
     inbox = inbox_open("supervisor");
-    team = team_new((const char *[]){ "router", "journal", "store/0" }, 3, &(struct report){ 0 });
-    check(team);
-    store =
-        start(&store_actor, "store/0", &(struct store_args){ .kind = kind, .backend = primary });
-    primary.is_reader = true;
-    reader = start(&reader_actor, "reader",
-        &(struct reader_args){ .conf = conf, .kind = kind, .backend = primary });
     start_journal();
+    reader = start(&reader_actor, "reader",
+        &(struct reader_args){ .conf = conf,
+            .kind = kind,
+            .backend = primary,
+            .catalog = catalog });
     encryption = start(&encryption_actor, "encryption", &(struct encryption_args){ .keys = NULL });
     policy = start(&policy_actor, "policy", conf);
     router_args = (struct router_args){ .conf = conf,
@@ -114,6 +114,7 @@ server_begin(const char *settings)
         .endpoint = conf->endpoint,
         .primary_kind = kind,
         .primary = primary,
+        .catalog = catalog,
         .run = 1 };
     router = start(&router_actor, "router", &router_args);
     context = zmq_ctx_new();
@@ -138,8 +139,7 @@ server_end(void)
     actor_stop(&encryption);
     actor_stop(&journal);
     actor_stop(&reader);
-    actor_stop(&store);
-    team_free(&team);
+    catalog_close(&catalog);
     inbox_close(&inbox);
     conf_free(&conf);
     free((char *) (uintptr_t) primary.place);

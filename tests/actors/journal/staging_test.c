@@ -1,8 +1,10 @@
-/* The primary's store stages new versions beside the tree. The test sends the router's messages. */
+/* The journal stages new versions beside the tree. The test sends the router's messages. */
 
-
-#include "actors/journal/kinds.h"
 #include "tests/check.h"
+
+#include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
+#include "base/memory.h"
 
 #include <czmq.h>
 #include <unistd.h>
@@ -10,12 +12,14 @@
 enum { PATIENCE_MS = 60000 };
 
 static char directory[64], place[96], flaky_place[256], control[96];
-static struct actor *store;
-static struct inbox *journal, *router;
+static struct conf *conf;
+static struct catalog *catalog;
+static struct actor *journal;
+static struct inbox *supervisor, *router;
 static zsock_t *mouth;
 static struct envelope *heard;
 
-/* ---- a store and its input ------------------------------------------------------------------- */
+/* ---- a journal and its input ------------------------------------------------------------------- */
 
 /* The command applies to all later calls to the place. */
 static void
@@ -29,7 +33,13 @@ order(const char *line)
 static void
 begin(const char *kind)
 {
-    struct store_args args = { .kind = backend_kind_find(kind), .backend = { .name = "primary" } };
+    static const char text[] =
+        "{\"storage\": {\"workspace\": \"/nowhere\", \"agfs\": {\"backend\": \"local\", \"knarr\": "
+        "{\"journal_segment_bytes\": 1048576}}}}";
+    struct journal_args args = { .directory = directory,
+        .primary_kind = backend_kind_find(kind),
+        .primary = { .name = "primary" } };
+    struct conf_problems problems = { 0 };
     struct report report;
 
     strcpy(directory, "/tmp/knarr-staging-XXXXXX");
@@ -37,12 +47,19 @@ begin(const char *kind)
     snprintf(place, sizeof place, "%s/place", directory);
     snprintf(control, sizeof control, "%s/control", directory);
     snprintf(flaky_place, sizeof flaky_place, "local:%s?%s", place, control);
-    args.backend.place = strcmp(kind, "flaky") == 0 ? flaky_place : place;
-    journal = inbox_open("journal");
+    args.primary.place = strcmp(kind, "flaky") == 0 ? flaky_place : place;
+    check(conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE);
+    conf_problems_free(&problems);
+    check(catalog_open(&catalog, directory, &report) == DONE);
+    args.conf = conf;
+    args.catalog = catalog;
+    supervisor = inbox_open("supervisor");
     router = inbox_open("router");
-    store = actor_start(&store_actor, "store/0", &args, &report);
-    check(store);
-    mouth = zsock_new_push(">inproc://knarr/store/0");
+    journal = actor_start(&journal_actor, "journal", &args, &report);
+    check(journal);
+    heard = inbox_wait(supervisor, -1, PATIENCE_MS);
+    check(heard && envelope_message(heard)->tag == SERVING);
+    mouth = zsock_new_push(">inproc://knarr/journal");
     check(mouth);
 }
 
@@ -51,10 +68,12 @@ stop(void)
 {
     char command[120];
 
-    actor_stop(&store);
+    actor_stop(&journal);
+    catalog_close(&catalog);
+    conf_free(&conf);
     zsock_destroy(&mouth);
     envelope_close(&heard);
-    inbox_close(&journal);
+    inbox_close(&supervisor);
     inbox_close(&router);
     snprintf(command, sizeof command, "rm -rf '%s'", directory);
     check(system(command) == 0);
@@ -74,24 +93,28 @@ say(const struct message *message, const char *content)
 static void
 put(uint64_t attempt, const char *path, const char *content)
 {
-    const struct message_apply m = { .attempt = attempt,
+    const struct message_commit m = { .request = attempt,
         .kind = PUT,
         .path = view_of(path),
         .size = strlen(content),
         .mode = 0644,
-        .inlined = true };
+        .hash = view_of("the 32 bytes of the file's hash.") };
 
-    say(&(struct message){ .tag = APPLY, .apply = m }, content);
+    say(&(struct message){ .tag = COMMIT, .commit = m }, content);
 }
 
-static const struct message_applied *
-applied(uint64_t attempt)
+/* Skips the result of a stage. */
+static const struct message_committed *
+applied(uint64_t request)
 {
-    envelope_close(&heard);
-    heard = inbox_wait(journal, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == APPLIED);
-    check(envelope_message(heard)->applied.attempt == attempt);
-    return &envelope_message(heard)->applied;
+    do {
+        envelope_close(&heard);
+        heard = inbox_wait(router, -1, PATIENCE_MS);
+        check(heard);
+    } while (envelope_message(heard)->tag == STAGED);
+    check(envelope_message(heard)->tag == COMMITTED &&
+        envelope_message(heard)->committed.request == request);
+    return &envelope_message(heard)->committed;
 }
 
 static bool
@@ -170,7 +193,6 @@ what_is_before_new_bytes_is_copied_in_steps(void)
     order("");
     check(router_hears()->tag == STAGE_ROOM && envelope_message(heard)->stage_room.bytes == 0);
     stage_data("x");
-    check(router_hears()->tag == STAGE_ROOM && envelope_message(heard)->stage_room.bytes == 1);
     check(router_hears()->tag == STAGED && envelope_message(heard)->staged.outcome == DONE);
     check(envelope_message(heard)->staged.size == 100 * SLICE + 1);
     stop();
@@ -186,7 +208,7 @@ a_stage_that_nobody_wants_goes(void)
         if (is_whole)
             stage_data("text");
         if (is_whole == 2) {
-            check(router_hears()->tag == STAGE_ROOM && router_hears()->tag == STAGED);
+            check(router_hears()->tag == STAGED);
             check(stands("/.knarr-stage/7"));
         }
         say(
@@ -195,8 +217,10 @@ a_stage_that_nobody_wants_goes(void)
                 .unstage = { .request = 7, .path = view_of("/.knarr-stage/7") },
             },
             "");
-        put(1, "/behind", "x");
-        check(applied(1)->outcome == DONE && !stands("/.knarr-stage/7"));
+        for (int i = 0; i < 2 || stands("/.knarr-stage/7"); i++) {
+            put(1, "/behind", "x");
+            check(applied(1)->outcome == DONE && i < 1000);
+        }
         while (!router_hears_nothing())
             ;
     }
@@ -204,11 +228,11 @@ a_stage_that_nobody_wants_goes(void)
 }
 
 /*
- * The flush was only for the stage. But no later flush is trusted, and only the journal can end
+ * The flush was only for the stage. But no later flush is trusted, and only a new start can end
  * this state.
  */
 static void
-a_failed_flush_is_told_to_the_journal(void)
+a_failed_flush_ends_the_server(void)
 {
     begin("flaky");
     order("flush fail retry io\n");
@@ -219,9 +243,8 @@ a_failed_flush_is_told_to_the_journal(void)
     check(
         envelope_message(heard)->tag == STAGED && envelope_message(heard)->staged.outcome == RETRY);
     envelope_close(&heard);
-    heard = inbox_wait(journal, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == FLUSHED);
-    check(envelope_message(heard)->flushed.outcome == RETRY);
+    heard = inbox_wait(supervisor, -1, PATIENCE_MS);
+    check(heard && envelope_message(heard)->tag == FATAL);
     stop();
 }
 
@@ -229,7 +252,7 @@ static const struct test tests[] = {
     { "what is before new bytes is copied in steps, and others go on meanwhile",
         what_is_before_new_bytes_is_copied_in_steps },
     { "a stage that nobody wants goes, however far it came", a_stage_that_nobody_wants_goes },
-    { "a failed flush is told to the journal", a_failed_flush_is_told_to_the_journal },
+    { "a failed flush ends the server", a_failed_flush_ends_the_server },
 };
 
 TEST_MAIN(tests)
