@@ -1,6 +1,5 @@
 #include "actors/reader/inspection.h"
 
-#include "actors/place/proof.h"
 #include "actors/reader/content.h"
 #include "base/disk.h"
 #include "base/mtime.h"
@@ -9,70 +8,67 @@
 
 #include <fcntl.h>
 
-enum { ROW_BYTES_MAX = PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES + 256 };
+enum {
+    ROW_BYTES_MAX = PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES + 256,
+    UNPAUSED_BYTES = 16 << 20, /* a handle keeps only one decrypted file of up to this size */
+};
 
 /* A read-only file would need another mode for a moment, which a client's change could meet. */
 static void
-store_sums(struct blocking primary, const struct proof *proof)
+store_sums(struct blocking primary, const struct lookup *file, const struct sums *sums)
 {
     const int root = primary.kind->directory ? primary.kind->directory(primary.backend) : -1;
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-    const int fd = root < 0 ? -1 : disk->openat(root, proof->path + 1, flags, 0);
+    const int fd = root < 0 ? -1 : disk->openat(root, file->path + 1, flags, 0);
     struct stat found;
     struct sums old;
 
     if (fd < 0)
         return;
     if (disk->stat(fd, &found) == 0 && (found.st_mode & S_IWUSR) &&
-        (uint64_t) found.st_size == proof->hashed &&
-        mtime_of(&found.st_mtim) == proof->entry.mtime_ns && !sums_load(&old, fd, &found))
-        sums_store(&proof->summing->sums, fd);
+        (uint64_t) found.st_size == file->entry.size &&
+        mtime_of(&found.st_mtim) == file->entry.mtime_ns && !sums_load(&old, fd, &found))
+        sums_store(sums, fd);
     disk->close(fd);
 }
 
+/* A backup stands in for a file that is released or unreadable. Then the file gets no checksums. */
 static bool
-hash_file(struct blocking primary, bool is_plain, const struct lookup *file,
+hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const struct lookup *file,
     struct fingerprint *version)
 {
+    const size_t length =
+        file->entry.size < CHUNK_BYTES ? (size_t) file->entry.size + 1 : CHUNK_BYTES;
+    struct reading reading = { .path = file->path,
+        .into = memory_resize(NULL, length),
+        .length = length };
+    struct content_hash *hash = content_hash_new();
     struct summing summing;
-    struct proof proof = { .path = file->path, .summing = &summing, .entry = file->entry };
     struct report untold;
+    uint64_t served_by;
     bool is_read;
 
     summing_init(&summing);
-    *version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
-    is_read = prove_copy(primary, &proof, version, &untold) == DONE;
-    summing_fini(&summing);
-    version->size = proof.hashed;
-    if (is_read)
-        content_hash_result(proof.hash, version->hash);
-    if (is_read && is_plain)
-        store_sums(primary, &proof);
-    proof_fini(&proof);
-    return is_read;
-}
-
-/* A takeover has found the file on a backup. */
-static bool
-hash_released(struct sources *sources, struct fiber *fiber, const struct lookup *file,
-    struct fingerprint *version)
-{
-    struct reading reading = { .path = file->path,
-        .into = memory_resize(NULL, CHUNK_BYTES),
-        .length = CHUNK_BYTES };
-    struct content_hash *hash = content_hash_new();
-    struct report untold;
-
-    while (source_read(sources, fiber, READ_STORED, &reading, NULL, &untold) == DONE &&
-        reading.got > 0) {
+    do {
+        if (reading.offset > UNPAUSED_BYTES)
+            fiber_pause(fiber);
+        is_read = source_read(sources, fiber, READ_STORED, &reading, &served_by, &untold) == DONE &&
+            reading.entry.version == file->entry.version;
+        reading.got = is_read ? reading.got : 0;
         content_hash_add(hash, reading.into, reading.got);
+        summing_add(&summing, reading.into, reading.got);
         reading.offset += reading.got;
-    }
-    *version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
+        is_plain &= served_by == 0;
+    } while (reading.got > 0 && reading.offset < reading.entry.size);
+    summing_fini(&summing);
+    is_read &= reading.offset == reading.entry.size;
+    *version = (struct fingerprint){ .size = reading.offset, .mtime_ns = file->entry.mtime_ns };
     content_hash_result(hash, version->hash);
+    if (is_read && is_plain)
+        store_sums(source_primary(sources, fiber), file, &summing.sums);
     content_hash_free(&hash);
     free(reading.into);
-    return reading.offset == version->size;
+    return is_read;
 }
 
 static void
@@ -98,8 +94,7 @@ inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char 
     }
     if (message.row.kind == PUT) {
         if (!fingerprint_covers(&version, file.entry.size, file.entry.mtime_ns) &&
-            !(row.content_id ? hash_released(sources, fiber, &file, &version)
-                             : hash_file(primary, is_plain, &file, &version)))
+            !hash_file(sources, fiber, is_plain, &file, &version))
             return;
         message.row.version = fingerprint_view(&version);
         message.row.attributes = attributes_if_valid(&attributes);

@@ -2,6 +2,7 @@
 
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/mtime.h"
 #include "conf/conf.h"
 
@@ -372,14 +373,14 @@ take_as_stored(struct reading *reading)
 
 /* No change explains the primary's answer. */
 static enum outcome
-read_instead(struct job *job, enum outcome outcome)
+read_instead(struct job *job, enum outcome outcome, bool was_read)
 {
     struct reading *reading = job->reading;
     const struct fingerprint *recorded = &job->file.recorded;
     const bool is_missing = is_absent(outcome, job->report);
     const bool is_known = fingerprint_is_known(recorded);
     const bool is_unreadable =
-        outcome != DONE && !is_missing && job->report->cause != CAUSE_IS_A_DIRECTORY;
+        !was_read && !is_missing && job->report->cause != CAUSE_IS_A_DIRECTORY;
     const bool is_edited = is_known && !is_missing &&
         !fingerprint_covers(recorded, is_unreadable ? 0 : reading->entry.size,
             reading->entry.mtime_ns);
@@ -388,7 +389,9 @@ read_instead(struct job *job, enum outcome outcome)
         return take_as_stored(reading);
     if ((job->choice == READ_STORED || job->file.is_doubted) && (!is_unreadable || is_edited))
         return outcome;
-    if (is_edited || !is_unreadable)
+    if (is_edited && reading->offset == 0)
+        LOG(WARN, "edited", "path=%s", log_quote(reading->path));
+    if (!is_unreadable)
         outcome = report_set(job->report, REFUSED, CAUSE_DAMAGED,
             "%s %s, and no backup delivers the recorded version. See knarr verify",
             path_excerpt(reading->path).text,
@@ -436,7 +439,7 @@ read_primary(struct job *job, bool is_second_look)
             NULL);
     if (outcome != DONE && !is_about_file(job))
         return outcome;
-    return read_instead(job, outcome);
+    return read_instead(job, outcome, stored == DONE);
 }
 
 static enum outcome

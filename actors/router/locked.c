@@ -160,7 +160,7 @@ write_fits(struct request *r, struct entry *old, struct report *report)
         return r->how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
                                 : conditions_hold(r, old, report);
     *old = (struct entry){ 0 };
-    if (report->cause == CAUSE_NOT_FOUND)
+    if (cause_is_absent(report->cause))
         return conditions_hold(r, NULL, report) == DONE ? parents_fit(r, r->path, report) : REFUSED;
     client_error_of_failure(r, report, false);
     return outcome;
@@ -336,7 +336,7 @@ granted_make(struct request *r)
 
     if (outcome == DONE)
         outcome = client_error_of_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
-    else if (report.cause == CAUSE_NOT_FOUND)
+    else if (cause_is_absent(report.cause))
         outcome = parents_fit(r, r->path, &report);
     else
         client_error_of_failure(r, &report, false);
@@ -359,7 +359,7 @@ target_fits(struct request *r, const struct entry *from, struct report *report)
         return client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
     if (outcome == DONE && from->is_directory)
         return client_error_of_cause(report, CAUSE_NOT_A_DIRECTORY, r->to_uri);
-    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
+    if (is_absent(outcome, report))
         return parents_fit(r, r->to, report);
     if (outcome != DONE)
         client_error_of_failure(r, report, true);

@@ -44,8 +44,8 @@ static enum outcome
 look_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
-    const enum outcome outcome = r->is_detailed ? look_with_attributes(r, entry, attributes, report)
-                                                : look(r, r->path, entry, report);
+    const enum outcome outcome = (r->tag == STAT ? look_with_attributes : look_at_stored)(r, entry,
+        r->is_detailed ? attributes : NULL, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -70,7 +70,7 @@ answer_stat(struct request *r)
         return;
     }
     path_to_uri(view_of(r->path), uri);
-    message = entry_message(uri, &entry);
+    message = entry_message(r->tag == STAT ? uri : r->path, &entry);
     if (r->is_detailed)
         entry_add_details(&message, r->path, &entry, &attributes);
     length = message_pack(&message, packed, sizeof packed);
@@ -79,9 +79,9 @@ answer_stat(struct request *r)
 }
 
 static void
-begin_stat(struct request *r, const struct message_stat *m)
+begin_stat(struct request *r, bool is_detailed)
 {
-    r->is_detailed = m->detailed;
+    r->is_detailed = is_detailed;
     request_run(r, answer_stat);
 }
 
@@ -168,8 +168,12 @@ begin(struct request *r, const struct message *message)
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: copies_read(r, &message->read_copy); break;
     case LIST_RECORDS: begin_records(r, &message->list_records); break;
-    case LIST_COPY: copies_list(r, &message->list_copy); break;
-    case STAT: begin_stat(r, &message->stat); break;
+    case LIST_COPY:
+        if (message->list_copy.backup.length == 0 && message->list_copy.limit == 0)
+            begin_stat(r, message->list_copy.detailed);
+        else
+            copies_list(r, &message->list_copy);
+        break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -324,7 +328,7 @@ on_stat(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && request_paths(r, m->uri, view_of("")))
-        begin_stat(r, m);
+        begin_stat(r, m->detailed);
 }
 
 void

@@ -74,6 +74,15 @@ release(struct journal *self, const struct catalog_redirected *redirected)
         offload_task_prove(self, RELEASING, 0, redirected->path, redirected->content_id);
 }
 
+static void
+forget_asked(struct journal *self, uint64_t content_id)
+{
+    struct offload_task *task = offload_task_find(self, content_id);
+
+    if (task)
+        offload_task_end(self, task);
+}
+
 /* ---- keeping ------------------------------------------------------------------------- */
 
 static void
@@ -159,6 +168,7 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
 
     if (m->outcome == DONE) {
         note_keeper(self, task);
+        forget_asked(self, task->content_id); /* a release without a keeper was refused */
         return;
     }
     if (m->outcome == RETRY && task->content_id > self->offload.doubted)
@@ -172,15 +182,6 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
 }
 
 /* ---- leaving the primary ---------------------------------------------------------------- */
-
-static void
-forget_asked(struct journal *self, uint64_t content_id)
-{
-    struct offload_task *task = offload_task_find(self, content_id);
-
-    if (task)
-        offload_task_end(self, task);
-}
 
 static void
 close_row(struct journal *self, const struct catalog_redirected *redirected)

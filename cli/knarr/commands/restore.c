@@ -197,7 +197,7 @@ put_back(struct restoring *all, const struct restored_file *file, struct knarr_r
     if (result->outcome != KNARR_DONE || !call_connect_for(all->writer, file->path, uri))
         return;
     wish.mode = found.entry.mode;
-    wish.mtime_ns = found.entry.mtime_ns;
+    wish.mtime_ns = file->how == KNARR_REPAIR ? file->entry.mtime_ns : found.entry.mtime_ns;
     relay.size = found.entry.size;
     knarr_result_clear(result);
     relay_put(&relay, all->writer->knarr, uri, &wish, result);
@@ -288,6 +288,25 @@ compare_missing(struct restoring *all, const struct knarr_entry *there, const ch
         restoring_add(all, there, KNARR_CREATE);
 }
 
+/* The file has a row, so the server takes only the recorded content, with the recorded time. */
+static void
+compare_recorded(struct restoring *all, struct knarr_entry there, const struct knarr_entry *here,
+    const char *uri)
+{
+    struct knarr_entry stored;
+    struct knarr_result result;
+
+    knarr_describe_copy(all->writer->knarr, "", there.uri, call_keep_entry, &stored, &result);
+    there.mtime_ns = here->mtime_ns;
+    if (result.outcome == KNARR_DONE || strcmp(result.cause, "not_found") != 0)
+        restoring_is_done(all, &result);
+    else if (may_come_back(all, there.uri, uri))
+        restoring_add(all, &there, KNARR_REPAIR);
+    else
+        all->left += !all->takes_newer;
+    knarr_result_clear(&result);
+}
+
 /* Lists the next directory from inside the callback: between two pages, the connection is free. */
 static bool
 compare(void *context, const struct knarr_entry *there)
@@ -320,6 +339,8 @@ compare(void *context, const struct knarr_entry *there)
     else if (all->takes_newer && !here.is_directory && !there->is_directory &&
         is_newer(all, there, &here, uri))
         restoring_add(all, there, KNARR_REPLACE);
+    else if (!here.is_directory && !there->is_directory)
+        compare_recorded(all, *there, &here, uri);
     knarr_result_clear(&result);
     return !all->is_over;
 }

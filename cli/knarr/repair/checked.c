@@ -60,23 +60,6 @@ checked_hash(struct knarr *knarr, const char *uri, uint64_t *size, uint8_t hash[
     return is_found;
 }
 
-/* The record belongs to the bytes only if the file still has the version that was read. */
-static bool
-is_edited(struct knarr *knarr, const char *uri, const struct knarr_result *read)
-{
-    const struct knarr_need need = { .consistency = KNARR_FRESH, .version = read->version };
-    struct knarr_result result;
-    struct record record;
-    bool is_current;
-
-    if (strcmp(read->source, "primary") != 0 || !find_record(knarr, uri, &record) ||
-        fingerprint_fits(&record.version, read->size, read->mtime_ns))
-        return false;
-    is_current = knarr_get(knarr, uri, 0, 0, NULL, NULL, &need, &result) == KNARR_DONE;
-    knarr_result_clear(&result);
-    return is_current;
-}
-
 struct knarr_need
 checked_need(const struct knarr_need *given)
 {
@@ -93,8 +76,5 @@ checked_get(struct knarr *knarr, const char *uri,
 {
     const struct knarr_need proved = checked_need(need);
 
-    if (knarr_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result) == KNARR_DONE &&
-        is_edited(knarr, uri, result))
-        call_failed("warning: another program has changed %s. Run knarr verify --repair", uri);
-    return result->outcome;
+    return knarr_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
 }

@@ -18,7 +18,7 @@ bool checked_hash(struct knarr *, const char *uri, uint64_t *size,
 /* The options of a read that the server proves. The argument may be NULL. */
 struct knarr_need checked_need(const struct knarr_need *);
 
-/* A proved knarr_get of a whole file, with a warning if another program has edited the file. */
+/* A proved knarr_get of a whole file. */
 enum knarr_outcome checked_get(struct knarr *, const char *uri,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_need *, struct knarr_result *);

@@ -88,7 +88,7 @@ bool inspect_is_open(struct knarr *, const char *backup); /* the server can read
  */
 void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t content_id,
     struct copy *);
-/* `backup` NULL: `path` is a URI, and the primary answers. */
+/* `backup` as above. */
 struct attributes_seen inspect_attributes(struct knarr *, const char *path, const char *backup);
 /* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD; or REMEDY_MEND with the backup "". */
 enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup,

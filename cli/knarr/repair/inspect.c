@@ -232,10 +232,7 @@ inspect_attributes(struct knarr *knarr, const char *path, const char *backup)
     struct attributes_seen seen = { .is_known = false };
     struct knarr_result result;
 
-    if (backup)
-        knarr_describe_copy(knarr, backup, path, take_attributes, &seen, &result);
-    else
-        knarr_describe(knarr, path, take_attributes, &seen, &result);
+    knarr_describe_copy(knarr, backup, path, take_attributes, &seen, &result);
     knarr_result_clear(&result);
     return seen;
 }

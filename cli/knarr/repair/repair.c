@@ -178,7 +178,7 @@ add_attributes(struct repair *self)
     file->attributes = (struct attributes_seen){ .is_known = false };
     if ((file->record.content_id || file->copies[0].state == COPY_FILE) &&
         call_connect_for(&self->writer, file->path, uri))
-        file->attributes = inspect_attributes(self->writer.knarr, uri, NULL);
+        file->attributes = inspect_attributes(self->writer.knarr, file->path, "");
     for (struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
         if (copy->backup == ON_PRIMARY)
             copy->attributes = file->attributes;

@@ -451,25 +451,6 @@ openat_but_for_stages(int dir, const char *path, int flags, mode_t mode)
     return -1;
 }
 
-/* Otherwise, the file would have different times on the primary and on backups. */
-static void
-a_stage_that_cannot_be_looked_at_is_not_promised(void)
-{
-    struct disk blind = disk_real;
-    void *client;
-
-    blind.openat = openat_but_for_stages;
-    disk = &blind;
-    server_begin("");
-    client = client_greeted();
-    client_send_with(client, writing(0, 0, 2 * PIECE_BYTES), bytes, PIECE_BYTES);
-    client_send_with(client, data(PIECE_BYTES, true), bytes, PIECE_BYTES);
-    check(ends_with(client, CAUSE_IO));
-    check(nothing_is_left());
-    server_end();
-    disk = &disk_real;
-}
-
 static const struct test tests[] = {
     { "what is wrong with a WRITE is told at once", what_is_wrong_with_a_write_is_told_at_once },
     { "DATA must fit", data_must_fit },
@@ -483,8 +464,6 @@ static const struct test tests[] = {
     { "a cancelled upload leaves nothing", a_cancelled_upload_leaves_nothing },
     { "what is refused behind its stage leaves nothing",
         what_is_refused_behind_its_stage_leaves_nothing },
-    { "a stage that cannot be looked at is not promised",
-        a_stage_that_cannot_be_looked_at_is_not_promised },
     { "a change that waits can be cancelled", a_change_that_waits_can_be_cancelled },
     { "DATA for no upload is dropped", data_for_no_upload_is_dropped },
     { "no file reaches past what a file can have", no_file_reaches_past_what_a_file_can_have },

@@ -245,8 +245,8 @@ def downloads_checked(place):
         rot(without_checksums(at(place, where, name)))
     edit(at(place, PRIMARY, "edited"), b"mine")
     done = place.run("cat", ROOT + "edited")
-    same((done.returncode, done.stdout), (0, b"mine"))
-    has(done.stderr.decode(), "warning", "verify --repair")
+    same((done.returncode, done.stdout), (0, b"ours"))
+    has(place.said(), "warn  edited")
     for words in ("cat", ROOT + "lost"), ("cp", ROOT + "lost", ROOT + "copy"):
         has(place.refused(*words), "is damaged")
     same(os.path.exists(at(place, PRIMARY, "copy")), False)

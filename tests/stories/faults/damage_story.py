@@ -188,7 +188,8 @@ def no_right_copy(place):
     has(clients.http("small").decode(), "is damaged", "the primary's directory")
     has(clients.s3("a").decode(), "<Error>", "is damaged")
     has(place.refused("read", ROOT + "small", "--offset", "1"), "is damaged", "the primary's directory")
-    same((clients.http("large", slice(0, MIB)) == LARGE[:MIB], clients.http("edited") == SMALL[::-1]), (True, True))
+    same(clients.http("large", slice(0, MIB)) == LARGE[:MIB], True)
+    has(clients.http("edited").decode(), "changed by another program")
 
 
 def good_file_stays(place):

@@ -170,7 +170,7 @@ def closed(place):
     place.configure([old, new])
     same(json.loads(place.knarr("reload", "--json"))["status"], "done")
     until(lambda: {"a", "z/c"} <= set(files_in(place.path("new/default/resources"))), "all else is copied", 30)
-    has(place.refused("plan", "--apply", "--wait"), "may not list 1 directories", "viking://resources/shut")
+    has(place.refused("plan", "--apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
     has(place.status("new")["reason"], "shut")
     same(place.status("old")["pending"], 0)
     same(set(files_in(place.path("old/default/resources"))), {"a", "shut/b", "z/c"})
