@@ -163,49 +163,26 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
         catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES), attributes);
 }
 
-/* False: the statement has failed, and leave() tells the reason. */
-static bool
-get(struct catalog *self, struct view path, struct file *file, struct attributes *attributes)
-{
-    sqlite3_stmt *row = self->statements[SHOWN_GET];
-    int result;
-
-    if (path.length == 1) {
-        file->entry = (struct entry){ .is_directory = true, .mode = ROOT_MODE, .version = 1 };
-        return true;
-    }
-    sqlite3_reset(row);
-    sqlite3_bind_blob(row, 1, path.at, (int) path.length, SQLITE_STATIC);
-    result = sqlite3_step(row);
-    if (result == SQLITE_ROW)
-        read_file(self, row, file, attributes);
-    return result == SQLITE_ROW || result == SQLITE_DONE;
-}
-
 enum outcome
 files_find(struct catalog *self, struct fiber *fiber, const char *path, struct file *file,
     struct attributes *attributes, struct report *report)
 {
-    struct file parent = { .position = 0 };
-    struct view at = view_of(path);
-    bool is_read;
+    sqlite3_stmt *row = self->statements[SHOWN_GET];
 
-    *file = parent;
+    *file = (struct file){ .position = 0 };
     attributes_fill(attributes, view_of(""));
     if (enter(self, fiber, path, false, report) != DONE)
         return RETRY;
-    is_read = get(self, at, file, attributes);
-    while (is_read && file->entry.version == 0 && parent.entry.version == 0) {
-        at = path_parent(at);
-        is_read = get(self, at, &parent, NULL);
-    }
-    if (leave(self, self->statements[SHOWN_GET], report) != DONE)
+    catalog_bind_path(row, 1, path);
+    if (!path[1])
+        file->entry = (struct entry){ .is_directory = true, .mode = ROOT_MODE, .version = 1 };
+    else if (catalog_step(row))
+        read_file(self, row, file, attributes);
+    if (leave(self, row, report) != DONE)
         return RETRY;
-    if (file->entry.version != 0)
-        return DONE;
-    if (parent.entry.is_directory || parent.is_doubted)
-        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.400s does not exist", path);
-    return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "a parent of %.400s is a file", path);
+    return file->entry.version != 0
+        ? DONE
+        : report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.400s does not exist", path);
 }
 
 /* A file that has vanished before its first hash keeps its row, like a directory without objects. */

@@ -27,7 +27,7 @@ struct file {
 };
 
 /*
- * `attributes` may be NULL. NOT_FOUND or NOT_A_DIRECTORY: the path has no file, and the entry is
+ * `attributes` may be NULL. NOT_FOUND: the path has no file, and the entry is
  * zeros. files_find() never asks the primary.
  */
 enum outcome files_lookup(struct catalog *, struct blocking primary, const char *path,

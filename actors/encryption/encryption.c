@@ -1,8 +1,8 @@
 #include "actors/encryption/encryption.h"
 
-#include "actors/journal/kinds.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
+#include "transport/commit.h"
 
 struct encryption {
     struct host *host;
@@ -74,7 +74,7 @@ encryption_close(void *arg)
 static const struct handler handlers[] = {
     { COMMIT, on_commit },
     { AWAIT, pass_on },
-    { GIVE_UP, pass_on },
+    { CANCEL, pass_on },
     { FINISH, pass_on },
     { RECONFIGURED, pass_on },
 };

@@ -43,9 +43,9 @@ examine_target(struct step *step, const struct op *op)
     const bool expects_nothing = op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
     const enum outcome outcome = step_look(step, path);
 
-    if (outcome != DONE && step->report.cause != CAUSE_NOT_A_DIRECTORY)
-        return step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
-    if (outcome != DONE || expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
+    if (outcome != DONE)
+        return is_absent(outcome, &step->report) ? step_check_parents(step, path) : outcome;
+    if (expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
         return refuse_unknown(step, path);
     return DONE;
 }

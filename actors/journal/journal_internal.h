@@ -31,12 +31,12 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
-#include "actors/journal/kinds.h"
 #include "actors/journal/primary.h"
 #include "actors/policy/plan.h"
 #include "actors/runtime/durations.h"
 #include "base/rate.h"
 #include "base/wal/wal.h"
+#include "transport/commit.h"
 #include "transport/limit.h"
 
 #include <uthash.h>
@@ -57,7 +57,7 @@ struct op {
     enum change_kind kind;
     char *path, *to, *stage;
     uint64_t size, mtime_ns, inode, targets, acks, timeout_ms;
-    uint64_t content_id; /* for RELEASE, and RENAME of a stub */
+    uint64_t content_id; /* as in COMMIT */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
     bool is_encrypted;                /* the body */
@@ -302,7 +302,7 @@ void recovery_note_stop(struct journal *); /* after the last checkpoint of a sto
 void redirected_open(struct journal *);
 /* Update the table of redirected files for a change that the primary has applied. */
 void redirected_note(struct journal *, const struct op *);
-/* A failed change of the path may have been applied anyway, hidden by the stub. */
+/* A failed change may have left a file at a released path. */
 void redirected_doubt(struct journal *, const char *path);
 /* Generate an id for content without a change number: new, and above every seq. */
 uint64_t content_id_generate(struct journal *);
@@ -322,7 +322,7 @@ enum map_state {
     MAP_IS_OLD,
     MAP_IS_FROZEN, /* may have information that exists nowhere else */
 };
-void map_changes(struct journal *, const char *path); /* a stub was added or removed at path */
+void map_changes(struct journal *, const char *path); /* a released file came or went */
 /* Like map_changes, but without a journal record: write the map only after the catalog commits. */
 void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */

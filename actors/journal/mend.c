@@ -230,25 +230,6 @@ step_prove(struct journal *self, struct step *step)
     return outcome;
 }
 
-/* A PUT would remove a file that is in the way of a directory, and a directory at its path. */
-static enum outcome
-check_way(struct step *step)
-{
-    char *path = view_dup(view_of(step->path));
-    enum outcome outcome = step_look(step, path);
-
-    while (is_absent(outcome, &step->report) && path[1]) {
-        path[path_parent(view_of(path)).length] = '\0';
-        outcome = step_look(step, path);
-    }
-    if (outcome == DONE && step->entry.is_directory == (strcmp(path, step->path) == 0))
-        outcome = report_set(&step->report, REFUSED, CAUSE_NOT_A_DIRECTORY,
-            "the %s %.200s is in the way; move it away",
-            step->entry.is_directory ? "directory" : "file", path);
-    free(path);
-    return outcome;
-}
-
 enum outcome
 step_recall(struct journal *self, struct step *step)
 {
@@ -266,7 +247,7 @@ step_mend(struct journal *self, struct step *step)
             report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged");
     else if (is_wrong_copy(outcome, &step->report))
         outcome = write_again(self, step, true, &copy);
-    else if (is_absent(outcome, &step->report) && check_way(step) == DONE)
+    else if (is_absent(outcome, &step->report) && step_check_parents(step, step->path) == DONE)
         outcome = write_again(self, step, true, NULL);
     proof_fini(&copy);
     return outcome;

@@ -155,6 +155,23 @@ step_look(struct step *step, const char *path)
 }
 
 enum outcome
+step_check_parents(struct step *step, const char *absent)
+{
+    char path[PATH_BYTES_MAX + 1];
+    enum outcome outcome;
+
+    strcpy(path, absent);
+    do {
+        path[path_parent(view_of(path)).length] = '\0';
+        outcome = step_look(step, path);
+    } while (is_absent(outcome, &step->report) && path[1]);
+    if (outcome == DONE && !step->entry.is_directory)
+        return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the file %.400s is in the way on the primary; move it away", path);
+    return outcome;
+}
+
+enum outcome
 step_change(struct step *step, struct change change, const void *content)
 {
     struct prefixes *prefixes = &step->journal->primary.prefixes;

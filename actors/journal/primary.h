@@ -74,6 +74,8 @@ enum outcome step_flush(struct journal *, struct step *);
 enum outcome step_remove(struct journal *, struct step *);
 enum outcome step_change(struct step *, struct change, const void *content);
 enum outcome step_look(struct step *, const char *path); /* sets `entry` */
+/* A change would remove another program's file in the place of a parent. */
+enum outcome step_check_parents(struct step *, const char *path);
 
 /* apply.c: both for `run`, with an op */
 enum outcome op_examine(struct journal *, struct step *); /* before the op gets a record */

@@ -261,8 +261,8 @@ wake(struct journal *journal, uint64_t request)
 void
 on_stage_data(void *journal, struct envelope *envelope)
 {
-    const struct message_stage_data *m = &envelope_message(envelope)->stage_data;
-    struct staging *self = wake(journal, m->request);
+    const struct message_data *m = &envelope_message(envelope)->data;
+    struct staging *self = wake(journal, m->id);
     struct piece *piece;
 
     if (!self)

@@ -439,7 +439,7 @@ on_gather(void *arg, struct envelope *envelope)
     host_post(self->host, "router",
         &(struct message){
             .tag = SURVEYED,
-            .surveyed = { .request = envelope_message(envelope)->gather.request, .count = p.count },
+            .surveyed = { .request = envelope_message(envelope)->measure.id, .count = p.count },
         },
         &body);
 }

@@ -5,14 +5,14 @@
  *     in the map    the target's file at that path      result
  *     ----------    --------------------------------    -------------------------------------
  *     yes           matches the catalog                 the catalog stays as it is
- *     yes           newer than the primary's file,      a stub; the targets keep the content
+ *     yes           newer than the primary's file,      released; the targets keep the content
  *                     or differs from the catalog         under a separate name
  *     yes           older than the primary's file       the file is on the primary
  *     yes           no target is reachable, and the     undecided: the map stays unchanged,
  *                     catalog has no row                  and the next start asks again
  *     yes           missing, and neither the primary    lost: the entry moves to a second
  *                     nor the catalog has the file        map, and each start asks again
- *     no            any                                 no stub
+ *     no            any                                 not released
  *
  * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
  * The exceptions are files that have appeared on the primary.
@@ -312,7 +312,7 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
 
 struct missing {
     const json_t *entries;
-    json_t *names; /* of stubs that are not in the map */
+    json_t *names; /* of released files that are not in the map */
 };
 
 static void
@@ -338,7 +338,7 @@ forget(struct catalog *catalog, const char *path)
         catalog_row_put(catalog, &(struct catalog_row){ .path = path, .kind = REMOVE });
 }
 
-/* Forget stubs that are not in the map. If `is_partial`, only if the primary has the file. */
+/* Forget released files that the map lacks. If `is_partial`, only if the primary has the file. */
 static void
 forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
 {

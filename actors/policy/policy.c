@@ -1,8 +1,8 @@
 #include "actors/policy/policy.h"
 
-#include "actors/journal/kinds.h"
 #include "actors/policy/explain.h"
 #include "actors/policy/plan.h"
+#include "transport/commit.h"
 
 #include <stdlib.h>
 
@@ -131,7 +131,7 @@ static const struct handler handlers[] = {
     { COMMIT, on_commit },
     { EVALUATE, on_evaluate },
     { AWAIT, pass_on },
-    { GIVE_UP, pass_on },
+    { CANCEL, pass_on },
     { FINISH, pass_on },
     { RECONFIGURED, on_reconfigured },
 };

@@ -4,10 +4,10 @@
 
 #include "actors/router/router_internal.h"
 
-#include "actors/journal/kinds.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
+#include "transport/commit.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /*
  * counters - the router's numbers for monitoring. The journal adds its own numbers (survey.c).
  *
- *     client ──MEASURE──▶ router ──GATHER──▶ journal ──SURVEYED──▶ router ──PAGE──▶ client
+ *     client ──MEASURE──▶ router ──MEASURE──▶ journal ──SURVEYED──▶ router ──PAGE──▶ client
  */
 
 #include "actors/router/router_internal.h"
@@ -61,5 +61,5 @@ on_measure(void *arg, struct envelope *envelope)
                 &counters);
     body_copy(&body, (struct view){ counters.at, counters.length });
     bytes_free(&counters);
-    send_journal(self, &(struct message){ .tag = GATHER, .gather = { r->number } }, &body);
+    send_journal(self, &(struct message){ .tag = MEASURE, .measure = { r->number } }, &body);
 }

@@ -152,8 +152,8 @@ begin_records(struct request *r, const struct message_list_records *m)
 {
     send_journal(r->router,
         &(struct message){
-            .tag = FIND_RECORDS,
-            .find_records = { r->number, m->path, m->size, m->redirected, m->after },
+            .tag = LIST_RECORDS,
+            .list_records = { r->number, m->path, m->size, m->redirected, m->after },
         },
         NULL);
 }
@@ -479,8 +479,12 @@ on_surveyed(void *arg, struct envelope *envelope)
 {
     const struct message_surveyed *m = &envelope_message(envelope)->surveyed;
     struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
 
-    if (r)
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (r && m->outcome != DONE)
+        request_answer(r, m->outcome, &report);
+    else if (r)
         request_end(r,
             &(struct message){
                 .tag = PAGE,
@@ -568,8 +572,8 @@ on_repair(void *arg, struct envelope *envelope)
     }
     send_journal(r->router,
         &(struct message){
-            .tag = ENQUEUE,
-            .enqueue = { r->number, m->path, m->backup },
+            .tag = REPAIR,
+            .repair = { r->number, m->path, m->backup },
         },
         NULL);
 }
@@ -593,8 +597,8 @@ on_limit(void *arg, struct envelope *envelope)
     }
     send_journal(r->router,
         &(struct message){
-            .tag = SET_LIMIT,
-            .set_limit = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
+            .tag = LIMIT,
+            .limit = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
         },
         NULL);
 }
@@ -607,7 +611,7 @@ on_arrange(void *arg, struct envelope *envelope)
 
     if (r)
         send_journal(r->router,
-            &(struct message){ .tag = MIGRATE, .migrate = { r->number, m->begin } }, NULL);
+            &(struct message){ .tag = ARRANGE, .arrange = { r->number, m->begin } }, NULL);
 }
 
 void

@@ -9,9 +9,9 @@
 
 #include "actors/router/router_internal.h"
 
-#include "actors/journal/kinds.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "transport/commit.h"
 
 /* Every read of a damaged file reports the damage again. */
 static bool

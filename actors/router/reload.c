@@ -14,7 +14,7 @@ on_reload(void *arg, struct envelope *envelope)
 
     if (r)
         host_post(self->host, "supervisor",
-            &(struct message){ .tag = CONFIGURE, .configure = { r->number } }, NULL);
+            &(struct message){ .tag = RELOAD, .reload = { r->number } }, NULL);
 }
 
 void
@@ -26,8 +26,7 @@ on_accept(void *arg, struct envelope *envelope)
 
     if (r)
         host_post(self->host, "supervisor",
-            &(struct message){ .tag = TAKE_PLACE,
-                .take_place = { r->number, m->backup, m->forced } },
+            &(struct message){ .tag = ACCEPT, .accept = { r->number, m->backup, m->forced } },
             NULL);
 }
 
@@ -43,21 +42,4 @@ on_next_conf(void *arg, struct envelope *envelope)
     host_allow(self->host, self->args->connections_max);
     copies_renew(self);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
-}
-
-void
-on_configured(void *arg, struct envelope *envelope)
-{
-    const struct message_configured *m = &envelope_message(envelope)->configured;
-    struct request *r = request_find(arg, m->request);
-    struct report report = { .cause = m->cause };
-
-    if (!r)
-        return;
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (m->outcome != DONE)
-        request_answer(r, m->outcome, &report);
-    else
-        request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = m->count } },
-            envelope_body(envelope));
 }

@@ -197,7 +197,7 @@ request_abandon(struct request *request)
         request_free(request);
     else if (waits)
         send_in_order(request->router,
-            &(struct message){ .tag = GIVE_UP, .give_up = { request->number } }, NULL);
+            &(struct message){ .tag = CANCEL, .cancel = { request->number } }, NULL);
 }
 
 /* A cancel does not undo a change that is committed or about to be committed. */
@@ -355,7 +355,6 @@ static const struct handler handlers[] = {
     { BROWSED, on_browsed },
     { OFFLOAD, on_offload },
     { RECALLED, on_recalled },
-    { CONFIGURED, on_configured },
     { RECONFIGURE, on_next_conf },
 };
 

@@ -231,7 +231,6 @@ void client_error_of_failure(const struct request *, struct report *, bool of_ta
 void on_reload(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
 void on_next_conf(void *, struct envelope *);
-void on_configured(void *, struct envelope *);
 
 /* router.c */
 void send_journal(struct router *, const struct message *, struct body *take_body);

@@ -1,7 +1,7 @@
 /*
  * uploads - bodies that arrive in many pieces, or build on an existing file.
  *
- *     client ──WRITE DATA──▶ router ──STAGE STAGE_DATA──▶ the journal
+ *     client ──WRITE DATA──▶ router ──STAGE DATA──▶ the journal
  *            ◀──────GO──────        ◀──────STAGE_ROOM────
  *
  * The router forwards each piece at once, unless the upload builds on a file. Then the router keeps
@@ -30,8 +30,8 @@ forward(struct request *r, struct body *take_body, bool is_last)
 {
     host_post(r->router->host, "journal",
         &(struct message){
-            .tag = STAGE_DATA,
-            .stage_data = { .request = r->number, .last = is_last },
+            .tag = DATA,
+            .data = { .id = r->number, .last = is_last },
         },
         take_body);
 }

@@ -214,7 +214,7 @@ warn(struct host *host, const char *event, const char *message, bool is_client)
     host->quiet_until_ms = now + WARN_MS;
 }
 
-/* Clients may send only CLIENT messages, and actors may not send CLIENT messages. */
+/* Clients may send only CLIENT messages, and only the router passes such a message on. */
 static void
 dispatch(struct host *host, struct envelope *envelope, bool is_client)
 {
@@ -223,7 +223,7 @@ dispatch(struct host *host, struct envelope *envelope, bool is_client)
     const struct handler *handler = find_handler(host->kind, tag);
 
     LOG(DEBUG, "received", "actor=%s message=%s", host->name, message_name(tag));
-    if (handler && for_clients == is_client)
+    if (handler && (for_clients == is_client || !host->clients.socket))
         handler->handle(host->self, envelope);
     else
         warn(host, "not_for_me", message_name(tag), is_client);
@@ -385,7 +385,8 @@ handles_only_its_own(const struct actor_kind *kind)
 {
     for (size_t i = 0; i < kind->handler_count; i++)
         if (strcasecmp(message_receiver(kind->handlers[i].tag), kind->name) != 0 &&
-            strcmp(message_receiver(kind->handlers[i].tag), "ANY") != 0)
+            strcmp(message_receiver(kind->handlers[i].tag), "ANY") != 0 &&
+            strcmp(message_sender(kind->handlers[i].tag), "CLIENT") != 0)
             return false;
     return true;
 }

@@ -193,7 +193,7 @@ answer(struct journal *self, uint64_t request, unsigned backup)
 }
 
 static void
-change(uint64_t numbers[LIMIT_NUMBERS], const struct message_set_limit *m)
+change(uint64_t numbers[LIMIT_NUMBERS], const struct message_limit *m)
 {
     if (m->action == LIMIT_RATE) {
         numbers[LIMIT_BYTES] = m->rate;
@@ -209,16 +209,16 @@ change(uint64_t numbers[LIMIT_NUMBERS], const struct message_set_limit *m)
 void
 on_set_limit(void *arg, struct envelope *envelope)
 {
-    const struct message_set_limit *m = &envelope_message(envelope)->set_limit;
+    const struct message_limit *m = &envelope_message(envelope)->limit;
     struct journal *self = arg;
     struct limit_request *asked;
     struct report report;
     unsigned backup;
 
-    if (!journal_find_receiver(self, m->request, m->backup, &backup))
+    if (!journal_find_receiver(self, m->id, m->backup, &backup))
         return;
     if (m->action == LIMIT_DESCRIBE) {
-        answer(self, m->request, backup);
+        answer(self, m->id, backup);
         return;
     }
     change(self->feeds[backup].limits, m);
@@ -228,7 +228,7 @@ on_set_limit(void *arg, struct envelope *envelope)
     describe(self, backup, &report);
     LOG(INFO, "limits_changed", "to=%s", log_quote(report.text));
     asked = memory_new(sizeof *asked);
-    *asked = (struct limit_request){ .request = m->request,
+    *asked = (struct limit_request){ .request = m->id,
         .serial = self->conf->backups[backup].serial,
         .until_ms = clock_ms() + CLOSING_MS,
         .answer = report };

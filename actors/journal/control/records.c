@@ -92,7 +92,7 @@ add_redirected(void *context, const struct catalog_redirected *redirected)
 
 /* True: more paths follow. */
 static bool
-find_paths(struct page *page, const struct message_find_records *m)
+find_paths(struct page *page, const struct message_list_records *m)
 {
     struct catalog *catalog = page->journal->catalog;
     char *text = view_dup(m->path.length > 0 ? m->path : m->after);
@@ -112,9 +112,9 @@ find_paths(struct page *page, const struct message_find_records *m)
 void
 on_find_records(void *arg, struct envelope *envelope)
 {
-    const struct message_find_records *m = &envelope_message(envelope)->find_records;
+    const struct message_list_records *m = &envelope_message(envelope)->list_records;
     struct page page = { .journal = arg };
-    struct message_surveyed surveyed = { .request = m->request, .more = find_paths(&page, m) };
+    struct message_surveyed surveyed = { .request = m->id, .more = find_paths(&page, m) };
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
 
@@ -146,18 +146,18 @@ on_find_records(void *arg, struct envelope *envelope)
 void
 on_enqueue(void *arg, struct envelope *envelope)
 {
-    const struct message_enqueue *m = &envelope_message(envelope)->enqueue;
+    const struct message_repair *m = &envelope_message(envelope)->repair;
     struct journal *self = arg;
     unsigned backup;
     char *path;
 
-    if (!journal_find_receiver(self, m->request, m->backup, &backup))
+    if (!journal_find_receiver(self, m->id, m->backup, &backup))
         return;
     path = view_dup(m->path);
     LOG(INFO, "repairing", "backup=%s path=%s", self->backups[backup].name, log_quote(path));
     feed_suspect(self, backup, path);
     free(path);
-    journal_answer(self, m->request, DONE, &(struct report){ CAUSE_NONE, "" });
+    journal_answer(self, m->id, DONE, &(struct report){ CAUSE_NONE, "" });
 }
 
 /* The router has locked the path, so the record stays valid until the change is applied. */

@@ -523,11 +523,11 @@ on_await(void *arg, struct envelope *envelope)
 void
 on_give_up(void *arg, struct envelope *envelope)
 {
-    const struct message_give_up *m = &envelope_message(envelope)->give_up;
+    const struct message_cancel *m = &envelope_message(envelope)->cancel;
     struct journal *self = arg;
     struct wait *wait;
 
-    DL_SEARCH_SCALAR(self->waits, wait, request, m->request);
+    DL_SEARCH_SCALAR(self->waits, wait, request, m->id);
     if (wait)
         wait->deadline_ms = 0;
 }

@@ -7,9 +7,9 @@
  * crash or a lost answer can also leave a file with an unknown keeper. The sweep runs again when no
  * such file is open (unfinished) any more.
  *
- * A crash may also leave recalled content on the primary. The file is then a stub again, and the
- * content under the stub is removed ("tidied") after the start. And an object store may fail to
- * remove offloaded content, or execute a failed write late at the path of a stub.
+ * A crash may also leave recalled content on the primary. The file then counts as released again,
+ * and this remainder is removed ("tidied") after the start. And an object store may fail to remove
+ * released content, or execute a failed write late at a released path.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
@@ -62,7 +62,7 @@ garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
         (struct step){ .run = remove_remainder, .path = path, .content_id = content_id });
 }
 
-/* Remove content that was recalled before a crash, if the file is a stub again. */
+/* Remove content that was recalled before a crash, if the file counts as released again. */
 static void
 tidy(void *context, const struct catalog_redirected *redirected)
 {

@@ -1,7 +1,7 @@
 /*
  * maps - the .redirect.json of each directory on the primary (actors/openviking/redirectmap.h).
  *
- * Each checkpoint writes the maps of the directories in which a stub was added or removed since the
+ * Each checkpoint writes the maps of the directories in which a released file came or went since the
  * last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
  * Recovery finds later changes again in the journal. A map moves with a renamed directory.
  *

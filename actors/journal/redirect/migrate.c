@@ -132,11 +132,11 @@ send_answer(struct journal *self, uint64_t request)
 void
 on_migrate(void *arg, struct envelope *envelope)
 {
-    const struct message_migrate *m = &envelope_message(envelope)->migrate;
+    const struct message_arrange *m = &envelope_message(envelope)->arrange;
     struct journal *self = arg;
 
     if (m->begin && !self->migration.is_on) {
-        begin(self, m->request);
+        begin(self, m->id);
         return;
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
@@ -144,7 +144,7 @@ on_migrate(void *arg, struct envelope *envelope)
         self->migration.renewed = self->migration.backoff_ms = 0;
         self->migration.due_ms = 0;
     }
-    send_answer(self, m->request);
+    send_answer(self, m->id);
 }
 
 /* This checkpoint makes the results durable, so it can also clear the wish. */

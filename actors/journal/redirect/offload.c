@@ -154,7 +154,7 @@ note_keeper(struct journal *self, const struct offload_task *task)
         map_changes(self, task->path);
 }
 
-/* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
+/* True for a file from a map: backups have the file, but no backup is a keeper yet. */
 static bool
 is_taken_over(const struct catalog_redirected *redirected)
 {

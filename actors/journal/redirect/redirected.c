@@ -2,14 +2,15 @@
  * redirected - the journal's records of redirected files.
  *
  * A redirected file has a row in the catalog's table `redirected`. Backups (the "keepers") store
- * the content, and the primary has only a stub.
+ * the content, and the primary releases its own copy.
  *
  *     change of the path               effect on the row
  *     -----------------------------    ------------------------------------------------
  *     PUT, or RENAME to the path,      new row: the content is on the primary, and
  *       if a policy redirects it         offload.c will move it
- *     RELEASE                             the primary has only a stub
- *     RENAME of a stub or directory    the row moves; the content stays in place
+ *     RELEASE                          the primary no longer has the content
+ *     RENAME of a released file,       the row moves; the content stays in place
+ *     or of a directory
  *     any other change                 the row is deleted
  *
  * The content id is the seq of the change that wrote the content. So the location of

@@ -138,7 +138,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
     return row;
 }
 
-/* Rows below an empty directory belong to files that are missing on the primary, and stay. */
+/* Rows below an empty directory belong to files that a restore has lost, and stay. */
 static bool
 takes_tree(const struct op *op)
 {

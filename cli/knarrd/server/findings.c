@@ -119,8 +119,8 @@ findings_send(const struct findings *findings, struct inbox *inbox, uint64_t req
     if (request > 0)
         inbox_post(inbox, "router",
             &(struct message){
-                .tag = CONFIGURED,
-                .configured = { .request = request,
+                .tag = SURVEYED,
+                .surveyed = { .request = request,
                     .outcome = refused ? REFUSED : DONE,
                     .cause = refused ? refused->cause : CAUSE_NONE,
                     .reason = view_of(refused ? refused->text : ""),

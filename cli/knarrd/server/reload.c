@@ -70,10 +70,10 @@ take_asked(struct server *s)
 {
     const struct message *m = envelope_message(s->asked[0]);
 
-    s->request = m->tag == CONFIGURE ? m->configure.request : m->take_place.request;
-    if (m->tag == TAKE_PLACE) {
-        s->accepted = (struct acceptance){ .is_forced = m->take_place.forced, .is_served = true };
-        snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->take_place.backup));
+    s->request = m->tag == RELOAD ? m->reload.id : m->accept.id;
+    if (m->tag == ACCEPT) {
+        s->accepted = (struct acceptance){ .is_forced = m->accept.forced, .is_served = true };
+        snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->accept.backup));
     }
     envelope_close(&s->asked[0]);
     memmove(s->asked, s->asked + 1, --s->asked_count * sizeof(struct envelope *));
@@ -115,7 +115,7 @@ reload_receive(struct server *s, struct envelope **envelope, struct report *repo
 
     if (m->tag == RECONFIGURED)
         return on_reconfigured(s, &m->reconfigured, report);
-    if (m->tag == CONFIGURE || m->tag == TAKE_PLACE) {
+    if (m->tag == RELOAD || m->tag == ACCEPT) {
         s->asked = memory_resize(s->asked, (s->asked_count + 1) * sizeof(struct envelope *));
         s->asked[s->asked_count++] = *envelope;
         *envelope = NULL;

@@ -50,7 +50,7 @@ struct server {
     size_t late_count;
 
     /* reload.c */
-    struct envelope **asked; /* CONFIGURE and TAKE_PLACE that wait, the oldest first */
+    struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
     size_t asked_count;
     uint64_t request;           /* the router's number for the reload in progress, or 0 */
     struct findings findings;   /* of that reload */

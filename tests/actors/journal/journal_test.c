@@ -1,8 +1,8 @@
 /* The journal's messages to the primary, a backup and the router, and their order. */
 
-#include "actors/journal/kinds.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
+#include "transport/commit.h"
 
 enum { SOON_MS = 100, PUTS = 200 };
 
@@ -119,11 +119,11 @@ who_gives_up_is_waited_for_no_longer(void)
         !envelope_message(journal_heard)->committed.is_final);
     for (uint64_t request = 2; request < 4; request++)
         journal_send((struct message){ .tag = AWAIT, .await = { .request = request } });
-    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 1 } });
+    journal_send((struct message){ .tag = CANCEL, .cancel = { 1 } });
     check(router_hears_the_end_of(1, CAUSE_QUORUM));
-    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
+    journal_send((struct message){ .tag = CANCEL, .cancel = { 3 } });
     check(router_hears_the_end_of(3, CAUSE_QUORUM));
-    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
+    journal_send((struct message){ .tag = CANCEL, .cancel = { 3 } });
     backup_catch_up(to_backup);
     check(router_hears_the_end_of(2, CAUSE_NONE));
     journal_end();
@@ -159,7 +159,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     struct gate_call *flush;
 
     journal_begin();
-    journal_send((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
+    journal_send((struct message){ .tag = ARRANGE, .arrange = { .id = 1, .begin = true } });
     flush = gate_flush();
     commit_mkdirs(1);
     applied();

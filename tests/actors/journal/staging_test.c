@@ -147,8 +147,7 @@ stage(const char *base, uint64_t head, uint64_t size)
 static void
 stage_data(const char *bytes)
 {
-    say(&(struct message){ .tag = STAGE_DATA, .stage_data = { .request = 7, .last = true } },
-        bytes);
+    say(&(struct message){ .tag = DATA, .data = { .id = 7, .last = true } }, bytes);
 }
 
 static const struct message *

@@ -441,16 +441,6 @@ no_file_reaches_past_what_a_file_can_have(void)
     server_end();
 }
 
-/* Only lookups open files with O_PATH. */
-static int
-openat_but_for_stages(int dir, const char *path, int flags, mode_t mode)
-{
-    if (!(flags & O_PATH) || strncmp(path, ".knarr-stage/", strlen(".knarr-stage/")) != 0)
-        return disk_real.openat(dir, path, flags, mode);
-    errno = EIO;
-    return -1;
-}
-
 static const struct test tests[] = {
     { "what is wrong with a WRITE is told at once", what_is_wrong_with_a_write_is_told_at_once },
     { "DATA must fit", data_must_fit },

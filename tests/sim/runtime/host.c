@@ -163,7 +163,7 @@ dispatch(struct host *host, struct envelope *envelope, bool is_client)
     const bool for_clients = strcmp(message_sender(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
-    if (handler && for_clients == is_client)
+    if (handler && (for_clients == is_client || !host->clients))
         handler->handle(host->self, envelope);
     else
         LOG(WARN, "not_for_me", "actor=%s message=%s", host->name, message_name(tag));

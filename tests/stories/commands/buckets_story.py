@@ -99,7 +99,7 @@ def after_an_outage(place):
     store.rm("s3://pics/gone/a")
     store.rm("s3://pics/gone/b")
     store.rmdir("s3://pics/gone")
-    store.rmdir("s3://pics/lost")
+    same(cause_of(store.rmdir, "s3://pics/lost"), "directory_not_empty")
     place.stop(signal.SIGKILL)
     place.say("control", "")
     place.start()
@@ -124,7 +124,6 @@ def with_a_moved_parent(place):
     put(store, "s3://pics/d/vanished", wait=True)
     os.remove(place.path(PRIMARY, "pics/d/vanished"))
     place.knarr("sync", "pause", "b1")
-    store.rmdir("s3://pics/d")
     store.mv("s3://pics", "s3://moved")
     place.knarr("sync", "resume", "b1")
     place.in_sync()
@@ -148,10 +147,13 @@ def last_copies_stay(place):
     put(store, "s3://pics/d/vanished", wait=True)
     os.remove(place.path(PRIMARY, "pics/d/vanished"))
     shutil.copy(place.path(BACKUP, "pics/d/vanished"), place.path(BACKUP, "pics/d/unknown"))
-    store.rmdir("s3://pics/d", wait=True)
+    same(cause_of(store.rmdir, "s3://pics/d"), "directory_not_empty")
     same(sorted(os.listdir(place.path(BACKUP, "pics/d"))), ["unknown", "vanished"])
     has(place.knarr("restore", "b1", "--missing"), "restored 1 file,")
     same(place.knarr("cat", "s3://pics/d/vanished"), "x")
+    store.rm("s3://pics/d/vanished")
+    store.rmdir("s3://pics/d", wait=True)
+    same(os.listdir(place.path(BACKUP, "pics/d")), ["unknown"])
 
 
 # ---- unfinished uploads ------------------------------------------------------------------------

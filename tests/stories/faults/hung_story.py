@@ -137,7 +137,25 @@ def hangs_while_nothing_is_written(place):
         same(place.stop(), 0)
 
 
+def listings_without_the_primary(place):
+    """Only the files are on the disk that hangs, and a write waits there."""
+    with Hanging(place) as disk:
+        os.mkdir(place.path("data"))
+        os.symlink(disk.disk, place.path("data/viking"))
+        place.configure()
+        place.start()
+        place.write("d/a", "x", "--wait")
+        disk.hang()
+        writer = place.begin("write", "d/b", "--content", "x")
+        for words in ("stat", "d/a"), ("ls", "d"), ("tree", "d"), ("du", "d"), ("glob", "**"):
+            place.knarr(*words)
+        has(place.refused("mkdir", "d/a"), "exists")
+        disk.answer()
+        same((writer.wait(SOON_SECONDS), place.stop()), (0, 0))
+
+
 stories = [
+    ("listings and checks do not wait for a primary that hangs", listings_without_the_primary),
     ("doctor names a place that does not answer, and looks at the others", without_server),
     ("Ctrl-C ends doctor and verify at once", interrupted),
     ("beside a server, every command answers", with_server),

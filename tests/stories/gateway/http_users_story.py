@@ -297,7 +297,7 @@ def filtered_listings(place):
 
 
 def closed_files_have_no_effect(place):
-    """The patterns are too costly for a line and for a name of bob.  The server cannot list a directory of bob."""
+    """The patterns are too costly for a line and for a name of bob.  The server cannot read a directory of bob."""
     place.nobody() if os.geteuid() == 0 else None
     two_users(place)
     place.write(BOB + "/" + "a" * 200, "a")
@@ -313,7 +313,7 @@ def closed_files_have_no_effect(place):
     for method, route, more in (("GET", "fs/ls", {"recursive": "true"}), ("GET", "fs/tree", {}), ("POST", "pack/export", {}),
                                 ("POST", "search/glob", {"pattern": "**"}), ("POST", "search/grep", {"pattern": "a"})):
         same(api(place, bo, method, route, uri=USERS, **more).status, 200, route)
-    same(api(place, bob, "GET", "fs/tree", uri=USERS).status, 403)
+    same(api(place, bob, "POST", "search/grep", uri=USERS, pattern="x").status, 403)
     os.chmod(place.path("data/viking/default/user/bob/notes"), 0o700)
 
 

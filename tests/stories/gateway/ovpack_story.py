@@ -5,6 +5,7 @@ import hashlib
 import io
 import json
 import os
+import shutil
 import struct
 import zipfile
 import zlib
@@ -113,9 +114,10 @@ def there_and_back(place):
     serve(place)
     same(put(place, package(), R + "/in").result(), {"uri": R + "/in/proj"})
     same(on_primary(place, "in/proj"), expected(FILES))
-    changed = place.path("data/viking/default/resources/in/proj/a.md")
+    changed = shutil.copy(place.path("data/viking/default/resources/in/proj/a.md"), place.path("a.md"))
     os.chmod(changed, 0o600)
     os.utime(changed, (1500000000, 1500000000))
+    place.knarr("put", changed, R + "/in/proj/a.md")
     content = get(place, R + "/in/proj")
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         same(archive.testzip(), None)

@@ -133,9 +133,10 @@ def links_in_the_primary(place):
     primary = place.path("data/viking/default/resources")
     os.symlink("real", os.path.join(primary, "link"))
     for words in (("read", "link/a"), ("stat", "link/a"), ("write", "link/a", "--content", "two"),
-                  ("write", "link/new", "--content", "two"), ("rm", "link/a")):
+                  ("write", "link/new", "--content", "two")):
         done = place.run(words[0], "viking://resources/" + words[1], *words[2:])
         assert done.returncode == 1, "%s: exit status %d" % (" ".join(words), done.returncode)
+    place.knarr("rm", "viking://resources/link/a")  # no row, so nothing to remove
     same(os.readlink(os.path.join(primary, "link")), "real")
     same(tree(os.path.join(primary, "real")), {b"a": b"one"})
 

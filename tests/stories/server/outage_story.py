@@ -91,6 +91,9 @@ def monitored(place):
     one_flaky(place)
     place.write(A, "x", "--wait")
     same(check(place, 0, "--max-lag", "60s"), "OK: 1 backup, 0 pending\n")
+    for action in "pause", "resume":  # saves the cursor; else the first file may be pending again
+        place.knarr("sync", action, "b1")
+    place.in_sync()
     place.say("control", "change fail retry io")
     for i in range(5):
         place.write(A + str(i), "x")

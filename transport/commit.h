@@ -1,11 +1,11 @@
-#ifndef ACTORS_JOURNAL_KINDS_H
-#define ACTORS_JOURNAL_KINDS_H
+#ifndef TRANSPORT_COMMIT_H
+#define TRANSPORT_COMMIT_H
 
 /*
- * kinds - the field `kind` of a COMMIT or PROMISE: an enum change_kind or RELEASE, and flags.
+ * commit - the field `kind` of a COMMIT or PROMISE: an enum change_kind or RELEASE, and flags.
  */
 
-#include "backends/backend.h"
+#include <stdint.h>
 
 /* The content of a redirected file leaves the primary. The file stays the same for clients. */
 #define RELEASE CHANGE_KINDS
