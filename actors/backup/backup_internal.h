@@ -240,6 +240,8 @@ struct copy content_found(const struct proof *, uint64_t mtime_ns); /* as a plai
 /* As prove_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_prove(struct job *, struct proof *, const struct copy *recorded,
     struct copy *found, struct report *);
+/* A newer file is set aside among the files of clients. Its item has this prefix before its path. */
+#define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
 enum outcome content_set_aside(struct job *, const struct proof *, bool is_newer, struct report *);
 struct change content_change(const struct job *, uint64_t stored_size); /* the PUT for the row */
 /* Each of these sets job->item.copy. */

@@ -89,16 +89,18 @@ content_set_aside(struct job *job, const struct proof *wrong, bool is_newer, str
 {
     struct backup *self = job->backup;
     char *name = is_newer ? aside_name_of_newer(wrong) : aside_name_of(wrong);
+    char *listed = memory_print("%s%s", is_newer ? NEWER_ITEMS : "", name);
     struct copy unknown = { .exists = true, .stored.size = wrong->entry.size };
     enum outcome outcome =
         aside_link(job_place(job), self->args.backend.name, ++self->number, wrong, name, report);
 
     if (outcome == DONE && job_await_index(job)) {
         content_hash_of(view_of(name), unknown.stored.hash); /* fits no content */
-        if (!is_newer)
-            manifest_put_copy(&self->manifest, name, &unknown);
+        if (strlen(listed) <= PATH_BYTES_MAX)
+            manifest_put_copy(&self->manifest, listed, &unknown);
         report_extra(self, RESULT_EXTRA_FILE, name, wrong->entry.size);
     }
+    free(listed);
     free(name);
     return outcome == DONE ? job_await_flush(job, true, report) : outcome;
 }

@@ -128,6 +128,8 @@ report_items(struct backup *self, enum item_query query, const char *path, enum 
                     .cause = cause_of(&item),
                     .reason = item.row.reason } };
 
+            if (path_is_under(item.row.path, view_of(NEWER_ITEMS)))
+                message.result.path = view_after(item.row.path, strlen(NEWER_ITEMS));
             describe(self, &item, &message.result);
             message_append(&message, &results);
             strcpy(after, item.path);

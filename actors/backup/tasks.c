@@ -83,6 +83,16 @@ check_form(struct job *job, const char *kept, struct report *report)
                                                                     : outcome;
 }
 
+static void
+forget_newer(struct job *job)
+{
+    char *listed = memory_print(NEWER_ITEMS "%s", job->item.path);
+
+    if (manifest_get(&job->backup->manifest, listed, &job->old))
+        manifest_put_copy(&job->backup->manifest, listed, NULL);
+    free(listed);
+}
+
 static enum outcome
 remove_file(struct job *job, const char *path, struct report *report)
 {
@@ -173,6 +183,8 @@ prune(struct job *job, struct report *report)
         (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
         return DONE;
     outcome = remove_file(job, job->item.path, report);
+    if (outcome == DONE && job_await_index(job))
+        forget_newer(job);
     path = view_dup(path_parent(wanted));
     while (outcome == DONE && strchr(path + 1, '/') && !is_explained(job, path) &&
         !job_of_path(job->backup, path) && remove_file(job, path, &untold) == DONE)

@@ -105,9 +105,10 @@ def in_the_way(place):
 
 def same_size_and_time(place):
     def upload(byte):
-        create(place.path("source"), byte * (16 << 20))
-        os.utime(place.path("source"), (1, 1))
-        place.knarr("put", place.path("source"), ROOT + "a")
+        create(place.path("source/a"), byte * (16 << 20))
+        os.utime(place.path("source/a"), (1, 1))
+        place.knarr("import", place.path("source"), ROOT + "new")
+        place.knarr("mv", ROOT + "new/a", ROOT + "a")
         return json.loads(place.knarr("stat", ROOT + "a", "--json"))
 
     begin(place, {})

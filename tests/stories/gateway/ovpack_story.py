@@ -114,10 +114,11 @@ def there_and_back(place):
     serve(place)
     same(put(place, package(), R + "/in").result(), {"uri": R + "/in/proj"})
     same(on_primary(place, "in/proj"), expected(FILES))
-    changed = shutil.copy(place.path("data/viking/default/resources/in/proj/a.md"), place.path("a.md"))
+    os.mkdir(place.path("dated"))
+    changed = shutil.copy(place.path("data/viking/default/resources/in/proj/a.md"), place.path("dated"))
     os.chmod(changed, 0o600)
     os.utime(changed, (1500000000, 1500000000))
-    place.knarr("put", changed, R + "/in/proj/a.md")
+    place.knarr("import", place.path("dated"), R + "/in/proj")
     content = get(place, R + "/in/proj")
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         same(archive.testzip(), None)

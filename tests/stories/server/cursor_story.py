@@ -228,8 +228,8 @@ def written_again(place):
     place.configure()
     place.start()
     place.write(ROOT + "old", "1", "--wait")
-    os.remove(manifest.segment_files(place.path("b1"))[0])
     same(place.stop(), 0)
+    os.remove(manifest.segment_files(place.path("b1"))[0])
     before = manifest.segment_files(place.path("b1"))[-1]
     place.start()
     place.write(ROOT + "new", "2", "--wait")

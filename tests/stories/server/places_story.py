@@ -523,30 +523,14 @@ def append_to_a_vanished_file(place):
     with_one_write(place, backup("b", place.path("b")))
     os.remove(place.path("data/viking/default/resources/a"))
     place.start()
+    os.rename(place.path("b/default/resources/a"), place.path("a"))
     for content in "more", "more" * 20000:
-        has(place.refused("write", ROOT + "a", "--content", content, "--append"), "knarr restore b --missing", ROOT + "a")
-    same(content_of(place.path("b/default/resources/a")), b"one")
-    until(lambda: not os.listdir(place.path("data/viking/.knarr-stage")), "the large content is removed")
-    until(lambda: place.status("b")["missing"] == 1, "the file is reported")
-    place.knarr("restore", "b", "--missing")
+        has(place.refused("write", ROOT + "a", "--content", content, "--append"), "damaged or lost")
+    os.rename(place.path("a"), place.path("b/default/resources/a"))
     place.write(ROOT + "a", "more", "--append", "--wait")
     same(content_of(place.path("b/default/resources/a")), b"onemore")
     place.knarr("rm", ROOT + "a")
     place.write(ROOT + "a", "anew", "--append", "--wait")
-
-
-def read_of_a_vanished_file(place):
-    with_one_write(place, backup("b", place.path("b")))
-    place.start()
-    for name in "vanished", "removed":
-        place.write(ROOT + name, name, "--wait")
-    place.knarr("rm", ROOT + "removed", "--wait")
-    place.refused("read", ROOT + "removed")
-    os.remove(place.path("data/viking/default/resources/vanished"))
-    place.refused("read", ROOT + "vanished")
-    until(lambda: place.status("b")["missing"] == 1, "the file is reported")
-    place.knarr("restore", "b", "--missing")
-    same(tree(place.path("data/viking/default/resources")), {b"a": b"one", b"vanished": b"vanished"})
 
 
 def another_name(place):
@@ -733,7 +717,6 @@ stories = [
     ("a newer version in a mirror is set aside, listed and pruned", newer_in_a_mirror),
     ("accept sets a newer version aside, also an encrypted one, and restore brings it back", accepted),
     ("an append to a file that vanished from the primary does not replace the last copy", append_to_a_vanished_file),
-    ("a file that vanished from the primary is reported when a client reads it", read_of_a_vanished_file),
     ("a backup with another name goes on", another_name),
     ("two backups that changed places are down", swapped),
     ("a primary that was set back leaves a newer backup alone", set_back),

@@ -72,34 +72,20 @@ def imported_twice(place):
         same(attributes(place.path("got"), False), attributes(place.path("source"), False))
 
 
-def beside_a_list(place):
-    """While the bucket takes its time to list a directory, files leave the primary, and others are read and written."""
+def listed_from_rows(place):
     with Ceph() as service, Proxy(service) as proxy:
-        place.configure([backup("one", place.path("one"))],
-                        agfs={"backend": "s3", "s3": store(proxy)["s3"],
-                              "redirects": [redirect.rule(redirect.extensions(r"\.bin"), "one")]})
-        place.on_primary = lambda: files_of(service)
+        place.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
         place.start()
-        place.write(ROOT + "d/a", "before")
-        asked, answer = threading.Event(), threading.Event()
-
-        def judge(method, path):
-            if "list-type" in path and "resources%2Fd%2F&" in path + "&" and "delimiter" in path:
-                asked.set()
-                answer.wait(PATIENCE_SECONDS)
-        proxy.judge = judge
-        client = place.begin("ls", ROOT + "d")
-        assert asked.wait(PATIENCE_SECONDS)
-        place.write(ROOT + "e.bin", "away")
-        redirect.has_only(place, "primary", "d/a")
-        same(place.knarr("read", ROOT + "d/a"), "before")
-        same(client.poll(), None)
-        answer.set()
-        same("a" in client.communicate()[0].decode(), True)
+        place.write(ROOT + "d/a", "x")
+        asked = []
+        proxy.judge = lambda method, path: asked.append(path)
+        for words in ("stat", "d/a"), ("ls", "d"), ("tree", "d"), ("du", "d"), ("glob", "**"):
+            place.knarr(*words)
+        same([path for path in asked if "default" in path], [])
 
 
 def beside_a_closed_one(place):
-    """The service lists a directory for nobody: all else is compared and migrated, and it is named."""
+    """The service lists a directory for nobody: the rows still name its files."""
     old, new = backup("old", place.path("old")), reading(backup("new", place.path("new")))
     copied = lambda: set(files_in(place.path("new/default/resources")))
     with Ceph() as service, Proxy(service) as proxy:
@@ -113,7 +99,7 @@ def beside_a_closed_one(place):
         place.configure([old, new], agfs=primary)
         place.knarr("reload")
         until(lambda: {"a", "z/c"} <= copied(), "all else is copied", 30)
-        has(place.refused("plan", "--apply", "--wait"), "may not list 1 directories", ROOT + "shut")
+        place.knarr("plan", "--apply", "--wait")
         proxy.judge = lambda method, path: None
         place.in_sync(60)
         same(copied(), {"a", "shut/b", "z/c"})
@@ -259,7 +245,7 @@ stories = [*redirect.stories, *maps.stories, *migrate.stories, ("what a backup h
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),
           ("a second import sends nothing, and times and modes come back", imported_twice),
-          ("nobody waits while a directory is listed", beside_a_list),
+          ("a listing sends no request to the bucket", listed_from_rows),
           ("a directory that the service does not list holds up nothing else", beside_a_closed_one),
           ("clients read while a backup is filled", beside_a_backlog),
           ("one server uses a primary, and another machine follows a dead server", one_server),
