@@ -102,7 +102,13 @@ content_set_aside(struct job *job, const struct proof *wrong, bool is_newer, str
     }
     free(listed);
     free(name);
-    return outcome == DONE ? job_await_flush(job, true, report) : outcome;
+    if (outcome == DONE)
+        outcome = job_await_flush(job, true, report);
+    if (outcome == DONE && is_newer &&
+        self->rounds.is_full) /* no later session would find the name */
+        return report_set(report, RETRY, CAUSE_NO_SPACE, "%s: no space left for the manifest",
+            self->args.backend.name);
+    return outcome;
 }
 
 /* ---- writing ------------------------------------------------------------------------------- */
