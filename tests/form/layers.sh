@@ -24,6 +24,10 @@ only gateway client conf base
 only actors transport backends conf base
 only cli client transport actors conf backends base
 
+# Only the policy matches a rule, and the router does not even ask.
+! grep -rn 'policies_match' actors cli gateway | grep -v '^actors/policy/' || status=1
+! grep -rn '#include "actors/policy/' actors/router || status=1
+
 # The folders of actors/ include each other without a cycle; tsort names a cycle.
 grep -r '^#include "actors/' actors |
     sed -E 's,^actors/([a-z]+)/.*#include "actors/([a-z]+)/.*,\1 \2,' | tsort >/dev/null || status=1
