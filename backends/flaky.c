@@ -17,13 +17,12 @@
  *                                 then continues as usual
  *            down                 fail retry network
  *     path   only if the path contains TEXT
- *
- * The wrapped kind must end its requests at once.
  */
 #include "backends/backend.h"
 
 #ifdef KNARR_FAULT_POINTS
 
+#include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -49,12 +48,8 @@ struct order {
     struct report report;
 };
 
-/*
- * Exists from begin to ended. The wrapped kind gets the inner change instead of the outer change.
- */
-struct attempt {
-    struct change inner;
-    struct change *outer;
+struct draft {
+    struct upload inner;
     struct order order;
 };
 
@@ -218,145 +213,114 @@ flaky_open(struct backend **backend, const struct backend_args *args, struct rep
     return outcome;
 }
 
-static void
-on_ended(struct change *inner, enum outcome outcome, const struct report *report)
+static struct blocking
+inner_of(const struct backend *self, struct fiber *fiber)
 {
-    struct attempt *attempt = (struct attempt *) inner;
-    struct change *outer = attempt->outer;
-    const struct order order = attempt->order;
-    const bool is_lost = order.deed == LOSE && outcome == DONE;
-
-    outer->of_backend = NULL;
-    free(attempt);
-    outer->ended(outer, is_lost ? order.outcome : outcome, is_lost ? &order.report : report);
+    return (struct blocking){ self->kind, self->inner, fiber };
 }
 
-static void
-on_consumed(struct change *inner, size_t bytes)
+/* The planned failure, if the order has this deed. */
+static enum outcome
+fail_if(struct order order, enum deed deed, struct report *report)
 {
-    struct change *outer = ((struct attempt *) inner)->outer;
-
-    if (outer->consumed)
-        outer->consumed(outer, bytes);
+    if (order.deed != deed)
+        return DONE;
+    *report = order.report;
+    return order.outcome;
 }
 
-static void
-flaky_begin(struct backend *self, struct change *change)
+static enum outcome
+flaky_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
     const struct order order = order_for(self, change_name(change->kind), change->path);
-    struct attempt *attempt;
+    enum outcome outcome = fail_if(order, FAIL, report);
 
-    if (order.deed == FAIL) {
-        change->ended(change, order.outcome, &order.report);
-        return;
-    }
-    attempt = memory_new(sizeof *attempt);
-    attempt->inner = *change;
-    attempt->inner.ended = on_ended;
-    attempt->inner.consumed = on_consumed;
-    attempt->outer = change;
-    attempt->order = order;
-    change->of_backend = attempt;
-    self->kind->begin(self->inner, &attempt->inner);
+    if (outcome == DONE)
+        outcome = blocking_change(inner_of(self, fiber), change, NULL, report);
+    return outcome == DONE ? fail_if(order, LOSE, report) : outcome;
+}
+
+static enum outcome
+flaky_begin(struct backend *self, struct upload *upload, struct report *report)
+{
+    const struct order order = order_for(self, "put", upload->change.path);
+
+    if (order.deed == FAIL)
+        return fail_if(order, FAIL, report);
+    upload->draft = memory_new(sizeof *upload->draft);
+    *upload->draft = (struct draft){ { .change = upload->change }, order };
+    upload_start(&upload->draft->inner, inner_of(self, upload->place.fiber));
+    return upload_outcome(&upload->draft->inner, report);
+}
+
+static enum outcome
+flaky_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
+{
+    const enum outcome outcome =
+        fail_if(order_for(self, "write", upload->change.path), FAIL, report);
+
+    if (outcome != DONE)
+        return outcome;
+    upload_write(&upload->draft->inner, bytes);
+    return upload_outcome(&upload->draft->inner, report);
+}
+
+static enum outcome
+flaky_finish(struct backend *self, struct upload *upload, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    if (upload->change.size == SIZE_UNKNOWN)
+        outcome = fail_if(order_for(self, "finish", upload->change.path), FAIL, report);
+    outcome = upload_end(&upload->draft->inner, outcome, report);
+    return outcome == DONE ? fail_if(upload->draft->order, LOSE, report) : outcome;
 }
 
 static void
-flaky_cancel(struct backend *self, struct change *change)
+flaky_drop(struct backend *self, struct draft *draft)
 {
-    struct attempt *attempt = change->of_backend;
-
-    self->kind->cancel(self->inner, &attempt->inner);
-    free(attempt);
-    change->of_backend = NULL;
+    (void) self;
+    upload_end(&draft->inner, RETRY, NULL);
+    free(draft);
 }
 
-/* Fail a write or finish if CONTROL demands a failure. true: the call has failed. */
-static bool
-has_failed(struct backend *self, struct change *change, const char *call)
-{
-    const struct order order = order_for(self, call, change->path);
-
-    if (order.deed != FAIL)
-        return false;
-    flaky_cancel(self, change);
-    change->ended(change, order.outcome, &order.report);
-    return true;
-}
-
-static void
-flaky_write(struct backend *self, struct change *change, const void *bytes, size_t length)
-{
-    struct attempt *attempt = change->of_backend;
-
-    if (!has_failed(self, change, "write"))
-        self->kind->write(self->inner, &attempt->inner, bytes, length);
-}
-
-static void
-flaky_finish(struct backend *self, struct change *change)
-{
-    struct attempt *attempt = change->of_backend;
-
-    if (!has_failed(self, change, "finish"))
-        self->kind->finish(self->inner, &attempt->inner);
-}
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    (void) flush;
-    (void) outcome;
-    (void) report;
-}
-
-static void
-flaky_flush(struct backend *self, struct flush *flush)
+static enum outcome
+flaky_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
     const struct order order = order_for(self, "flush", NULL);
-    struct flush unheard = { .ended = on_flushed };
+    enum outcome outcome = fail_if(order, FAIL, report);
 
-    if (order.deed == PASS) {
-        self->kind->flush(self->inner, flush);
-        return;
-    }
-    if (order.deed == LOSE)
-        self->kind->flush(self->inner, &unheard);
-    flush->ended(flush, order.outcome, &order.report);
+    if (outcome == DONE)
+        outcome = blocking_flush(inner_of(self, fiber), report);
+    return outcome == DONE ? fail_if(order, LOSE, report) : outcome;
 }
 
-static void
-flaky_lookup(struct backend *self, struct lookup *lookup)
+static enum outcome
+flaky_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
+    struct report *report)
 {
-    const struct order order = order_for(self, "lookup", lookup->path);
+    const enum outcome outcome = fail_if(order_for(self, "lookup", lookup->path), FAIL, report);
 
-    if (order.deed == FAIL)
-        lookup->ended(lookup, order.outcome, &order.report);
-    else
-        self->kind->lookup(self->inner, lookup);
+    return outcome == DONE ? blocking_lookup(inner_of(self, fiber), lookup, report) : outcome;
 }
 
-static void
-flaky_read(struct backend *self, struct reading *reading)
+static enum outcome
+flaky_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    const struct order order = order_for(self, "read", reading->path);
+    const enum outcome outcome = fail_if(order_for(self, "read", reading->path), FAIL, report);
 
-    reading->got = 0;
-    if (order.deed == FAIL)
-        reading->ended(reading, order.outcome, &order.report);
-    else
-        self->kind->read(self->inner, reading);
+    return outcome == DONE ? blocking_read(inner_of(self, fiber), reading, report) : outcome;
 }
 
-static void
-flaky_list(struct backend *self, struct listing *listing)
+static enum outcome
+flaky_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    const struct order order = order_for(self, "list", listing->path);
+    const enum outcome outcome = fail_if(order_for(self, "list", listing->path), FAIL, report);
 
-    listing->has_more = false;
-    if (order.deed == FAIL)
-        listing->ended(listing, order.outcome, &order.report);
-    else
-        self->kind->list(self->inner, listing);
+    return outcome == DONE ? blocking_list(inner_of(self, fiber), listing, names, report) : outcome;
 }
 
 static enum outcome
@@ -379,13 +343,14 @@ flaky_directory(struct backend *self)
 /* The traits are the traits of local. If the wrapped kind is memory, a restart loses the files. */
 const struct backend_kind backend_flaky = {
     .name = "flaky",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE,
+    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | IS_NEAR,
     .open = flaky_open,
     .close = flaky_close,
     .begin = flaky_begin,
     .write = flaky_write,
     .finish = flaky_finish,
-    .cancel = flaky_cancel,
+    .drop = flaky_drop,
+    .change = flaky_change,
     .flush = flaky_flush,
     .lookup = flaky_lookup,
     .read = flaky_read,

@@ -8,12 +8,6 @@ struct backend {
     char *name;
 };
 
-struct upload {
-    uint64_t left; /* bytes still expected */
-};
-
-static const struct report fine = { .cause = CAUSE_NONE };
-
 static enum outcome
 null_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {
@@ -33,58 +27,32 @@ null_close(struct backend **backend)
     *backend = NULL;
 }
 
-static void
-null_cancel(struct backend *self, struct change *change)
+static enum outcome
+null_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
-    (void) self;
-    free(change->of_backend);
-    change->of_backend = NULL;
+    (void) fiber;
+    return change_check(self->name, change, report);
 }
 
-static void
-null_finish(struct backend *self, struct change *change)
+static enum outcome
+null_begin(struct backend *self, struct upload *upload, struct report *report)
 {
-    null_cancel(self, change);
-    change->ended(change, DONE, &fine);
+    return change_check(self->name, &upload->change, report);
 }
 
-static void
-null_begin(struct backend *self, struct change *change)
+static enum outcome
+null_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
-    struct report report = fine;
-    const enum outcome outcome = change_check(self->name, change, &report);
-
-    if (outcome == DONE && change->kind == PUT && change->size > 0) {
-        struct upload *upload = memory_new(sizeof *upload);
-
-        upload->left = change->size;
-        change->of_backend = upload;
-        return;
-    }
-    change->ended(change, outcome, &report);
+    (void) self, (void) upload, (void) bytes, (void) report;
+    return DONE;
 }
 
-static void
-null_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+static enum outcome
+null_finish(struct backend *self, struct upload *upload, struct report *report)
 {
-    struct upload *upload = change->of_backend;
-    bool is_last;
-
-    (void) bytes;
-    if (change->size != SIZE_UNKNOWN)
-        upload->left -= length < upload->left ? length : upload->left;
-    is_last = upload->left == 0;
-    if (change->consumed)
-        change->consumed(change, length); /* may call finish */
-    if (is_last)
-        null_finish(self, change);
-}
-
-static void
-null_flush(struct backend *self, struct flush *flush)
-{
-    (void) self;
-    flush->ended(flush, DONE, &fine);
+    (void) self, (void) upload, (void) report;
+    return DONE;
 }
 
 static enum outcome
@@ -94,33 +62,26 @@ nothing(const struct backend *self, const char *path, struct report *report)
         self->name, path_excerpt(path).text);
 }
 
-static void
-null_lookup(struct backend *self, struct lookup *lookup)
+static enum outcome
+null_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
-    struct report report;
-
-    lookup->ended(lookup, nothing(self, lookup->path, &report), &report);
+    (void) fiber;
+    return nothing(self, lookup->path, report);
 }
 
-static void
-null_read(struct backend *self, struct reading *reading)
+static enum outcome
+null_read(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
-    struct report report;
-
-    reading->got = 0;
-    reading->ended(reading, nothing(self, reading->path, &report), &report);
+    (void) fiber;
+    return nothing(self, reading->path, report);
 }
 
-static void
-null_list(struct backend *self, struct listing *listing)
+static enum outcome
+null_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    struct report report;
-
-    listing->has_more = false;
-    if (!listing->path[1])
-        listing->ended(listing, DONE, &fine);
-    else
-        listing->ended(listing, nothing(self, listing->path, &report), &report);
+    (void) fiber, (void) names;
+    return listing->path[1] ? nothing(self, listing->path, report) : DONE;
 }
 
 static enum outcome
@@ -134,14 +95,13 @@ null_space(struct backend *self, struct space *space, struct report *report)
 
 const struct backend_kind backend_null = {
     .name = "null",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | ENDS_AT_ONCE,
+    .traits = RENAMES_WHOLE | KEEPS_MODE | IS_NEAR,
     .open = null_open,
     .close = null_close,
     .begin = null_begin,
     .write = null_write,
     .finish = null_finish,
-    .cancel = null_cancel,
-    .flush = null_flush,
+    .change = null_change,
     .lookup = null_lookup,
     .read = null_read,
     .list = null_list,

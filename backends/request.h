@@ -19,6 +19,21 @@ enum outcome path_check(const char *backend_name, const char *path, struct repor
  */
 enum outcome change_check(const char *backend_name, const struct change *, struct report *);
 
+static inline enum outcome
+report_cancelled(struct report *report)
+{
+    return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+}
+
+/* The state of an upload so far. */
+static inline enum outcome
+upload_outcome(const struct upload *upload, struct report *report)
+{
+    if (upload->outcome != DONE)
+        *report = upload->report;
+    return upload->outcome;
+}
+
 static inline bool
 name_is_temporary(const char *name)
 {

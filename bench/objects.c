@@ -22,19 +22,8 @@ struct run {
     const char *content;
     bool gets;
     size_t piece;
-    uint64_t begun, ended, pieces; /* PUTs or READs; `pieces` is the total */
-};
-
-/* A slot runs one request at a time, repeatedly. */
-struct slot {
-    union {
-        struct change change; /* must be first */
-        struct reading reading;
-    };
-    struct run *run;
-    char path[256];
-    char *into;
-    bool is_busy;
+    uint64_t pieces; /* PUTs or READs */
+    struct pool *pool;
 };
 
 static char *
@@ -69,63 +58,28 @@ bucket_of(const struct options *options)
 }
 
 static void
-note(struct slot *slot, enum outcome outcome, const struct report *report)
+transfer(struct fiber *fiber, size_t index, void *arg)
 {
-    if (outcome != DONE)
-        give_up(report->text);
-    slot->is_busy = false;
-    slot->run->ended++;
-}
-
-static void
-on_put(struct change *change, enum outcome outcome, const struct report *report)
-{
-    note((struct slot *) change, outcome, report);
-}
-
-static void
-on_got(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    note((struct slot *) reading, outcome, report);
-}
-
-static void
-begin(struct slot *slot)
-{
-    struct run *run = slot->run;
-    const size_t size = run->options->size;
-    const uint64_t at = run->begun++ * run->piece;
-
-    slot->is_busy = true;
-    snprintf(slot->path, sizeof slot->path, "/%s/%" PRIu64, run->options->place, at / size);
-    if (run->gets) {
-        slot->reading = (struct reading){ .path = slot->path,
-            .offset = at % size,
-            .into = slot->into,
-            .length = run->piece,
-            .ended = on_got };
-        run->kind->read(run->backend, &slot->reading);
-        return;
-    }
-    slot->change = (struct change){ .kind = PUT,
-        .path = slot->path,
-        .seq = run->begun,
+    const struct run *run = arg;
+    const struct blocking place = { run->kind, run->backend, fiber };
+    const size_t size = run->options->size, at = index * run->piece;
+    char path[256];
+    const struct change put = { .kind = PUT,
+        .path = path,
+        .seq = index + 1,
         .size = size,
-        .mode = 0644,
-        .ended = on_put };
-    run->kind->begin(run->backend, &slot->change);
-    run->kind->write(run->backend, &slot->change, run->content, size);
-}
+        .mode = 0644 };
+    struct reading reading = { .path = path,
+        .offset = at % size,
+        .into = run->gets ? memory_resize(NULL, run->piece) : NULL,
+        .length = run->piece };
+    struct report report;
 
-static void
-turn(struct run *run)
-{
-    struct pollfd fds[THREADS_MAX];
-    int timeout_ms = -1;
-    const int count = run->kind->watch(run->backend, fds, THREADS_MAX, &timeout_ms);
-
-    poll(fds, (nfds_t) count, timeout_ms);
-    run->kind->turn(run->backend);
+    snprintf(path, sizeof path, "/%s/%zu", run->options->place, at / size);
+    if ((run->gets ? blocking_read(place, &reading, &report)
+                   : blocking_change(place, &put, run->content, &report)) != DONE)
+        give_up(report.text);
+    free(reading.into);
 }
 
 static double
@@ -142,19 +96,11 @@ static void
 work(struct run *run)
 {
     const struct options *options = run->options;
-    struct slot *slots = memory_new(options->copies * sizeof *slots);
     const double cpu = cpu_seconds();
     const uint64_t began_ns = now_ns();
     double seconds;
 
-    for (unsigned i = 0; i < options->copies; i++)
-        slots[i] = (struct slot){ .run = run, .into = memory_new(run->piece) };
-    while (run->ended < run->pieces) {
-        for (unsigned i = 0; i < options->copies; i++)
-            if (!slots[i].is_busy && run->begun < run->pieces)
-                begin(&slots[i]);
-        turn(run);
-    }
+    pool_for_each(run->pool, NULL, run->pieces, options->copies, transfer, run);
     seconds = (double) (now_ns() - began_ns) / 1e9;
     printf("{\"rate\": %.1f, \"bytes_rate\": %.0f, \"cpu_us\": %.1f}\n",
         (double) options->plan.count / seconds,
@@ -176,6 +122,7 @@ main(int argc, char **argv)
     options_parse(&options, argc - 2, argv + 2);
     run.piece = options.piece > 0 ? options.piece : options.size;
     run.pieces = options.plan.count * (options.size / run.piece);
+    args.pool = run.pool = pool_new();
     args.bucket = bucket_of(&options);
     if (run.kind->open(&run.backend, &args, &report) != DONE)
         give_up(report.text);

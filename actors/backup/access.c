@@ -8,7 +8,10 @@
  */
 #include "actors/backup/backup_internal.h"
 
-enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256 };
+#include "backends/shorthand.h"
+#include "base/clock.h"
+
+enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
 
 struct access {
     struct access *prev, *next;
@@ -111,20 +114,83 @@ read_file(struct blocking place, struct access *access, const struct message_acc
     return outcome;
 }
 
-static enum outcome
-list(struct blocking place, struct access *access, uint64_t limit, struct report *report)
+/* The later pages of a listing, held for a walker in another process. */
+struct bookmark {
+    struct bookmark *prev, *next;
+    struct names names;
+    uint64_t until_ms;
+    char path[];
+};
+
+static void
+drop_oldest_bookmark(struct backup *self)
+{
+    struct bookmark *bookmark = self->bookmarks;
+
+    DL_DELETE(self->bookmarks, bookmark);
+    names_free(&bookmark->names);
+    free(bookmark);
+}
+
+void
+bookmarks_drop(struct backup *self)
+{
+    while (self->bookmarks)
+        drop_oldest_bookmark(self);
+}
+
+/* Zeros if no listing has stopped at this name. */
+static struct names
+take_bookmark(struct backup *self, const char *path, const char *after)
 {
     struct names names = { 0 };
-    const enum outcome outcome = blocking_list(place,
+
+    for (struct bookmark *bookmark = self->bookmarks; bookmark; bookmark = bookmark->next)
+        if (strcmp(bookmark->path, path) == 0 && strcmp(bookmark->names.last, after) == 0) {
+            names = bookmark->names;
+            DL_DELETE(self->bookmarks, bookmark);
+            free(bookmark);
+            break;
+        }
+    return names;
+}
+
+/* The names of an abandoned listing must not continue a newer listing. */
+static void
+add_bookmark(struct backup *self, const char *path, struct names take)
+{
+    struct bookmark *bookmark = memory_new(sizeof *bookmark + strlen(path) + 1);
+    struct names older = take_bookmark(self, path, take.last);
+    size_t count;
+
+    names_free(&older);
+    bookmark->names = take;
+    bookmark->until_ms = clock_ms() + BOOKMARK_MS;
+    strcpy(bookmark->path, path);
+    DL_APPEND(self->bookmarks, bookmark);
+    DL_COUNT(self->bookmarks, bookmark, count);
+    if (count > BOOKMARKS_MAX)
+        drop_oldest_bookmark(self);
+}
+
+static enum outcome
+list(struct backup *self, struct fiber *fiber, struct access *access, uint64_t limit,
+    struct report *report)
+{
+    struct names names = take_bookmark(self, access->path, access->after);
+    const enum outcome outcome = blocking_list(backup_place(self, fiber),
         &(struct listing){ .path = access->path,
-            .after = access->after,
+            .after = names.last ? NULL : access->after,
             .limit = limit > 0 && limit < NAMES_MAX ? (size_t) limit : NAMES_MAX },
         &names, report);
 
     for (size_t i = 0; i < names.count; i++)
         found_pack(names.at[i].name, &names.at[i].entry, NULL, &access->body);
     access->answer.more = names.has_more;
-    names_free(&names);
+    if (names.has_more)
+        add_bookmark(self, access->path, names);
+    else
+        names_free(&names);
     return outcome;
 }
 
@@ -168,7 +234,7 @@ change(struct backup *self, struct access *access, const struct message_access *
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s: only rows change the files of a worker", args.name);
     args.is_trial = true;
-    args.is_careless = false;
+    args.skips_syncs = false;
     outcome = kind->open(&backend, &args, report);
     if (outcome != DONE)
         return outcome;
@@ -187,6 +253,7 @@ open_for_now(struct backup *self, struct fiber *fiber, const struct message_acce
     struct backend_args args = self->args.backend;
 
     args.is_reader = true;
+    args.pool = backup_pool(self);
     if (!self->backend && self->args.kind->open(&self->backend, &args, report) != DONE) {
         self->backend = NULL;
         if (m->by_command && cause_is_absent(report->cause) &&
@@ -216,7 +283,7 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
-        outcome = list(backup_place(self, fiber), access, m->limit, report);
+        outcome = list(self, fiber, access, m->limit, report);
     else if (outcome == DONE && m->kind == ACCESS_SPACE)
         outcome = measure(backup_place(self, fiber), &access->answer, report);
     else if (outcome == DONE)
@@ -249,6 +316,8 @@ accesses_work(struct backup *self)
 {
     struct access *access, *next;
 
+    while (self->bookmarks && self->bookmarks->until_ms <= clock_ms())
+        drop_oldest_bookmark(self);
     if (self->phase == CLOSING || (self->phase == OPENING && !self->backend))
         return;
     DL_FOREACH_SAFE(self->accesses, access, next)
@@ -258,6 +327,6 @@ accesses_work(struct backup *self)
         access->is_running = true;
         fiber_start(&self->readers, access_job, NULL, access);
     }
-    if (self->phase == CLOSED && !self->accesses && backup_has(self, ENDS_AT_ONCE))
+    if (self->phase == CLOSED && !self->accesses && backup_has(self, IS_NEAR))
         self->args.kind->close(&self->backend);
 }

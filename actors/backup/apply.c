@@ -99,7 +99,7 @@ needs_look(const struct job *job)
 {
     const struct message_item *row = &job->item.row;
 
-    if (backup_has(job->backup, ENDS_AT_ONCE) || is_comparison(job) ||
+    if (backup_has(job->backup, IS_NEAR) || is_comparison(job) ||
         job->old.row.state != ITEM_APPLIED)
         return true;
     if (row->kind != PUT || row->excluded)
@@ -276,7 +276,7 @@ keep_file(struct job *job, const struct occupant *here, struct report *report)
         (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
     struct change change = content_change(job, here->entry.size);
 
-    if (backup_has(job->backup, ENDS_AT_ONCE) &&
+    if (backup_has(job->backup, IS_NEAR) &&
         (is_doubtful || (relabels && here->attributes.are_unsupported)))
         return content_rewrite(job, job->item.path, &here->found, report);
     job->item.copy = here->found;

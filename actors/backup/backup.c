@@ -11,7 +11,8 @@
 #include "actors/backup/backup_internal.h"
 
 #include "actors/backup/intake.h"
-#include "actors/place/upload.h"
+#include "backends/backend.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "conf/conf.h"
@@ -83,12 +84,9 @@ backup_fail(struct backup *self, const struct report *report)
 static void
 close_handle(struct backup *self)
 {
-    for (struct job *job = self->jobs.running; job; job = job->next)
-        if (job->upload)
-            upload_cancel(job->upload);
-    intake_free(&self->intake);
-    self->args.kind->close(&self->backend);
     fibers_cancel(&self->readers);
+    bookmarks_drop(self);
+    self->args.kind->close(&self->backend);
 }
 
 static void
@@ -97,9 +95,10 @@ end_session(struct backup *self)
     struct report untold;
 
     self->phase = CLOSING;
-    close_handle(self);
+    intake_free(&self->intake);
     fibers_cancel(&self->rounds.fibers);
     jobs_drop(self);
+    close_handle(self);
     prefixes_forget(&self->prefixes, NULL);
     bytes_free(&self->rounds.results);
     self->rounds = (struct rounds){ .fibers = self->rounds.fibers };
@@ -115,7 +114,7 @@ end_session(struct backup *self)
 static void
 end_session_cleanly(struct backup *self)
 {
-    if (self->phase == FOLLOWING && backup_has(self, ENDS_AT_ONCE))
+    if (self->phase == FOLLOWING && backup_has(self, IS_NEAR))
         rounds_finish(NULL, self, NULL, &(struct report){ CAUSE_NONE, "" });
     end_session(self);
 }
@@ -126,8 +125,11 @@ static enum outcome
 open_writer(struct backup *self, struct backend **backend, struct report *report)
 {
     const struct backend_kind *kind = self->args.kind;
-    enum outcome outcome = kind->open(backend, &self->args.backend, report);
+    struct backend_args args = self->args.backend;
+    enum outcome outcome;
 
+    args.pool = backup_pool(self);
+    outcome = kind->open(backend, &args, report);
     if (outcome != DONE)
         *backend = NULL;
     if (outcome == DONE)
@@ -252,7 +254,7 @@ on_assign(void *arg, struct envelope *envelope)
     self->open_ms = self->outages = 0;
     self->down.text[0] = '\0';
     self->rounds.reported_ms = clock_ms();
-    self->args.backend.is_careless = m->careless;
+    self->args.backend.skips_syncs = m->careless;
     self->args.backend.encrypted = (struct encrypted_args){ .allows_other = m->mixed };
     if (m->session > 0)
         self->claim = claim_new(self, m, body_view(envelope_body(envelope)));
@@ -381,7 +383,6 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
     self->rounds.fibers = (struct fibers){ .owner = self, .limit = 1 };
     self->readers = (struct fibers){ .owner = self, .limit = READERS_MAX };
-    host_drive(host, args->kind, &self->backend);
     return DONE;
 }
 

@@ -65,7 +65,6 @@ struct job {
     uint64_t reserved; /* bytes of memory */
     struct fiber *fiber;
     const char *source;     /* a path that no other job may change; or NULL */
-    struct upload *upload;  /* in progress; or NULL */
     bool is_awaited_source; /* another job waits to change that path */
     bool is_replacing;      /* the old file at the path may go at any moment */
     bool is_woken;
@@ -157,7 +156,8 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct fibers readers;
-    struct access *accesses; /* not answered yet */
+    struct access *accesses;    /* not answered yet */
+    struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
 };
 
 static inline struct blocking
@@ -176,6 +176,13 @@ static inline bool
 backup_has(const struct backup *self, enum backend_trait trait)
 {
     return self->args.kind->traits & trait;
+}
+
+/* Rounds rely on a disk that does nothing else during its flush. */
+static inline struct pool *
+backup_pool(const struct backup *self)
+{
+    return backup_has(self, IS_NEAR) ? NULL : host_pool(self->host);
 }
 
 /* backup.c */
@@ -208,7 +215,7 @@ void jobs_release(struct backup *); /* the announced jobs */
 bool jobs_start(struct backup *);   /* true: call again soon */
 /* Run the backup's own work as a job without a path and without a RESULT. */
 void job_start_own(struct backup *, enum outcome (*)(struct job *, struct report *));
-void jobs_drop(struct backup *);                                    /* after the handle is closed */
+void jobs_drop(struct backup *);                                    /* before the handle closes */
 void job_record(struct job *, enum outcome, const struct report *); /* manifest and RESULT */
 void job_free(struct job *);
 bool job_await_news(struct job *); /* until the next jobs_wake(); false: cancelled */
@@ -291,5 +298,6 @@ enum outcome task_list_extras(struct job *, struct report *);
 void on_access(void *, struct envelope *);
 void accesses_work(struct backup *);
 void accesses_drop(struct backup *);
+void bookmarks_drop(struct backup *);
 
 #endif

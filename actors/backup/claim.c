@@ -7,6 +7,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -295,18 +296,18 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
-/* With is_careless, a power cut may shorten the journal, so no number shows which side is ahead. */
+/* With skips_syncs, a power cut may shorten the journal, so no number shows which side is ahead. */
 static bool
 has_news(const struct claim *self)
 {
-    return !self->backup->args.backend.is_careless &&
+    return !self->backup->args.backend.skips_syncs &&
         (self->highest > self->marker.seq || self->complete > self->marker.complete);
 }
 
 uint64_t
 claim_due_ms(const struct backup *self)
 {
-    const uint64_t marking_ms = backup_has(self, ENDS_AT_ONCE) ? MARKING_LOCAL_MS : MARKING_MS;
+    const uint64_t marking_ms = backup_has(self, IS_NEAR) ? MARKING_LOCAL_MS : MARKING_MS;
 
     if (self->anchor)
         return UINT64_MAX;

@@ -14,7 +14,7 @@
 #include "actors/backup/backup_internal.h"
 
 #include "actors/place/aside.h"
-#include "actors/place/upload.h"
+#include "backends/backend.h"
 #include "backends/request.h"
 
 enum { PIECE_BYTES = 1 << 20, CANDIDATES_MAX = 4 };
@@ -209,14 +209,14 @@ write_from(struct job *job, struct source *source, struct report *report)
 
     upload.change.whole = head > 0 ? source->whole.size : 0;
     upload.change.hash = is_plain(job) ? source->whole.hash : NULL;
-    job->upload = &upload;
     if (outcome == DONE)
         upload_start(&upload, job_place(job));
-    while (outcome == DONE && upload_write(&upload, &body))
+    while (outcome == DONE && upload_write(&upload, body_view(&body))) {
+        body_clear(&body);
         outcome = next_piece(job, source, &body, report);
+    }
     body_clear(&body);
     outcome = upload_end(&upload, outcome, report);
-    job->upload = NULL;
     if (outcome == DONE)
         job->item.copy = item_copy(&job->item, source->whole);
     return outcome;
@@ -336,7 +336,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    if (is_equal || !backup_has(job->backup, ENDS_AT_ONCE))
+    if (is_equal || !backup_has(job->backup, IS_NEAR))
         return link_from(job, other, &found.entry, is_equal, report);
     return content_rewrite(job, other->path, &other->copy, report);
 }

@@ -8,6 +8,7 @@
 #include "actors/backup/intake_internal.h"
 
 #include "actors/backup/manifest.h"
+#include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"

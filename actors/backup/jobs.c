@@ -357,7 +357,7 @@ job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct repo
 static bool
 has_enough_pulls(const struct backup *self)
 {
-    return self->args.small_pulls > 0 && backup_has(self, ENDS_AT_ONCE) &&
+    return self->args.small_pulls > 0 && backup_has(self, IS_NEAR) &&
         pulls_count(self) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
 }
 

@@ -14,7 +14,7 @@
  */
 #include "actors/backup/item.h"
 #include "actors/catalog/catalog.h"
-#include "backends/blocking.h"
+#include "backends/backend.h"
 
 #define MANIFEST_DIRECTORY "/" INTERNAL_PREFIX "-manifest"
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */

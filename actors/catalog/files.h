@@ -12,7 +12,7 @@
  * the first hash (actors/journal/settle.c).
  */
 
-#include "backends/blocking.h"
+#include "backends/backend.h"
 
 struct catalog;
 

@@ -53,7 +53,7 @@ examine_target(struct step *step, const struct op *op)
 static enum outcome
 examine_empty(struct step *step)
 {
-    const struct listing listing = { .path = step->path, .limit = PROBED_NAMES, .is_sample = true };
+    const struct listing listing = { .path = step->path, .limit = PROBED_NAMES, .is_raw = true };
     struct names names = { 0 };
     const enum outcome outcome = blocking_list(step->place, &listing, &names, &step->report);
     bool has_names = names.has_more;
@@ -196,6 +196,23 @@ has_moved(struct step *step)
     return is_gone;
 }
 
+/* A bucket then needs no look at the directory. In a recovery, the primary is ahead of the rows. */
+static bool
+is_new_in_known_directory(struct journal *self, const struct op *op)
+{
+    struct catalog_row row;
+    char *parent;
+    bool is_known;
+
+    if (op->kind != PUT || self->redo || primary_is_atomic(self) ||
+        catalog_row_get(self->catalog, op->path, &row) || row.is_doubted)
+        return false;
+    parent = view_dup(path_parent(view_of(op->path)));
+    is_known = catalog_row_get(self->catalog, parent, &row) && row.kind == MKDIR && !row.is_doubted;
+    free(parent);
+    return is_known;
+}
+
 /* A stage is published by a link, which recovery can repeat. */
 static enum outcome
 apply_to_stored(struct journal *self, struct step *step, const struct op *op)
@@ -215,6 +232,7 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
             .mtime_ns = op->mtime_ns,
             .whole = op->is_tail ? op->size : 0,
             .as_of = op->seq,
+            .is_path_ready = is_new_in_known_directory(self, op),
             .attributes = op->was_ns ? attributes_view(&plain) : op_attributes(op),
             .sets_attributes = op->kind == CHMOD && op->was_ns != 0 },
         body_view(&op->body).at);

@@ -175,8 +175,8 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->primary.kind = a->primary_kind;
     self->primary.args = a->primary;
     self->catalog = a->catalog;
-    /* With is_careless, a power cut may shorten the journal. */
-    self->rollback.is_on = a->marker && a->marker->id[0] && !a->primary.is_careless;
+    /* With skips_syncs, a power cut may shorten the journal. */
+    self->rollback.is_on = a->marker && a->marker->id[0] && !a->primary.skips_syncs;
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
     self->reload = (struct reload){ .describe = a->describe, .context = a->context };

@@ -10,6 +10,7 @@
 #include "actors/place/aside.h"
 #include "actors/place/proof.h"
 #include "actors/reader/reader.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -84,13 +85,6 @@ on_fetched(void *journal, struct envelope *envelope)
     fiber_wake_later(fetch->step->place.fiber);
 }
 
-void
-fetches_cancel(struct journal *self)
-{
-    for (struct fetch *fetch = self->primary.fetches; fetch; fetch = fetch->next)
-        upload_cancel(&fetch->upload);
-}
-
 static enum outcome
 fetch_next(struct fetch *self)
 {
@@ -140,7 +134,7 @@ write_fetched(struct fetch *self)
                                       : is_recorded && !content_hash_is(hash, self->wanted.hash))
             outcome = report_set(&step->report, REFUSED, CAUSE_DAMAGED,
                 "primary: %.200s is damaged. Run knarr verify --repair", step->path);
-        else if (upload_write(&self->upload, envelope_body(self->answer)))
+        else if (upload_write(&self->upload, bytes))
             outcome = fetch_next(self);
         else
             break;
@@ -257,10 +251,11 @@ step_mend(struct journal *self, struct step *step)
 enum outcome
 step_rewrite(struct journal *self, struct step *step)
 {
-    struct lookup stored = { .path = step->path, .wants_odd = true };
-    enum outcome outcome = blocking_lookup(step->place, &stored, &step->report);
+    struct lookup stored = { .path = step->path };
+    enum outcome outcome =
+        encrypted_examine(step->place, &stored, &step->is_outdated, &step->report);
 
-    if (outcome == DONE && !stored.entry.is_odd)
+    if (outcome == DONE && !step->is_outdated)
         return report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS,
             "the file has its encryption");
     if (outcome == DONE)

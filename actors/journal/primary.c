@@ -26,7 +26,7 @@ primary_is_atomic(const struct journal *self)
 static bool
 is_immediate(const struct step *step)
 {
-    return step->op && (step->journal->primary.kind->traits & ENDS_AT_ONCE);
+    return step->op && (step->journal->primary.kind->traits & IS_NEAR);
 }
 
 static struct step **
@@ -219,15 +219,17 @@ enum outcome
 primary_open(struct journal *self, struct report *report)
 {
     struct primary *primary = &self->primary;
-    const enum outcome outcome = primary->kind->open(&primary->backend, &primary->args, report);
+    struct backend_args args = primary->args;
+    enum outcome outcome;
 
+    args.pool = host_pool(self->host);
+    outcome = primary->kind->open(&primary->backend, &args, report);
     if (outcome != DONE)
         return outcome;
     primary->locks = path_locks_new();
     primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };
     primary->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
-    host_drive(self->host, primary->kind, &primary->backend);
     if (primary->kind->traits & KEEPS_OVER_RESTART)
         primary_start(self, (struct step){ .run = step_list_asides, .path = ASIDE_DIRECTORY });
     return DONE;
@@ -238,12 +240,10 @@ primary_close(struct journal *self)
 {
     struct primary *primary = &self->primary;
 
-    stagings_cancel(self);
-    fetches_cancel(self);
-    primary->kind->close(&primary->backend);
     fibers_cancel(&primary->stage_jobs);
     fibers_cancel(&primary->long_jobs);
     fibers_cancel(&primary->jobs);
+    primary->kind->close(&primary->backend);
     while (primary->steps || primary->long_steps) {
         primary->due = NULL;
         step_free(primary->steps ? primary->steps : primary->long_steps);

@@ -14,8 +14,8 @@
  */
 
 #include "actors/place/prefixes.h"
-#include "actors/place/upload.h"
 #include "actors/runtime/actor.h"
+#include "backends/backend.h"
 #include "base/path_locks.h"
 
 struct journal;
@@ -34,6 +34,7 @@ struct step {
 
     struct blocking place; /* during `run` */
     struct entry entry;
+    bool is_outdated; /* as in encrypted_examine() */
     enum outcome outcome;
     struct report report;
 
@@ -86,7 +87,6 @@ enum outcome op_apply(struct journal *, struct step *);
 void on_stage(void *, struct envelope *);
 void on_stage_data(void *, struct envelope *);
 void on_unstage(void *, struct envelope *);
-void stagings_cancel(struct journal *); /* before the handle closes */
 
 /* mend.c: for `run`, with a path */
 /* DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file. */
@@ -97,6 +97,5 @@ enum outcome step_mend(struct journal *, struct step *);
 enum outcome step_rewrite(struct journal *, struct step *);     /* with the current encryption */
 enum outcome step_list_asides(struct journal *, struct step *); /* the catalog may have lost them */
 void on_fetched(void *, struct envelope *);
-void fetches_cancel(struct journal *); /* before the handle closes */
 
 #endif

@@ -30,6 +30,7 @@
 
 #include "actors/journal/recovery_internal.h"
 
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

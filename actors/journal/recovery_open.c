@@ -199,13 +199,13 @@ static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
     const struct encrypted_args *encrypted = &self->primary.args.encrypted;
-    const bool may_be_cut = self->primary.args.is_careless && has_rebooted(self->catalog);
+    const bool may_be_cut = self->primary.args.skips_syncs && has_rebooted(self->catalog);
     const bool has_crashed =
         catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
-    if (outcome != DONE || !has_crashed || !self->primary.args.is_careless)
+    if (outcome != DONE || !has_crashed || !self->primary.args.skips_syncs)
         return outcome;
     return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
 }

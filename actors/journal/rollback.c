@@ -52,7 +52,7 @@ rollback_note_primary(struct journal *self)
 enum outcome
 rollback_commit(struct journal *self, struct report *report)
 {
-    if (!self->rollback.is_written || !(self->primary.kind->traits & ENDS_AT_ONCE))
+    if (!self->rollback.is_written || !(self->primary.kind->traits & IS_NEAR))
         return DONE;
     return catalog_set_number(self->catalog, PRIMARY_SEQ, self->rollback.seq, report);
 }

@@ -62,7 +62,7 @@ add(struct staging *self, struct body *take, bool is_written)
 
     content_hash_add(self->hash, bytes.at, bytes.length);
     self->size += bytes.length;
-    self->has_failed |= is_written && !upload_write(&self->upload, take);
+    self->has_failed |= is_written && !upload_write(&self->upload, bytes);
     body_clear(take);
 }
 
@@ -202,8 +202,6 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
     outcome = self->upload.change.kind == LINK
         ? blocking_change(self->place, &self->upload.change, NULL, report)
         : write_stage(self, report);
-    if (outcome == DONE)
-        outcome = blocking_flush(self->place, report);
     if (outcome != DONE)
         journal_touch(journal); /* a checkpoint shows whether the primary can still flush */
     if (outcome == DONE && self->is_dropped)
@@ -236,6 +234,7 @@ on_stage(void *arg, struct envelope *envelope)
         .to = links ? self->path : NULL,
         .seq = primary_number(journal),
         .size = SIZE_UNKNOWN,
+        .is_durable = true,
         .owner = self->owner,
         .expected = m->whole,
         .mode = (uint32_t) m->mode,
@@ -286,11 +285,4 @@ on_unstage(void *journal, struct envelope *envelope)
     else
         primary_remove(journal, path);
     free(path);
-}
-
-void
-stagings_cancel(struct journal *journal)
-{
-    for (struct staging *self = journal->primary.stagings; self; self = self->hh.next)
-        upload_cancel(&self->upload);
 }

@@ -19,6 +19,7 @@
 
 #include "actors/openviking/redirectmap.h"
 #include "actors/openviking/state.h"
+#include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"

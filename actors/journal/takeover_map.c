@@ -28,6 +28,7 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/aside.h"
 #include "actors/place/marker.h"
+#include "backends/shorthand.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mtime.h"

@@ -1,5 +1,6 @@
 #include "actors/openviking/metafile_internal.h"
 
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -213,7 +214,7 @@ metafile_finish(const struct metafile *self, struct metafile_draft *draft, struc
     enum outcome outcome;
 
     if (draft->stored)
-        return stored_end(draft->stored, report);
+        return upload_end(draft->stored, DONE, report);
     if (draft->encryptor)
         encryptor_end(&draft->encryptor, &tag);
     outcome = write_bytes(draft, &tag, report);

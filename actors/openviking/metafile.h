@@ -54,7 +54,7 @@ struct metafile_draft {
     int directory, fd;
     struct encryptor *encryptor; /* or NULL */
     uint64_t size_bytes;
-    struct stored_draft *stored; /* in a bucket; else NULL */
+    struct upload *stored; /* in a bucket; else NULL */
 };
 
 enum outcome metafile_begin(const struct metafile *, struct metafile_draft *, struct report *);

@@ -17,10 +17,8 @@ enum outcome stored_read(const struct metafile *, size_t bytes_max, char **text,
 bool stored_set_aside(const struct metafile *);
 enum outcome stored_remove(const struct metafile *, struct report *);
 
-enum outcome stored_begin(const struct metafile *, struct stored_draft **, struct report *);
-enum outcome stored_write(struct stored_draft *, struct view, struct report *);
-/* Completes the object.  Call stored_drop() afterwards. */
-enum outcome stored_end(struct stored_draft *, struct report *);
-void stored_drop(struct stored_draft **);
+enum outcome stored_begin(const struct metafile *, struct upload **, struct report *);
+enum outcome stored_write(struct upload *, struct view, struct report *);
+void stored_drop(struct upload **);
 
 #endif

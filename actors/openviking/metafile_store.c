@@ -4,6 +4,8 @@
  */
 #include "actors/openviking/metafile_internal.h"
 
+#include "backends/request.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 
 enum outcome
@@ -112,41 +114,8 @@ stored_remove(const struct metafile *self, struct report *report)
 
 /* ---- writing ---------------------------------------------------------------------------- */
 
-struct stored_draft {
-    struct change change; /* first */
-    const struct metafile_home *home;
-    size_t unconsumed; /* bytes of the caller that the backend still needs */
-    bool has_ended;
-    enum outcome outcome;
-    struct report report;
-};
-
-static void
-on_ended(struct change *change, enum outcome outcome, const struct report *report)
-{
-    struct stored_draft *draft = (struct stored_draft *) change;
-
-    draft->has_ended = true;
-    draft->outcome = outcome;
-    draft->report = *report;
-}
-
-static void
-on_consumed(struct change *change, size_t bytes)
-{
-    ((struct stored_draft *) change)->unconsumed -= bytes;
-}
-
-static enum outcome
-has_failed(const struct stored_draft *draft, struct report *report)
-{
-    if (draft->has_ended && draft->outcome != DONE)
-        *report = draft->report;
-    return draft->has_ended ? draft->outcome : DONE;
-}
-
 enum outcome
-stored_begin(const struct metafile *self, struct stored_draft **draft, struct report *report)
+stored_begin(const struct metafile *self, struct upload **draft, struct report *report)
 {
     const struct metafile_home *home = self->home;
     struct entry entry;
@@ -157,54 +126,35 @@ stored_begin(const struct metafile *self, struct stored_draft **draft, struct re
     if (outcome != DONE)
         return outcome;
     *draft = memory_new(sizeof **draft);
-    (*draft)->home = home;
     (*draft)->change = (struct change){
         .kind = PUT,
         .path = metafile_path(self, ""),
         .seq = METAFILE_SEQ,
         .size = SIZE_UNKNOWN,
-        .expected = 1, /* OpenViking decrypts only files with a single block */
-        .is_aside = true,
+        .expected = 1,         /* OpenViking decrypts only files with a single block */
+        .is_path_ready = true, /* a directory that was removed meanwhile gets no marker */
         .mode = METAFILE_MODE,
-        .ended = on_ended,
-        .consumed = on_consumed,
     };
-    home->kind->begin(home->backend, &(*draft)->change);
-    return has_failed(*draft, report);
+    upload_start(*draft, (struct blocking){ home->kind, home->backend, NULL });
+    return upload_outcome(*draft, report);
 }
 
 enum outcome
-stored_write(struct stored_draft *draft, struct view bytes, struct report *report)
+stored_write(struct upload *draft, struct view bytes, struct report *report)
 {
-    const struct metafile_home *home = draft->home;
-
-    draft->unconsumed = bytes.length;
-    if (!draft->has_ended && bytes.length > 0)
-        home->kind->write(home->backend, &draft->change, bytes.at, bytes.length);
-    while (!draft->has_ended && draft->unconsumed > 0)
-        backend_turn(home->kind, home->backend);
-    return has_failed(draft, report);
-}
-
-enum outcome
-stored_end(struct stored_draft *draft, struct report *report)
-{
-    if (!draft->has_ended)
-        draft->home->kind->finish(draft->home->backend, &draft->change);
-    backend_await(draft->home->kind, draft->home->backend, &draft->has_ended);
-    return has_failed(draft, report);
+    upload_write(draft, bytes);
+    return upload_outcome(draft, report);
 }
 
 void
-stored_drop(struct stored_draft **draft)
+stored_drop(struct upload **draft)
 {
-    struct stored_draft *self = *draft;
+    struct upload *self = *draft;
 
     *draft = NULL;
     if (!self)
         return;
-    if (!self->has_ended)
-        self->home->kind->cancel(self->home->backend, &self->change);
+    upload_end(self, RETRY, NULL);
     free((char *) (uintptr_t) self->change.path);
     free(self);
 }

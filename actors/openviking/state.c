@@ -1,5 +1,7 @@
 #include "actors/openviking/state.h"
 
+#include "backends/shorthand.h"
+
 #include <string.h>
 
 #define PARTITIONS "/_system/partitions"

@@ -1,5 +1,7 @@
 #include "actors/place/marker.h"
 
+#include "backends/shorthand.h"
+
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdio.h>

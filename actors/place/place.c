@@ -1,5 +1,6 @@
 #include "actors/place/place.h"
 
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 
@@ -344,7 +345,7 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;
     /* With any durability setting, a power cut must leave either the old or the new marker. */
-    careful.is_careless = false;
+    careful.skips_syncs = false;
     careful.keeps_flushed = true;
     outcome = kind->open(&backend, &careful, report);
     if (outcome != DONE)

@@ -6,6 +6,7 @@
 #include "actors/place/place.h"
 
 #include "actors/place/walk.h"
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 

@@ -9,7 +9,7 @@
  * a redirected file. The hash covers the plain content, so a copy is right with any encryption.
  */
 
-#include "backends/blocking.h"
+#include "backends/backend.h"
 
 struct summing;
 

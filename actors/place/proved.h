@@ -15,7 +15,7 @@
  * that was right before is hashed on the way, unless a new proof is cheap.
  */
 
-#include "backends/blocking.h"
+#include "backends/backend.h"
 
 /* Values of `first_bytes`: a client waits some seconds for such a proof. */
 enum { PROVED_FIRST_BYTES = 16 << 20, PROVED_FIRST_DISK_BYTES = 1 << 30 };

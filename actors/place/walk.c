@@ -133,10 +133,8 @@ list(struct walk *self)
         strcpy(self->path, "/");
     self->path[level->path_bytes ? level->path_bytes : 1] = '\0';
     outcome = blocking_list((struct blocking){ self->kind, self->backend, self->fiber },
-        &(struct listing){ .path = self->path,
-            .limit = level->limit,
-            .wants_odd = self->wants_odd },
-        &level->page, &self->report);
+        &(struct listing){ .path = self->path, .limit = level->limit }, &level->page,
+        &self->report);
     level->page.has_more &= level->page.count > 0;
     if (outcome != DONE && self->tells_closed && self->report.cause == CAUSE_PERMISSION_DENIED)
         return false;

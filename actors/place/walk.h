@@ -16,10 +16,10 @@
  * that vanishes during the walk counts as empty; only the start must exist. A directory without
  * permission to list is a failure, or WALK_CLOSED with `tells_closed`.
  *
- * A walk needs memory for one page of names per level of the path.
+ * A walk needs memory for the names of each directory on its path.
  */
 
-#include "backends/blocking.h"
+#include "backends/backend.h"
 
 enum walk_step {
     WALK_ENTRY,  /* walk->path and walk->entry are the next entry */
@@ -33,9 +33,8 @@ struct walk_level;
 struct walk {
     /* Set by the owner between init and the first next. */
     uint64_t depth; /* levels below the start; 0: all */
-    bool wants_odd; /* as in a lookup */
     bool tells_closed;
-    struct fiber *fiber; /* waits for the backend, as in backends/blocking.h */
+    struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
 
     /* Valid after WALK_ENTRY, until the next call. */
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];

@@ -6,8 +6,8 @@
 #include "actors/place/place.h"
 #include "actors/place/proof.h"
 #include "actors/place/proved.h"
+#include "actors/prover/browse.h"
 #include "actors/prover/proxy.h"
-#include "actors/reader/browse.h"
 #include "actors/reader/content.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
@@ -16,6 +16,7 @@
 
 enum {
     JOBS_MAX = 256,
+    BROWSES_MAX = 8,      /* each has many jobs */
     PROOFS_MAX = 16,      /* at once, for one backup */
     QUESTIONS_MAX = 4096, /* only a hostile worker asks more */
     HASHING_MS = 100,     /* between two HASHING messages */
@@ -36,12 +37,11 @@ struct source {
     struct form form;
     const struct backend_kind *kind;
     struct backend *backend;
-    struct fibers jobs, proofs;
+    struct fibers jobs, proofs, browses;
     size_t questions;
     struct proved proved;
     uint64_t hashing_ms; /* of the last HASHING */
-    struct browse *browses;
-    char *spare; /* a buffer of CHUNK_BYTES, or NULL */
+    char *spare;         /* a buffer of CHUNK_BYTES, or NULL */
 };
 
 struct prover {
@@ -263,6 +263,7 @@ source_new(struct prover *prover, unsigned b)
     const struct backend_args args = { .name = backup->name,
         .is_reader = true,
         .route = &self->route,
+        .pool = host_pool(prover->host),
         .encrypted = { .kind = &proxy_kind,
             .keys = form.keys,
             .is_plain = !form.encrypts,
@@ -274,9 +275,10 @@ source_new(struct prover *prover, unsigned b)
     self->route = (struct proxy_route){ .host = prover->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
-    self->proved.is_near = place_kind(backup->kind)->traits & ENDS_AT_ONCE;
+    self->proved.is_near = place_kind(backup->kind)->traits & IS_NEAR;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->proofs = (struct fibers){ .owner = self, .limit = PROOFS_MAX };
+    self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };
     self->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;
     self->kind->open(&self->backend, &args, &untold);
     return self;
@@ -289,11 +291,11 @@ source_free(struct source **source)
 
     if (!self)
         return;
-    self->kind->close(&self->backend);
     fibers_cancel(&self->jobs);
     fibers_cancel(&self->proofs);
+    fibers_cancel(&self->browses);
+    self->kind->close(&self->backend);
     proved_fini(&self->proved);
-    browses_end(&self->browses, &replaced);
     free(self->spare);
     free(self);
     *source = NULL;
@@ -357,6 +359,22 @@ on_read_kept(void *self, struct envelope *envelope)
     start_read(self, m->backup, &task, m->path, envelope);
 }
 
+static enum outcome
+browse_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+{
+    const struct source *self = source;
+    struct envelope *envelope = arg;
+    const struct message_browse *m = &envelope_message(envelope)->browse;
+    const enum outcome outcome =
+        browse(self->route.host, (struct blocking){ self->kind, self->backend, fiber }, m, report);
+
+    if (outcome != DONE)
+        browse_refuse(self->route.host, m->request, outcome,
+            fiber_is_cancelled(fiber) ? &replaced : report);
+    envelope_close(&envelope);
+    return outcome;
+}
+
 static void
 on_browse(void *arg, struct envelope *envelope)
 {
@@ -365,7 +383,8 @@ on_browse(void *arg, struct envelope *envelope)
     struct source *source = source_of(self, m->backup);
 
     if (source)
-        browse_begin(&source->browses, self->host, source->kind, source->backend, m, false);
+        fiber_start(&source->browses, browse_job, NULL,
+            envelope_make(envelope_message(envelope), envelope_body(envelope)));
     else
         browse_refuse(self->host, m->request, RETRY, &replaced);
 }

@@ -14,28 +14,28 @@ enum {
 
 struct call {
     UT_hash_handle hh;
-    struct message_access asked; /* its views belong to the request */
-    union {
-        struct lookup *lookup;
-        struct reading *reading;
-        struct listing *listing;
-        struct change *change;
-        struct space *space;
-        void *request;
-    };
-    struct bytes body; /* of a PUT, or of a listing */
-    uint64_t came;     /* bytes of the answer */
+    struct message_access asked;
+    struct bytes body;   /* of the request, and then of the answer */
+    struct entry *entry; /* gets the answer's entry; or NULL */
+    struct attributes *attributes;
+    struct message_accessed answer; /* only numbers and flags */
+    struct report *report;
+    struct waiter waiter;
+    bool has_ended;
+};
+
+struct draft {
+    struct bytes content;
 };
 
 struct backend {
     char *name;
-    struct proxy_route *route; /* or NULL */
-    zsock_t *socket;           /* without a route */
-    bool may_have;             /* a send may consume the socket's event */
+    struct proxy_route *route;    /* or NULL */
+    zsock_t *socket;              /* without a route */
+    int fd;                       /* of the socket */
+    struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */
     struct call *calls;
     uint64_t ticket;
-    enum outcome measured; /* the result of the last space() */
-    struct report measure_report;
 };
 
 static char address[ADDRESS_BYTES] = HUB_ENDPOINT;
@@ -46,7 +46,7 @@ proxy_reach(const char *hub)
     snprintf(address, sizeof address, "%s", hub);
 }
 
-/* ---- entries ------------------------------------------------------------------------------- */
+/* ---- answers ------------------------------------------------------------------------------- */
 
 static bool
 found_next(struct view *packed, struct view *name, struct entry *entry,
@@ -73,277 +73,245 @@ found_next(struct view *packed, struct view *name, struct entry *entry,
     return true;
 }
 
-/* ---- requests ------------------------------------------------------------------------------ */
-
-static struct call *
-call_new(struct backend *self, void *request, struct message_access asked)
+static enum outcome
+refuse_answer(const struct backend *self, struct report *report)
 {
-    struct call *call = memory_new(sizeof *call);
-
-    call->request = request;
-    call->asked = asked;
-    call->asked.backup = self->route ? self->route->backup : 0;
-    call->asked.ticket = ++self->ticket;
-    call->asked.name = view_of(self->name);
-    call->asked.by_command = !self->route;
-    HASH_ADD(hh, self->calls, asked.ticket, sizeof self->ticket, call);
-    return call;
-}
-
-static void
-call_free(struct backend *self, struct call *call)
-{
-    HASH_DEL(self->calls, call);
-    bytes_free(&call->body);
-    free(call);
-}
-
-static void
-send_call(struct backend *self, struct call *call)
-{
-    const struct message message = { .tag = ACCESS, .access = call->asked };
-    struct body body;
-
-    body_take(&body, &call->body);
-    if (self->route)
-        host_post(self->route->host, self->route->mailbox, &message, &body);
-    else
-        message_send(zsock_resolve(self->socket), view_of(""), &message, &body);
-    self->may_have = true;
-}
-
-static void
-proxy_lookup(struct backend *self, struct lookup *lookup)
-{
-    send_call(self,
-        call_new(self, lookup,
-            (struct message_access){ .kind = ACCESS_LOOKUP,
-                .path = view_of(lookup->path),
-                .attributes = lookup->attributes != NULL }));
-}
-
-static void
-read_on(struct backend *self, struct reading *reading)
-{
-    const size_t left = reading->length - reading->got;
-
-    send_call(self,
-        call_new(self, reading,
-            (struct message_access){ .kind = ACCESS_READ,
-                .path = view_of(reading->path),
-                .offset = reading->offset + reading->got,
-                .limit = left < 2 * PIECE_BYTES ? left : PIECE_BYTES,
-                .version = reading->got > 0 ? reading->entry.version : reading->if_version,
-                .attributes = reading->attributes != NULL,
-                .shows_damage = reading->shows_damage }));
-}
-
-static void
-proxy_read(struct backend *self, struct reading *reading)
-{
-    reading->got = reading->encrypted_size = 0;
-    read_on(self, reading);
-}
-
-static void
-proxy_list(struct backend *self, struct listing *listing)
-{
-    send_call(self,
-        call_new(self, listing,
-            (struct message_access){ .kind = ACCESS_LIST,
-                .path = view_of(listing->path),
-                .after = view_of(listing->after),
-                .limit = listing->limit }));
-}
-
-static void
-proxy_begin(struct backend *self, struct change *change)
-{
-    if (change->kind == PUT && change->size > PIECE_BYTES) {
-        change->ended(change, REFUSED,
-            &(struct report){ CAUSE_UNSUPPORTED, "only rows change the files of a worker" });
-        return;
-    }
-    change->of_backend = call_new(self, change,
-        (struct message_access){ .kind = change->kind,
-            .path = view_of(change->path),
-            .after = view_of(change->to ? change->to : ""),
-            .written = change->attributes });
-    if (change->kind != PUT || change->size == 0)
-        send_call(self, change->of_backend);
-}
-
-static void
-proxy_write(struct backend *self, struct change *change, const void *bytes, size_t length)
-{
-    struct call *call = change->of_backend;
-
-    bytes_add(&call->body, (struct view){ bytes, length });
-    if (call->body.length >= change->size)
-        send_call(self, call);
-    if (change->consumed)
-        change->consumed(change, length);
-}
-
-static void
-proxy_cancel(struct backend *self, struct change *change)
-{
-    call_free(self, change->of_backend);
-}
-
-static void
-proxy_flush(struct backend *self, struct flush *flush)
-{
-    (void) self;
-    flush->ended(flush, DONE, &(struct report){ CAUSE_NONE, "" });
-}
-
-/* ---- answers ------------------------------------------------------------------------------- */
-
-/* Names must be legal and in order, or a walk could leave its tree or never end. */
-static bool
-pass_names(struct listing *listing, struct view packed, bool has_more)
-{
-    struct view name, last = view_of(listing->after);
-    char path[NAME_BYTES_MAX + 2];
-    struct entry entry;
-    size_t count = 0;
-
-    for (; found_next(&packed, &name, &entry, NULL); last = name) {
-        snprintf(path, sizeof path, "/%.*s", VIEW(name));
-        if (strlen(path) != 1 + name.length || strchr(path + 1, '/') || path_flaw(view_of(path)) ||
-            view_compare(name, last) <= 0 || count++ == listing->limit)
-            return false;
-        listing->found(listing, path + 1, &entry);
-    }
-    listing->has_more = has_more;
-    return packed.length == 0 && (count > 0 || !has_more);
+    return report_set(report, RETRY, CAUSE_NETWORK, "%s: the worker's answer makes no sense",
+        self->name);
 }
 
 /* False: the answer does not fit the request. */
 static bool
-take_answer(struct call *call, const struct message_accessed *m, struct view body)
+take_answer(struct call *call, struct view found, struct view body)
 {
-    struct view found = m->found, name;
+    const uint64_t most = call->asked.kind == ACCESS_READ ? call->asked.limit : PIECE_BYTES;
+    struct view name;
 
-    call->came += body.length;
-    if (call->asked.kind == ACCESS_LOOKUP)
-        return found_next(&found, &name, &call->lookup->entry, call->lookup->attributes);
-    if (call->asked.kind == ACCESS_SPACE)
-        *call->space = (struct space){ m->free_bytes, m->total_bytes, m->free_files };
-    if (call->asked.kind == ACCESS_LIST) {
-        bytes_add(&call->body, body);
-        return call->came <= PIECE_BYTES &&
-            (m->continues || pass_names(call->listing, bytes_view(&call->body), m->more));
-    }
-    if (call->asked.kind != ACCESS_READ)
-        return true;
-    if (call->came > call->asked.limit)
+    if (body.length > most - call->body.length)
         return false;
     if (body.length > 0)
-        memcpy((char *) call->reading->into + call->reading->got, body.at, body.length);
-    call->reading->got += body.length;
-    return found_next(&found, &name, &call->reading->entry, call->reading->attributes);
-}
-
-static void
-end_call(struct backend *self, struct call *ended, enum outcome outcome,
-    const struct report *report)
-{
-    const struct call call = *ended;
-
-    call_free(self, ended);
-    if (call.asked.kind == ACCESS_READ && outcome == DONE && call.came == call.asked.limit &&
-        call.reading->got < call.reading->length) {
-        read_on(self, call.reading);
-    } else if (call.asked.kind == ACCESS_READ) {
-        call.reading->ended(call.reading, outcome, report);
-    } else if (call.asked.kind == ACCESS_LOOKUP) {
-        call.lookup->ended(call.lookup, outcome, report);
-    } else if (call.asked.kind == ACCESS_LIST) {
-        call.listing->ended(call.listing, outcome, report);
-    } else if (call.asked.kind == ACCESS_SPACE) {
-        self->measured = outcome;
-        self->measure_report = *report;
-    } else {
-        call.change->ended(call.change, outcome, report);
-    }
-}
-
-static struct call *
-find_call(struct backend *self, uint64_t ticket)
-{
-    struct call *call;
-
-    HASH_FIND(hh, self->calls, &ticket, sizeof ticket, call);
-    return call;
+        bytes_add(&call->body, body);
+    return !call->entry || found_next(&found, &name, call->entry, call->attributes);
 }
 
 void
 proxy_receive(struct backend *self, struct envelope *envelope)
 {
     const struct message_accessed *m = &envelope_message(envelope)->accessed;
-    struct call *call =
-        envelope_message(envelope)->tag == ACCESSED ? find_call(self, m->ticket) : NULL;
-    struct report report;
-    enum outcome outcome;
+    struct call *call = NULL;
 
-    if (!call)
+    if (envelope_message(envelope)->tag == ACCESSED)
+        HASH_FIND(hh, self->calls, &m->ticket, sizeof m->ticket, call);
+    if (!call || call->has_ended)
         return;
-    outcome = report_set(&report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
-    if (!take_answer(call, m, body_view(envelope_body(envelope))) && outcome == DONE)
-        outcome = report_set(&report, RETRY, CAUSE_NETWORK,
-            "%s: the worker's answer makes no sense", self->name);
-    if (outcome != DONE || !m->continues)
-        end_call(self, call, outcome, &report);
+    call->answer = *m;
+    report_set(call->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+    if (!take_answer(call, m->found, body_view(envelope_body(envelope))) && m->outcome == DONE)
+        call->answer.outcome = refuse_answer(self, call->report);
+    call->has_ended = call->answer.outcome != DONE || !m->continues;
+    if (call->has_ended)
+        pool_wake(&call->waiter);
 }
 
-/* ---- the handle ---------------------------------------------------------------------------- */
-
-static int
-proxy_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    assert(self->socket && limit > 0);
-    if (self->may_have)
-        *timeout_ms = 0;
-    fds[0] = (struct pollfd){ (int) zsock_fd(self->socket), POLLIN, 0 };
-    return 1;
-}
-
+/* The descriptor signals only messages that arrive after a read found the socket empty. */
 static void
-proxy_turn(struct backend *self)
+receive_all(struct backend *self)
 {
-    struct envelope *envelope;
-    const int got = message_receive(zsock_resolve(self->socket), false, &envelope);
+    for (int got = self->socket != NULL; got != 0;) {
+        struct envelope *envelope;
 
-    self->may_have = got != 0;
-    if (got > 0) {
-        proxy_receive(self, envelope);
-        envelope_close(&envelope);
+        got = message_receive(zsock_resolve(self->socket), false, &envelope);
+        if (got > 0) {
+            proxy_receive(self, envelope);
+            envelope_close(&envelope);
+        }
     }
 }
 
-/* The only blocking call. */
+/* ---- requests ------------------------------------------------------------------------------ */
+
+static void
+send_call(struct backend *self, struct call *call)
+{
+    struct message message = { .tag = ACCESS, .access = call->asked };
+    struct body body;
+
+    message.access.backup = self->route ? self->route->backup : 0;
+    message.access.name = view_of(self->name);
+    message.access.by_command = !self->route;
+    body_take(&body, &call->body);
+    if (self->route)
+        host_post(self->route->host, self->route->mailbox, &message, &body);
+    else
+        message_send(zsock_resolve(self->socket), view_of(""), &message, &body);
+}
+
+/* The caller frees the body of a successful read or listing. */
+static enum outcome
+ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
+{
+    const uint64_t kind = call->asked.kind;
+    const uint64_t until_ms = kind == ACCESS_SPACE ? clock_ms() + SPACE_MS : NO_DEADLINE;
+
+    call->asked.ticket = ++self->ticket;
+    call->report = report;
+    call->waiter = (struct waiter){ .pool = self->pool,
+        .fiber = self->own_pool ? NULL : fiber,
+        .fd = self->socket ? &self->fd : NULL };
+    HASH_ADD(hh, self->calls, asked.ticket, sizeof self->ticket, call);
+    send_call(self, call);
+    do
+        receive_all(self);
+    while (!call->has_ended && clock_ms() < until_ms && pool_wait(&call->waiter, until_ms));
+    HASH_DEL(self->calls, call);
+    if (!call->has_ended)
+        call->answer.outcome =
+            report_set(report, RETRY, CAUSE_TIMEOUT, "the worker does not answer");
+    if (call->answer.outcome != DONE || (kind != ACCESS_READ && kind != ACCESS_LIST))
+        bytes_free(&call->body);
+    return call->answer.outcome;
+}
+
+static enum outcome
+proxy_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
+    struct report *report)
+{
+    struct call call = { .asked = { .kind = ACCESS_LOOKUP,
+                             .path = view_of(lookup->path),
+                             .attributes = lookup->attributes != NULL },
+        .entry = &lookup->entry,
+        .attributes = lookup->attributes };
+
+    return ask(self, fiber, &call, report);
+}
+
+static enum outcome
+proxy_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
+{
+    for (;;) {
+        const size_t left = reading->length - reading->got;
+        struct call call = { .asked = { .kind = ACCESS_READ,
+                                 .path = view_of(reading->path),
+                                 .offset = reading->offset + reading->got,
+                                 .limit = left < 2 * PIECE_BYTES ? left : PIECE_BYTES,
+                                 .version = reading->got > 0 ? reading->entry.version
+                                                             : reading->if_version,
+                                 .attributes = reading->attributes != NULL,
+                                 .shows_damage = reading->shows_damage },
+            .entry = &reading->entry,
+            .attributes = reading->attributes };
+        const enum outcome outcome = ask(self, fiber, &call, report);
+        const size_t came = call.body.length;
+
+        if (came > 0)
+            memcpy((char *) reading->into + reading->got, call.body.at, came);
+        reading->got += came;
+        bytes_free(&call.body);
+        if (outcome != DONE || came < call.asked.limit || came == left)
+            return outcome;
+    }
+}
+
+/* Names must be legal and in order, or a walk could leave its tree or never end. */
+static bool
+take_names(struct names *names, size_t limit, struct view packed)
+{
+    struct view name, last = view_of(names->last);
+    char path[NAME_BYTES_MAX + 2];
+    struct entry entry;
+
+    for (; found_next(&packed, &name, &entry, NULL); last = name) {
+        snprintf(path, sizeof path, "/%.*s", VIEW(name));
+        if (strlen(path) != 1 + name.length || strchr(path + 1, '/') || path_flaw(view_of(path)) ||
+            view_compare(name, last) <= 0 || names->count == limit)
+            return false;
+        names_add(names, path + 1, &entry);
+    }
+    return packed.length == 0 && (names->count > 0 || !names->has_more);
+}
+
+static enum outcome
+proxy_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
+{
+    struct call call = { .asked = { .kind = ACCESS_LIST,
+                             .path = view_of(listing->path),
+                             .after = view_of(names->last),
+                             .limit = listing->limit } };
+    enum outcome outcome = ask(self, fiber, &call, report);
+
+    names->has_more = call.answer.more;
+    if (outcome == DONE && !take_names(names, listing->limit, bytes_view(&call.body)))
+        outcome = refuse_answer(self, report);
+    bytes_free(&call.body);
+    return outcome;
+}
+
 static enum outcome
 proxy_space(struct backend *self, struct space *space, struct report *report)
 {
-    const uint64_t until_ms = clock_ms() + SPACE_MS, ticket = self->ticket + 1;
+    struct call call = { .asked.kind = ACCESS_SPACE };
+    const enum outcome outcome = ask(self, NULL, &call, report);
 
-    send_call(self, call_new(self, space, (struct message_access){ .kind = ACCESS_SPACE }));
-    while (find_call(self, ticket) && clock_ms() < until_ms) {
-        struct pollfd fd;
-        int timeout_ms = SPACE_MS;
-
-        proxy_watch(self, &fd, 1, &timeout_ms);
-        poll(&fd, 1, timeout_ms);
-        proxy_turn(self);
-    }
-    if (find_call(self, ticket))
-        end_call(self, find_call(self, ticket), RETRY,
-            &(struct report){ CAUSE_TIMEOUT, "the worker does not answer" });
-    *report = self->measure_report;
-    return self->measured;
+    *space =
+        (struct space){ call.answer.free_bytes, call.answer.total_bytes, call.answer.free_files };
+    return outcome;
 }
+
+static struct message_access
+access_for(const struct change *change)
+{
+    return (struct message_access){ .kind = change->kind,
+        .path = view_of(change->path),
+        .after = view_of(change->to ? change->to : ""),
+        .written = change->attributes };
+}
+
+static enum outcome
+proxy_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
+{
+    return ask(self, fiber, &(struct call){ .asked = access_for(change) }, report);
+}
+
+static enum outcome
+proxy_begin(struct backend *self, struct upload *upload, struct report *report)
+{
+    (void) self;
+    if (upload->change.size > PIECE_BYTES)
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "only rows change the files of a worker");
+    upload->draft = memory_new(sizeof *upload->draft);
+    return DONE;
+}
+
+static enum outcome
+proxy_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
+{
+    (void) self, (void) report;
+    bytes_add(&upload->draft->content, bytes);
+    return DONE;
+}
+
+static enum outcome
+proxy_finish(struct backend *self, struct upload *upload, struct report *report)
+{
+    struct call call = { .asked = access_for(&upload->change), .body = upload->draft->content };
+
+    upload->draft->content = (struct bytes){ NULL, 0, 0 };
+    return ask(self, upload->place.fiber, &call, report);
+}
+
+static void
+proxy_drop(struct backend *self, struct draft *draft)
+{
+    (void) self;
+    bytes_free(&draft->content);
+    free(draft);
+}
+
+/* ---- the handle ---------------------------------------------------------------------------- */
 
 /* The first request finds a missing worker. */
 static enum outcome
@@ -354,6 +322,8 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     (void) report;
     self->name = view_dup(view_of(args->name));
     self->route = args->route;
+    self->own_pool = args->pool ? NULL : pool_new();
+    self->pool = args->pool ? args->pool : self->own_pool;
     if (self->route) {
         self->route->handle = self;
         return DONE;
@@ -363,6 +333,7 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     zsock_set_sndhwm(self->socket, 0);
     zsock_set_rcvhwm(self->socket, 0);
     zsock_connect(self->socket, "%s", address);
+    self->fd = (int) zsock_fd(self->socket);
     return DONE;
 }
 
@@ -374,8 +345,8 @@ proxy_close(struct backend **backend)
     *backend = NULL;
     if (!self)
         return;
-    while (self->calls)
-        call_free(self, self->calls);
+    assert(!self->calls);
+    pool_free(&self->own_pool);
     zsock_destroy(&self->socket);
     free(self->name);
     free(self);
@@ -388,14 +359,13 @@ const struct backend_kind proxy_kind = {
     .close = proxy_close,
     .begin = proxy_begin,
     .write = proxy_write,
-    .cancel = proxy_cancel,
-    .flush = proxy_flush,
+    .finish = proxy_finish,
+    .drop = proxy_drop,
+    .change = proxy_change,
     .lookup = proxy_lookup,
     .read = proxy_read,
     .list = proxy_list,
     .space = proxy_space,
-    .watch = proxy_watch,
-    .turn = proxy_turn,
 };
 
 const struct backend_kind *

@@ -416,12 +416,12 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
 
     self->host = host;
     self->sources = (struct sources){ host, args->catalog, args->kind,
-        .proved.is_near = args->kind->traits & ENDS_AT_ONCE };
+        .proved.is_near = args->kind->traits & IS_NEAR };
     backend.is_reader = true;
+    backend.pool = host_pool(host);
     outcome = args->kind->open(&self->sources.primary, &backend, report);
     if (outcome != DONE)
         return outcome;
-    host_drive(host, args->kind, &self->sources.primary);
     sources_renew(&self->sources);
     self->reads = self->fetches = (struct fibers){ .owner = self, .limit = READS_MAX };
     self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
@@ -431,18 +431,17 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     return DONE;
 }
 
-/* Close the backend first: afterwards, no request can complete. */
 static void
 reader_close(void *state)
 {
     struct reader *self = state;
 
-    self->sources.kind->close(&self->sources.primary);
     fibers_cancel(&self->reads);
     fibers_cancel(&self->fetches);
     supplies_free(&self->supplies);
     fibers_cancel(&self->searches);
     fibers_cancel(&self->inspections);
+    self->sources.kind->close(&self->sources.primary);
     proved_fini(&self->sources.proved);
     free(self->spare);
 }

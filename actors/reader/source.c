@@ -286,7 +286,7 @@ read_backups(struct job *job, enum outcome failure)
     enum outcome outcome;
 
     job->reading->got = 0;
-    job->reading->encrypted_size = 0;
+    job->reading->stored_size = 0;
     do {
         struct envelope *located = locate(job, failure != DONE);
 
@@ -313,7 +313,7 @@ read_released(struct job *job)
 
     reading->entry = job->file.entry;
     reading->got = 0;
-    reading->encrypted_size = 0;
+    reading->stored_size = 0;
     return reading->length == 0 || reading->offset >= reading->entry.size ? DONE
                                                                           : read_backups(job, DONE);
 }

@@ -6,7 +6,7 @@
 #include "actors/policy/plan.h"
 #include "actors/reader/content.h"
 #include "actors/reader/source.h"
-#include "backends/blocking.h"
+#include "backends/backend.h"
 #include "backends/request.h"
 #include "transport/link.h"
 
@@ -165,21 +165,21 @@ read_first(struct supply *self, struct reading *reading, struct bytes *read, str
     const uint64_t size = self->wanted.row.size;
     enum outcome outcome;
 
-    reading->takes_encrypted =
+    reading->wants_stored =
         self->form.encrypts && self->kind == PULL_CONTENT && self->conf->primary.is_encrypted;
-    self->end = reading->takes_encrypted ? cipher_encrypted_size(LAYOUT_SEGMENTS, size)
-        : self->kind == PULL_PRESENCE    ? 0
-                                         : size;
+    self->end = reading->wants_stored ? cipher_encrypted_size(LAYOUT_SEGMENTS, size)
+        : self->kind == PULL_PRESENCE ? 0
+                                      : size;
     outcome = read_next(self, reading, read, report);
-    if (outcome != DONE || !reading->takes_encrypted)
+    if (outcome != DONE || !reading->wants_stored)
         return outcome;
-    if (reading->encrypted_size > 0 && reading->encrypted_size <= self->end &&
+    if (reading->stored_size > 0 && reading->stored_size <= self->end &&
         reading->entry.size == size && form_fits(&self->form, reading->path, bytes_view(read))) {
         self->decryptor = decryptor_new(self->form.keys, reading->path);
-        self->end = reading->encrypted_size;
+        self->end = reading->stored_size;
         return DONE;
     }
-    reading->takes_encrypted = false;
+    reading->wants_stored = false;
     self->end = size;
     return read_next(self, reading, read, report);
 }

@@ -4,6 +4,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "backends/shorthand.h"
 #include "base/memory.h"
 
 #include <sys/stat.h>

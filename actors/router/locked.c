@@ -110,7 +110,7 @@ appends_in_place(struct request *r, uint64_t head)
     const struct backend_args *primary = &self->args->primary;
 
     return head == r->old.size && !is_small(r, head) && r->size > 0 && r->size <= TAIL_BYTES_MAX &&
-        r->mode == r->old.mode && (self->primary_kind->traits & EXTENDS) && !primary->is_careless &&
+        r->mode == r->old.mode && (self->primary_kind->traits & EXTENDS) && !primary->skips_syncs &&
         !self->conf->redirects && !self->has_recalled && is_bare(r);
 }
 

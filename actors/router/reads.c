@@ -16,6 +16,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/reader/reader.h"
+#include "backends/shorthand.h"
 
 #include <xxhash.h>
 
@@ -138,7 +139,7 @@ read_here(struct request *r)
         .offset = r->offset,
         .into = self->small,
         .length = r->length < SMALL_READ_BYTES ? (size_t) r->length : SMALL_READ_BYTES,
-        .is_hasty = true };
+        .is_bounded = true };
     struct report report;
     struct entry entry;
     struct body body;

@@ -233,12 +233,12 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     enum outcome outcome;
 
     primary.is_reader = true;
+    primary.pool = host_pool(host);
     outcome = a->primary_kind->open(&self->primary, &primary, report);
     if (outcome != DONE)
         return outcome;
-    host_drive(host, a->primary_kind, &self->primary);
     self->fibers = (struct fibers){ .owner = self, .limit = STEPS_MAX };
-    self->is_slow = !(a->primary_kind->traits & ENDS_AT_ONCE);
+    self->is_slow = !(a->primary_kind->traits & IS_NEAR);
     self->keeps_attributes = self->is_slow; /* only some file systems do not */
     self->host = host;
     self->args = a;
@@ -285,8 +285,8 @@ router_close(void *arg)
     while (self->sessions)
         session_end(self, self->sessions);
     path_locks_free(&self->locks);
-    self->primary_kind->close(&self->primary);
     fibers_cancel(&self->fibers);
+    self->primary_kind->close(&self->primary);
 }
 
 static void

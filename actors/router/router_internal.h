@@ -25,7 +25,7 @@
 #include "actors/reader/entry.h"
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
-#include "backends/blocking.h"
+#include "backends/backend.h"
 #include "base/path_locks.h"
 
 #include <uthash.h>

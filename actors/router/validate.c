@@ -7,6 +7,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "backends/shorthand.h"
 #include "base/bucket/bucket.h"
 #include "base/names/path.h"
 
@@ -115,7 +116,7 @@ bool
 is_unchecked(struct request *r)
 {
     char byte;
-    struct reading first = { .path = r->path, .into = &byte, .length = 1, .is_hasty = true };
+    struct reading first = { .path = r->path, .into = &byte, .length = 1, .is_bounded = true };
     struct report untold;
 
     return !r->router->is_slow &&

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/pool.h"
 #include "base/system/thread.h"
 
 #include <assert.h>
@@ -38,7 +39,6 @@ enum {
     OUTLETS_MAX = 128,
     LAST_TURNS = 256, /* after the request to stop */
     LAST_MS = 1000,   /* to finish work in progress */
-    WATCHED_MAX = 16,
     WARN_MS = 1000,
     NAP_MAX_MS = 3600000,
 };
@@ -64,9 +64,7 @@ struct host {
     zactor_t *curve;                /* checks the keys of clients; or NULL */
     struct outlet outlets[OUTLETS_MAX];
     size_t outlet_count;
-    const struct backend_kind *driven_kind;
-    struct backend *const *driven; /* or NULL */
-    bool is_driving;               /* the backend has asked for a descriptor or a timeout */
+    struct pool *pool;
     uint64_t wake_ms;
     uint64_t untold, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
     _Atomic uint64_t leave_ms; /* set by the owner: the end of work in progress; or NO_DEADLINE */
@@ -135,11 +133,10 @@ host_wake_at(struct host *host, uint64_t ms)
         host->wake_ms = ms;
 }
 
-void
-host_drive(struct host *host, const struct backend_kind *kind, struct backend *const *backend)
+struct pool *
+host_pool(struct host *host)
 {
-    host->driven_kind = kind;
-    host->driven = backend;
+    return host->pool;
 }
 
 bool
@@ -269,14 +266,11 @@ work(struct host *host)
 {
     int heard = 0;
 
-    if (host->is_driving) {
-        host->driven_kind->turn(*host->driven);
-        heard++;
-    }
     if (host->mailbox.may_have)
         heard += drain(host, &host->mailbox);
     if (host->clients.may_have)
         heard += drain(host, &host->clients);
+    heard += pool_turn(host->pool);
     if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
         host->wake_ms = NO_DEADLINE;
         if (host->kind->woken)
@@ -324,7 +318,8 @@ may_finish(const struct host *host)
 static int
 nap_ms(const struct host *host)
 {
-    const uint64_t due_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
+    const uint64_t own_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
+    const uint64_t pool_ms = pool_due_ms(host->pool), due_ms = pool_ms < own_ms ? pool_ms : own_ms;
     const uint64_t now_ms = clock_ms();
 
     if (host->mailbox.may_have || host->clients.may_have || due_ms <= now_ms)
@@ -341,20 +336,15 @@ nap_ms(const struct host *host)
 static void
 await_work(struct host *host)
 {
-    enum { MAILBOX, CLIENTS, STOP, OWN };
-    struct pollfd fds[OWN + WATCHED_MAX] = {
+    enum { MAILBOX, CLIENTS, STOP, POOL, WATCHED };
+    struct pollfd fds[WATCHED] = {
         [MAILBOX] = { (int) zsock_fd(host->mailbox.socket), POLLIN, 0 },
         [CLIENTS] = { host->clients.socket ? (int) zsock_fd(host->clients.socket) : -1, POLLIN, 0 },
         [STOP] = { wakeup_fd(host->stop), POLLIN, 0 },
+        [POOL] = { pool_fd(host->pool), POLLIN, 0 },
     };
-    int count = 0, backend_ms = -1, timeout_ms = nap_ms(host);
 
-    if (host->driven && *host->driven && host->driven_kind->watch)
-        count = host->driven_kind->watch(*host->driven, fds + OWN, WATCHED_MAX, &backend_ms);
-    host->is_driving = count > 0 || backend_ms >= 0;
-    if (backend_ms >= 0 && (timeout_ms < 0 || backend_ms < timeout_ms))
-        timeout_ms = backend_ms;
-    poll(fds, (nfds_t) (OWN + count), timeout_ms);
+    poll(fds, WATCHED, nap_ms(host));
     host->mailbox.may_have |= fds[MAILBOX].revents != 0;
     host->clients.may_have |= fds[CLIENTS].revents != 0;
     if (fds[STOP].revents)
@@ -418,6 +408,7 @@ static void
 actor_free(struct actor **actor)
 {
     wakeup_free(&(*actor)->host.stop);
+    pool_free(&(*actor)->host.pool);
     condition_free(&(*actor)->ended);
     free((*actor)->host.self);
     free(*actor);
@@ -436,6 +427,7 @@ actor_start(const struct actor_kind *kind, const char *name, const void *args,
     mutex_init(&actor->mutex);
     actor->ended = condition_new();
     host->kind = kind;
+    host->pool = pool_new();
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
     host->wake_ms = NO_DEADLINE;

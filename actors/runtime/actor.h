@@ -62,8 +62,8 @@ enum reply host_reply(struct host *, struct view peer, const struct message *,
 /* Call woken() at this clock_ms() at the latest. The loop keeps only the earliest time. */
 void host_wake_at(struct host *, uint64_t ms);
 
-/* Let the loop drive an asynchronous backend. The handle is NULL while the backend is closed. */
-void host_drive(struct host *, const struct backend_kind *, struct backend *const *);
+/* The loop serves this pool, and calls settled() after a job has continued. */
+struct pool *host_pool(struct host *);
 
 /* True after the owner's request to stop. The actor may then drop its remaining messages. */
 bool host_is_stopping(const struct host *);

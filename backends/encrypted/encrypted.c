@@ -60,8 +60,8 @@ has_other_layout(const struct backend *self, const char *header)
 
 /* A file without encryption keeps its stored size. */
 static enum outcome
-look_inside(struct backend *self, struct fiber *fiber, const char *path, struct entry *entry,
-    struct report *report)
+look_inside(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
+    struct entry *entry, struct report *report)
 {
     const struct reading reading = { .path = path,
         .if_version = entry->version,
@@ -78,24 +78,25 @@ look_inside(struct backend *self, struct fiber *fiber, const char *path, struct 
         return outcome;
     is_encrypted =
         cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
-    entry->is_odd = is_encrypted == self->how.is_plain ||
-        (is_encrypted && has_other_layout(self, header)) ||
-        (is_encrypted && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
+    if (is_outdated)
+        *is_outdated = is_encrypted == self->how.is_plain ||
+            (is_encrypted && has_other_layout(self, header)) ||
+            (is_encrypted && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
     return DONE;
 }
 
 enum outcome
-encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bool wants_odd,
+encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
     struct entry *entry, struct report *report)
 {
     const bool is_encrypting_here = !self->how.is_plain;
-    const bool may_be_old = wants_odd && keys_count(self->how.keys) > 1;
+    const bool may_be_old = is_outdated && keys_count(self->how.keys) > 1;
 
     if (entry->is_directory || encrypted_is_mark(path))
         return DONE;
     if (self->how.allows_other || (is_encrypting_here && may_be_old) ||
         (is_encrypting_here && entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD))
-        return look_inside(self, fiber, path, entry, report);
+        return look_inside(self, fiber, path, is_outdated, entry, report);
     if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
         entry->size -= CIPHER_OVERHEAD;
     return DONE;
@@ -103,64 +104,76 @@ encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bo
 
 /* The file may be replaced between the lookup and the read of its header. */
 static enum outcome
-look(struct fiber *fiber, void *owner, void *arg, struct report *report)
+look(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_outdated,
+    struct report *report)
 {
-    struct backend *self = owner;
-    struct lookup *lookup = arg;
     enum outcome outcome;
     int tries = 0;
 
     do {
         outcome = blocking_lookup(encrypted_inner(self, fiber), lookup, report);
         if (outcome == DONE)
-            outcome = encrypted_resize(self, fiber, lookup->path, lookup->wants_odd, &lookup->entry,
-                report);
+            outcome =
+                encrypted_resize(self, fiber, lookup->path, is_outdated, &lookup->entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < ENCRYPTED_TRIES);
     if (outcome == DONE)
         encrypted_present(self, encrypted_owner(self, lookup->path, NULL), lookup->attributes);
     return outcome;
 }
 
-static void
-encrypted_lookup(struct backend *self, struct lookup *lookup)
+static enum outcome
+encrypted_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
+    struct report *report)
 {
-    fiber_start(&self->fibers, look, blocking_lookup_ended, lookup);
+    return look(self, fiber, lookup, NULL, report);
+}
+
+enum outcome
+encrypted_examine(struct blocking place, struct lookup *lookup, bool *is_outdated,
+    struct report *report)
+{
+    *is_outdated = false;
+    if (place.kind->lookup != encrypted_lookup)
+        return blocking_lookup(place, lookup, report);
+    return look(place.backend, place.fiber, lookup, is_outdated, report);
 }
 
 /* A file that is gone meanwhile is left out. */
 static enum outcome
-emit_name(struct backend *self, struct fiber *fiber, struct listing *listing,
-    const struct name *name, struct report *report)
+resize_page(struct backend *self, struct fiber *fiber, const char *directory, struct names *names,
+    struct report *report)
 {
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
-    struct lookup told = { .path = path, .wants_odd = listing->wants_odd, .entry = name->entry };
 
-    snprintf(path, sizeof path, "%s/%s", listing->path[1] ? listing->path : "", name->name);
-    if (encrypted_resize(self, fiber, path, told.wants_odd, &told.entry, report) != DONE &&
-        look(fiber, self, &told, report) != DONE)
-        return report->cause == CAUSE_NOT_FOUND ? DONE : RETRY;
-    listing->found(listing, name->name, &told.entry);
+    for (size_t i = 0; i < names->count;) {
+        struct lookup found = { .path = path, .entry = names->at[i].entry };
+
+        snprintf(path, sizeof path, "%s/%s", directory[1] ? directory : "", names->at[i].name);
+        if (encrypted_resize(self, fiber, path, NULL, &found.entry, report) == DONE ||
+            look(self, fiber, &found, NULL, report) == DONE) {
+            names->at[i++].entry = found.entry;
+            continue;
+        }
+        if (report->cause != CAUSE_NOT_FOUND)
+            return RETRY;
+        free(names->at[i].name);
+        memmove(names->at + i, names->at + i + 1, (--names->count - i) * sizeof *names->at);
+    }
     return DONE;
 }
 
 static enum outcome
-list(struct fiber *fiber, void *owner, void *arg, struct report *report)
+encrypted_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    struct listing *listing = arg;
-    struct names names = { 0 };
-    enum outcome outcome = blocking_list(encrypted_inner(owner, fiber), listing, &names, report);
+    enum outcome outcome;
 
-    for (size_t i = 0; i < names.count && outcome == DONE; i++)
-        outcome = emit_name(owner, fiber, listing, &names.at[i], report);
-    listing->has_more = names.has_more;
-    names_free(&names);
+    do {
+        outcome = blocking_list(encrypted_inner(self, fiber), listing, names, report);
+        if (outcome == DONE)
+            outcome = resize_page(self, fiber, listing->path, names, report);
+    } while (outcome == DONE && names->count == 0 && names->has_more);
     return outcome;
-}
-
-static void
-encrypted_list(struct backend *self, struct listing *listing)
-{
-    fiber_start(&self->fibers, list, blocking_list_ended, listing);
 }
 
 /* ---- calls that go to the wrapped kind --------------------------------------------------- */
@@ -173,8 +186,6 @@ encrypted_close(struct backend **backend)
     if (!self)
         return;
     self->how.kind->close(&self->inner);
-    fibers_cancel(&self->fibers);
-    fibers_cancel(&self->wholes);
     encrypted_forget(self);
     keys_free(&self->how.keys);
     free(self->name);
@@ -191,8 +202,7 @@ encrypted_open(struct backend **backend, const struct backend_args *args, struct
     assert(args->encrypted.keys);
     self->name = memory_copy(args->name, strlen(args->name));
     self->how = args->encrypted;
-    self->fibers = blocking_fibers(self, self->how.kind);
-    self->wholes = (struct fibers){ .owner = self, .limit = 1 };
+    self->pool = args->pool;
     keys_hold(self->how.keys);
     outcome = self->how.kind->open(&self->inner, args, report);
     if (outcome == DONE)
@@ -202,34 +212,16 @@ encrypted_open(struct backend **backend, const struct backend_args *args, struct
     return outcome;
 }
 
-static bool
-encrypted_is_sound(struct backend *self, struct report *report)
+static enum outcome
+encrypted_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
-    return self->how.kind->is_sound(self->inner, report);
-}
-
-static void
-encrypted_flush(struct backend *self, struct flush *flush)
-{
-    self->how.kind->flush(self->inner, flush);
+    return blocking_flush(encrypted_inner(self, fiber), report);
 }
 
 static enum outcome
 encrypted_space(struct backend *self, struct space *space, struct report *report)
 {
     return self->how.kind->space(self->inner, space, report);
-}
-
-static int
-encrypted_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    return self->how.kind->watch(self->inner, fds, limit, timeout_ms);
-}
-
-static void
-encrypted_turn(struct backend *self)
-{
-    self->how.kind->turn(self->inner);
 }
 
 static int
@@ -260,26 +252,28 @@ rewrap(struct backend *self, const char *path, const char *owner, const char *he
     return outcome;
 }
 
-static enum outcome
-encrypted_renew(struct backend *self, struct fiber *fiber, const char *path, const char *owner,
-    struct report *report)
+enum outcome
+encrypted_renew(struct blocking place, const char *path, struct report *report)
 {
+    struct backend *self = place.backend;
     struct attributes attributes = { .length = 0 };
     const struct reading reading = { .path = path, .attributes = &attributes };
     char header[CIPHER_HEADER];
     struct entry entry;
     size_t got;
     bool is_encrypted;
-    enum outcome outcome =
-        encrypted_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &entry, report);
+    enum outcome outcome;
 
+    assert(place.kind->lookup == encrypted_lookup);
+    outcome = encrypted_read_raw(self, place.fiber, &reading, 0, header, sizeof header, &got,
+        &entry, report);
     if (outcome != DONE)
         return outcome;
     is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
     if (is_encrypted == self->how.is_plain || (is_encrypted && has_other_layout(self, header)))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
-    return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, owner), header,
+    return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, NULL), header,
                               entry.version, attributes.length > 0, report)
                         : DONE;
 }
@@ -307,17 +301,14 @@ encrypted_kind(const struct backend_kind *inner)
             .begin = encrypted_begin,
             .write = encrypted_write,
             .finish = encrypted_finish,
-            .cancel = encrypted_cancel,
+            .drop = encrypted_drop,
+            .change = encrypted_change,
             .flush = encrypted_flush,
-            .is_sound = inner->is_sound ? encrypted_is_sound : NULL,
             .lookup = encrypted_lookup,
             .read = encrypted_read,
             .list = encrypted_list,
             .space = encrypted_space,
             .directory = inner->directory ? encrypted_directory : NULL,
-            .renew = encrypted_renew,
-            .watch = inner->watch ? encrypted_watch : NULL,
-            .turn = inner->turn ? encrypted_turn : NULL,
         };
         wrapped[i] = inner;
     }

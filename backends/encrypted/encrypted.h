@@ -14,7 +14,7 @@
  * decrypted on arrival, and a file that fails authentication does not appear.
  *
  * With `allows_other`, a place may contain both encrypted and plain files. The file itself shows
- * its form, and `is_odd` is set if the file should have the other form.
+ * its form.
  *
  * The attributes of a file are encrypted like a small file, and are always presented as plain. A
  * change may bring attributes in either form.
@@ -31,6 +31,12 @@ enum { SEGMENTS_MIN = 1 << 20 };
 
 /* The wrapper for a kind, with the same name and traits. */
 const struct backend_kind *encrypted_kind(const struct backend_kind *);
+
+/* A lookup in any place. `is_outdated`: a new file would get another form or another key. */
+enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdated,
+    struct report *);
+/* Give an outdated file the current key. REFUSED if more than the header must change. */
+enum outcome encrypted_renew(struct blocking, const char *path, struct report *);
 
 /*
  * Encrypt or decrypt attributes in place, unless they already have that form. `owner` is the path

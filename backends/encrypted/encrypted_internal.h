@@ -9,7 +9,7 @@
  *     encrypted_read.c   read
  */
 
-#include "backends/blocking.h"
+#include "backends/backend.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 
@@ -18,17 +18,14 @@ enum {
     ENCRYPTED_TRIES = 16, /* the limit if a file is replaced continually */
 };
 
-struct task;
-
 struct backend {
     char *name;
     struct encrypted_args how;
     struct backend *inner;
-    struct fibers fibers; /* for lookups, reads and listings */
-    struct fibers wholes; /* for reads that need a whole large file: only one at a time */
-    struct task *tasks;   /* PUTs that are being encrypted or decrypted */
-    struct bytes scratch; /* a spare buffer for the next read */
-    struct bytes opened;  /* a decrypted file that is read in pieces, or empty */
+    struct pool *pool;     /* or NULL */
+    struct waiter *wholes; /* a lock for reads that need a whole large file */
+    struct bytes scratch;  /* a spare buffer for the next read */
+    struct bytes opened;   /* a decrypted file that is read in pieces, or empty */
     uint64_t opened_name;
     /* Large files that are encrypted as a whole and were authenticated to the end. */
     uint64_t verified[VERIFIED_MAX];
@@ -49,19 +46,22 @@ void encrypted_present(const struct backend *, const char *owner, struct attribu
 /* Is the path a marker? No place encrypts markers. */
 bool encrypted_is_mark(const char *path);
 
-/* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. */
-enum outcome encrypted_resize(struct backend *, struct fiber *, const char *path, bool wants_odd,
+/* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. `is_outdated` may be NULL. */
+enum outcome encrypted_resize(struct backend *, struct fiber *, const char *path, bool *is_outdated,
     struct entry *, struct report *);
 
 /* Read at most `length` stored bytes, without decryption. */
 enum outcome encrypted_read_raw(struct backend *, struct fiber *, const struct reading *,
     uint64_t offset, void *into, size_t length, size_t *got, struct entry *, struct report *);
 
-void encrypted_begin(struct backend *, struct change *);
-void encrypted_write(struct backend *, struct change *, const void *bytes, size_t length);
-void encrypted_finish(struct backend *, struct change *);
-void encrypted_cancel(struct backend *, struct change *);
-void encrypted_read(struct backend *, struct reading *);
-void encrypted_forget(struct backend *); /* drop all decrypted bytes */
+enum outcome encrypted_change(struct backend *, struct fiber *, const struct change *,
+    struct report *);
+enum outcome encrypted_begin(struct backend *, struct upload *, struct report *);
+enum outcome encrypted_write(struct backend *, struct upload *, struct view, struct report *);
+enum outcome encrypted_finish(struct backend *, struct upload *, struct report *);
+void encrypted_drop(struct backend *, struct draft *);
+enum outcome encrypted_read(struct backend *, struct fiber *, struct reading *, struct report *);
+void encrypted_wipe(struct bytes *plain); /* erase and free */
+void encrypted_forget(struct backend *);  /* drop all decrypted bytes */
 
 #endif

@@ -30,7 +30,7 @@ encrypted_read_raw(struct backend *self, struct fiber *fiber, const struct readi
         .if_version = reading->if_version,
         .attributes = reading->attributes,
         .shows_damage = reading->shows_damage,
-        .is_hasty = reading->is_hasty,
+        .is_bounded = reading->is_bounded,
     };
     enum outcome outcome = blocking_read(encrypted_inner(self, fiber), &raw, report);
 
@@ -61,8 +61,8 @@ read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
         return outcome;
     if (reading->offset == 0 && reading->length >= CIPHER_OVERHEAD && !cipher_is_encrypted(begin))
         return self->how.allows_other ? DONE : not_encrypted(self, reading, report);
-    reading->encrypted_size = reading->entry.size;
-    return encrypted_resize(self, fiber, reading->path, false, &reading->entry, report);
+    reading->stored_size = reading->entry.size;
+    return encrypted_resize(self, fiber, reading->path, NULL, &reading->entry, report);
 }
 
 /* ---- plain content ------------------------------------------------------------------------ */
@@ -72,7 +72,6 @@ struct content {
     struct backend *place;
     struct fiber *fiber;
     struct reading *reading;
-    bool may_open_whole; /* the read may take a large file as a whole */
     struct bytes scratch;
     struct file_key key;
     uint64_t stored;  /* total stored size */
@@ -169,8 +168,8 @@ open_segments(struct content *c, struct report *report)
 
 /* ---- a file that is read in pieces ---------------------------------------------------------- */
 
-static void
-wipe(struct bytes *plain)
+void
+encrypted_wipe(struct bytes *plain)
 {
     if (plain->at)
         OPENSSL_cleanse(plain->at, plain->room);
@@ -180,7 +179,7 @@ wipe(struct bytes *plain)
 static void
 forget_opened(struct backend *self)
 {
-    wipe(&self->opened);
+    encrypted_wipe(&self->opened);
     self->opened_name = 0;
 }
 
@@ -188,7 +187,7 @@ void
 encrypted_forget(struct backend *self)
 {
     forget_opened(self);
-    wipe(&self->scratch);
+    encrypted_wipe(&self->scratch);
 }
 
 /* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
@@ -262,7 +261,7 @@ verify(struct content *c, struct report *report)
     }
     if (outcome == DONE && decryptor_end(decryptor, &plain, report) != DONE)
         outcome = damaged(c, report);
-    wipe(&plain);
+    encrypted_wipe(&plain);
     decryptor_free(&decryptor);
     if (outcome == DONE)
         c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = name_of(c);
@@ -288,14 +287,31 @@ open_verified(struct content *c, struct report *report)
 
 /* ---- choice of the method ------------------------------------------------------------------ */
 
-/* A read of the whole file, or of a verified file, has nothing to share with other reads. */
-static bool
-may_go_on(const struct content *c)
+static enum outcome
+open_large(struct content *c, struct report *report)
+{
+    if (hand_over_opened(c))
+        return DONE;
+    return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);
+}
+
+/*
+ * Pieces of a whole file take turns, so the first piece fetches the file for all others. A read of
+ * the whole file, or of a verified file, has nothing to share.
+ */
+static enum outcome
+open_in_turn(struct content *c, struct report *report)
 {
     const struct reading *reading = c->reading;
+    struct waiter waiter = { .pool = c->place->pool, .fiber = c->fiber };
+    enum outcome outcome;
 
-    return c->may_open_whole || (reading->offset == 0 && reading->length >= reading->entry.size) ||
-        is_verified(c);
+    if ((reading->offset == 0 && reading->length >= reading->entry.size) || is_verified(c))
+        return open_large(c, report);
+    outcome =
+        pool_lock(&c->place->wholes, &waiter) ? open_large(c, report) : report_cancelled(report);
+    pool_unlock(&c->place->wholes, &waiter);
+    return outcome;
 }
 
 static enum outcome
@@ -323,10 +339,10 @@ open_content(struct content *c, struct report *report)
         return open_whole(c, report);
     if (hand_over_opened(c))
         return DONE;
-    if (reading->is_hasty || !may_go_on(c))
+    if (reading->is_bounded)
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: %s is opened as a whole",
             c->place->name, path_excerpt(reading->path).text);
-    return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);
+    return open_in_turn(c, report);
 }
 
 /* The first bytes show the layout, and often contain the whole file. */
@@ -375,14 +391,14 @@ read_current(struct content *c, struct report *report)
     enum outcome outcome = RETRY;
 
     for (int tries = 0; tries < ENCRYPTED_TRIES; tries++) {
-        outcome = reading->takes_encrypted ? read_stored(c->place, c->fiber, reading, report)
-                                           : read_content(c, report);
+        outcome = reading->wants_stored ? read_stored(c->place, c->fiber, reading, report)
+                                        : read_content(c, report);
         if (outcome == DONE ||
             (!is_being_renewed(c->place, report, tries) &&
                 (reading->if_version || report->cause != CAUSE_CONFLICT)))
             break;
         reading->got = 0;
-        reading->encrypted_size = 0;
+        reading->stored_size = 0;
     }
     return outcome;
 }
@@ -398,7 +414,7 @@ read_plain(struct content c, struct report *report)
     c.scratch = self->scratch;
     self->scratch = (struct bytes){ 0 };
     outcome = read_current(&c, report);
-    wipe(&self->scratch);
+    encrypted_wipe(&self->scratch);
     self->scratch = c.scratch;
     if (outcome != DONE) /* the stored size may be a part of the damage */
         reading->entry.size = 0;
@@ -407,47 +423,12 @@ read_plain(struct content c, struct report *report)
     return outcome;
 }
 
-static enum outcome
-read_beside_others(struct fiber *fiber, void *self, void *reading, struct report *report)
+enum outcome
+encrypted_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    return read_plain((struct content){ self, fiber, reading, .may_open_whole = !fiber }, report);
-}
-
-static enum outcome
-read_alone(struct fiber *fiber, void *self, void *reading, struct report *report)
-{
-    return read_plain((struct content){ self, fiber, reading, .may_open_whole = true }, report);
-}
-
-static void
-on_read_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
-{
-    struct reading *reading = arg;
-
-    (void) owner;
-    reading->ended(reading, outcome, report);
-}
-
-/* Pieces of a whole file take turns, so the first piece fetches the file for all others. */
-static void
-on_read(void *owner, void *arg, enum outcome outcome, const struct report *report)
-{
-    struct backend *self = owner;
-    struct reading *reading = arg;
-
-    if (outcome != DONE && report->cause == CAUSE_ELSEWHERE && !reading->is_hasty)
-        fiber_start(&self->wholes, read_alone, on_read_ended, reading);
-    else
-        reading->ended(reading, outcome, report);
-}
-
-void
-encrypted_read(struct backend *self, struct reading *reading)
-{
-    reading->got = 0;
-    reading->encrypted_size = 0;
     if ((self->how.is_plain && !self->how.allows_other) || encrypted_is_mark(reading->path))
-        self->how.kind->read(self->inner, reading);
-    else
-        fiber_start(&self->fibers, read_beside_others, on_read, reading);
+        return blocking_read(encrypted_inner(self, fiber), reading, report);
+    return read_plain((struct content){ .place = self, .fiber = fiber, .reading = reading },
+        report);
 }

@@ -5,14 +5,6 @@
  * file appears complete or not at all. Changes are not synced individually: flush() is one
  * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
  * another file system mounted below the root is refused with an explanation.
- *
- * After a failed syncfs, the kernel may have dropped the unwritten data, and will not report the
- * error again. So after a failed flush, every change since the last good flush must be applied
- * again, through a new handle. The old handle keeps failing with the same report and does not trust
- * a second syncfs: the handle cannot know whether the caller has repeated every change.
- *
- * A new handle starts dirty. A killed process may have left unflushed changes, and the next process
- * finds these changes done and counts them as applied.
  */
 #include "backends/local/local_internal.h"
 
@@ -146,9 +138,9 @@ backend_new(const struct backend_args *args)
 
     self->name = memory_copy(args->name, strlen(args->name));
     self->place = memory_copy(args->place, strlen(args->place));
-    self->is_careless = args->is_careless;
+    self->skips_syncs = args->skips_syncs;
     self->is_primary = args->is_primary;
-    self->keeps_flushed = args->keeps_flushed && !args->is_careless;
+    self->keeps_flushed = args->keeps_flushed && !args->skips_syncs;
     self->makes_sums = !is_encrypting(&args->encrypted);
     self->checks_sums = self->makes_sums || args->encrypted.allows_other;
     self->keep_days = args->keep_days;
@@ -158,6 +150,8 @@ backend_new(const struct backend_args *args)
     self->top->fd = -1;
     self->top->mode_asked = MODE_UNKNOWN;
     self->is_dirty = true;
+    self->root_changes = 1;
+    self->pool = args->pool;
     self->aside_ns = clock_wall_ns();
     if (!args->is_trial) /* a trial sweeps no asides: a server may be using them */
         self->swept_ns = self->aside_ns;
@@ -173,7 +167,6 @@ local_close(struct backend **backend)
         return;
     parents_forget(self);
     parent_release(&self->top);
-    list_forget(&self->snapshot);
     free(self->names);
     free(self->name);
     free(self->place);
@@ -201,42 +194,6 @@ local_open(struct backend **backend, const struct backend_args *args, struct rep
     return DONE;
 }
 
-static void
-local_flush(struct backend *self, struct flush *flush)
-{
-    const struct report fine = { .cause = CAUSE_NONE };
-    struct report report;
-
-    if (self->is_lost) {
-        flush->ended(flush, RETRY, &self->loss);
-        return;
-    }
-    if (self->is_careless || !self->is_dirty) {
-        flush->ended(flush, DONE, &fine);
-        return;
-    }
-    if (self->has_lent)
-        parents_forget(self); /* restore the modes before the sync */
-    if (disk->syncfs(self->root) != 0) {
-        report_set(&report, RETRY, CAUSE_IO,
-            "%s: what changed since the last flush may not be on the disk of %.150s: %s",
-            self->name, self->place, strerror(errno));
-        local_lose(self, &report);
-        flush->ended(flush, RETRY, &self->loss);
-        return;
-    }
-    self->is_dirty = false;
-    flush->ended(flush, DONE, &fine);
-}
-
-static bool
-local_is_sound(struct backend *self, struct report *report)
-{
-    if (self->is_lost)
-        *report = self->loss;
-    return !self->is_lost;
-}
-
 static enum outcome
 local_space(struct backend *self, struct space *space, struct report *report)
 {
@@ -258,15 +215,15 @@ local_directory(struct backend *self)
 
 const struct backend_kind backend_local = {
     .name = "local",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE | EXTENDS,
+    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | IS_NEAR | EXTENDS,
     .open = local_open,
     .close = local_close,
     .begin = local_begin,
     .write = local_write,
     .finish = local_finish,
-    .cancel = local_cancel,
+    .drop = local_drop,
+    .change = local_change,
     .flush = local_flush,
-    .is_sound = local_is_sound,
     .lookup = local_lookup,
     .read = local_read,
     .list = local_list,

@@ -6,7 +6,6 @@
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
-#include "backends/touched.h"
 #include "base/mtime.h"
 
 #include <errno.h>
@@ -77,7 +76,7 @@ make_at(struct backend *self, int dir, const struct change *change, struct repor
 }
 
 static enum outcome
-make_directory(struct backend *self, struct change *change, struct report *report)
+make_directory(struct backend *self, const struct change *change, struct report *report)
 {
     if (change->path[1] == '\0')
         return change->clear ? local_empty(self, self->root, "/", report) : DONE;
@@ -106,7 +105,7 @@ remove_at(struct backend *self, int dir, const char *path, struct report *report
 }
 
 static enum outcome
-remove_path(struct backend *self, struct change *change, struct report *report)
+remove_path(struct backend *self, const struct change *change, struct report *report)
 {
     struct parent *parent;
     enum outcome outcome = parent_open(self, change->path, false, &parent, report);
@@ -191,7 +190,7 @@ set_mode(struct backend *self, int dir, int fd, const struct change *change, str
 }
 
 static enum outcome
-change_mode(struct backend *self, struct change *change, struct report *report)
+change_mode(struct backend *self, const struct change *change, struct report *report)
 {
     struct parent *parent;
     enum outcome outcome = parent_open(self, change->path, false, &parent, report);
@@ -215,23 +214,23 @@ change_mode(struct backend *self, struct change *change, struct report *report)
 
 /* If several names lead to one file, a change must not affect a file with another name. */
 static enum outcome
-check_names(struct backend *self, const struct change *change, bool *is_absent,
+check_names(struct backend *self, const struct change *change, bool *is_needless,
     struct report *report)
 {
     const bool is_removal = change->kind == REMOVE || change->kind == REMOVE_TREE;
 
-    *is_absent = false;
+    *is_needless = false;
     if (change->kind == PUT || change->kind == MKDIR)
         return names_allow(self, change->path, NULL, report);
-    *is_absent = names_differ(self, change->path, NULL);
-    if (*is_absent && !is_removal)
+    *is_needless = names_differ(self, change->path, NULL);
+    if (*is_needless && !is_removal)
         return local_failed(self, ENOENT, change_name(change->kind), change->path, report);
     if (!change->to)
         return DONE;
     return names_allow(self, change->to, change->kind == RENAME ? change->path : NULL, report);
 }
 
-static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct change *,
+static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, const struct change *,
     struct report *) = {
     [MKDIR] = make_directory,
     [REMOVE] = remove_path,
@@ -241,34 +240,37 @@ static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct chan
     [CHMOD] = change_mode,
 };
 
-void
-local_begin(struct backend *self, struct change *change)
+enum outcome
+local_prepare(struct backend *self, const struct change *change, bool *is_needless,
+    struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = change_check(self->name, change, &report);
-    bool is_absent = false;
+    enum outcome outcome = change_check(self->name, change, report);
 
-    if (outcome != DONE) {
-        change->ended(change, outcome, &report);
-        return;
-    }
-    outcome = check_names(self, change, &is_absent, &report);
     if (outcome == DONE)
-        self->is_dirty = true; /* even if the change fails */
-    if (outcome == DONE && !is_absent)
-        outcome = versions_keep(self, change, false, &report);
-    if (outcome == DONE && change->kind == PUT) {
-        put_begin(self, change);
-        return;
-    }
-    if (outcome == DONE && !is_absent)
-        outcome = changes[change->kind](self, change, &report);
-    if (outcome == DONE && !is_absent)
-        outcome = attributes_follow(self, change, &report);
-    if (change->kind == REMOVE)
+        outcome = check_names(self, change, is_needless, report);
+    if (outcome != DONE)
+        return outcome;
+    self->is_dirty = true; /* even if the change fails */
+    self->root_changes += change->kind == MKDIR || change->kind == RENAME;
+    return *is_needless ? DONE : versions_keep(self, change, false, report);
+}
+
+enum outcome
+local_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
+{
+    bool is_needless = false;
+    enum outcome outcome = local_prepare(self, change, &is_needless, report);
+
+    if (outcome == DONE && !is_needless)
+        outcome = changes[change->kind](self, change, report);
+    if (outcome == DONE && !is_needless)
+        outcome = attributes_follow(self, change, report);
+    if (change->kind == REMOVE && outcome == DONE)
         names_forget(self, change->path);
     else if (change->kind != CHMOD && change->kind != MKDIR)
         names_forget(self, NULL);
-    touched_note(change);
-    change->ended(change, outcome, &report);
+    if (outcome == DONE && change->kind == LINK && change->is_durable)
+        outcome = local_sync_file(self, fiber, change->to, report);
+    return outcome;
 }

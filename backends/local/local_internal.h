@@ -4,7 +4,8 @@
 /*
  * local_internal - declarations shared by the files of the local backend.
  *
- *     local.c            open, close, flush, space, and the table
+ *     local.c            open, close, space, and the table
+ *     local_sync.c        flush, and durable changes
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, place
  *     local_put.c        PUT
@@ -14,7 +15,7 @@
  *     local_tree.c       removes a file or a tree
  *     local_aside.c      moves a tree aside in one step before deletion
  *     local_read.c       lookup, read
- *     local_list.c       list, from a snapshot of the names
+ *     local_list.c       list
  *     local_attributes.c the attributes of files
  *     local_keeps.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
@@ -53,8 +54,7 @@ struct parent {
 /* No file was created here yet, so the effect of umask and ACLs is unknown. */
 #define MODE_UNKNOWN ((mode_t) -1)
 
-struct snapshot; /* the sorted names of the directory listed last */
-struct names;    /* cache of names known to exist */
+struct known_names; /* cache of names known to exist */
 
 #define KEEPS_NAME INTERNAL_PREFIX "-keeps"
 
@@ -78,14 +78,14 @@ struct backend {
     char *place;
     int root;
     dev_t device;
-    bool is_careless, is_primary;
+    bool skips_syncs, is_primary;
     bool keeps_flushed;
     bool has_unnamed;             /* see local_temporary.c */
     bool has_attribute_files;     /* see local_attributes.c */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
     uint64_t damaged_version;     /* of the last damaged file in the log */
     struct keeps keeps;
-    struct names *names; /* or NULL */
+    struct known_names *names; /* or NULL */
 
     struct parent *top;                  /* the root */
     struct parent *parents[PARENTS_MAX]; /* most recently used first */
@@ -94,12 +94,14 @@ struct backend {
     bool is_dirty; /* the place may have changed since the last successful flush */
     bool is_lost;  /* a flush failed: the handle is no longer trusted */
     struct report loss;
+    struct pool *pool;                  /* or NULL */
+    struct waiter *flushes;             /* a lock */
+    _Atomic int sync_error;             /* errno of a failed sync, from any thread */
+    uint64_t root_changes, root_synced; /* count possible new directories in the root */
 
     uint64_t swept_ns, aside_ns; /* wall clock: older asides are swept; of the last aside name */
     bool has_leftovers;          /* a tree was set aside and not deleted */
     bool has_lent;               /* some parent has is_lent set */
-
-    struct snapshot *snapshot;
 
     uint64_t keep_days;
     bool keeps_versions; /* this handle writes records and removes expired days */
@@ -210,16 +212,24 @@ enum outcome local_removal_failed(struct backend *, const char *path, struct rep
 /* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);
 
-void put_begin(struct backend *, struct change *);
-void local_write(struct backend *, struct change *, const void *bytes, size_t length);
-void local_finish(struct backend *, struct change *);
-void local_cancel(struct backend *, struct change *);
+enum outcome local_flush(struct backend *, struct fiber *, struct report *);
+/* Make the file at the path durable, with its name. */
+enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
+
+/* The first step of every change. `is_needless`: a removal has no work. */
+enum outcome local_prepare(struct backend *, const struct change *, bool *is_needless,
+    struct report *);
+
+enum outcome local_begin(struct backend *, struct upload *, struct report *);
+enum outcome local_write(struct backend *, struct upload *, struct view, struct report *);
+enum outcome local_finish(struct backend *, struct upload *, struct report *);
+void local_drop(struct backend *, struct draft *);
 enum outcome local_patch(struct backend *, const char *path, uint64_t version, const void *bytes,
     size_t length, struct report *);
 
-void local_begin(struct backend *, struct change *);
-enum outcome local_rename(struct backend *, struct change *, struct report *);
-enum outcome local_link(struct backend *, struct change *, struct report *);
+enum outcome local_change(struct backend *, struct fiber *, const struct change *, struct report *);
+enum outcome local_rename(struct backend *, const struct change *, struct report *);
+enum outcome local_link(struct backend *, const struct change *, struct report *);
 
 /* Both return 0, or -1 with errno. `into` may be NULL. */
 int attributes_read(int fd, struct attributes *into);
@@ -245,10 +255,14 @@ enum outcome local_extend(struct backend *, int dir, const char *name, const str
 int local_stat(int fd, const char *name, struct stat *);
 
 struct entry entry_of(const struct backend *, const struct stat *);
-void local_lookup(struct backend *, struct lookup *);
-void local_read(struct backend *, struct reading *);
-void local_list(struct backend *, struct listing *);
-void list_forget(struct snapshot **);
+enum outcome local_lookup(struct backend *, struct fiber *, struct lookup *, struct report *);
+enum outcome local_read(struct backend *, struct fiber *, struct reading *, struct report *);
+enum outcome local_list(struct backend *, struct fiber *, const struct listing *, struct names *,
+    struct report *);
+
+/* Keep the names after names->last for the next pages. In `all`, each name ends with a NUL. */
+void rest_fill(struct names *, const struct bytes *all);
+bool rest_next(struct names *, size_t limit, const char **name); /* false: the page is complete */
 
 /* The last part of a legal path. */
 static inline const char *

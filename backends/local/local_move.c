@@ -116,7 +116,7 @@ rename_to(struct backend *self, int from_dir, const struct stat *source,
 }
 
 enum outcome
-local_rename(struct backend *self, struct change *change, struct report *report)
+local_rename(struct backend *self, const struct change *change, struct report *report)
 {
     struct parent *from;
     struct stat source;
@@ -175,7 +175,7 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
 }
 
 enum outcome
-local_link(struct backend *self, struct change *change, struct report *report)
+local_link(struct backend *self, const struct change *change, struct report *report)
 {
     struct parent *from;
     struct stat source;

@@ -23,7 +23,7 @@
 
 enum { KNOWN_MAX = 1 << 16, KNOWN_MS = 1000 };
 
-struct names {
+struct known_names {
     uint64_t since_ns;
     uint64_t known[KNOWN_MAX]; /* hashes of whole paths, indexed by hash */
 };
@@ -35,7 +35,7 @@ hash_of(struct view directory, struct view name)
 }
 
 static void
-remember(struct names *names, uint64_t hash)
+remember(struct known_names *names, uint64_t hash)
 {
     names->known[hash % KNOWN_MAX] = hash;
 }
@@ -56,7 +56,7 @@ names_forget(struct backend *self, const char *path)
     self->names->known[hash % KNOWN_MAX] = 0;
 }
 
-static struct names *
+static struct known_names *
 names_of(struct backend *self)
 {
     if (!self->names)
@@ -70,7 +70,7 @@ names_of(struct backend *self)
 
 /* True if the directory has exactly this name. Else `other` is the colliding name, or "". */
 static bool
-is_listed(struct names *names, int dir, struct view directory, const char *wanted,
+is_listed(struct known_names *names, int dir, struct view directory, const char *wanted,
     char other[NAME_BYTES_MAX + 1])
 {
     void *stream = NULL;
@@ -94,7 +94,7 @@ static bool
 is_taken(struct backend *self, int dir, struct view directory, const char *name,
     char other[NAME_BYTES_MAX + 1])
 {
-    struct names *names = names_of(self);
+    struct known_names *names = names_of(self);
     const uint64_t hash = hash_of(directory, view_of(name));
     struct stat found;
 

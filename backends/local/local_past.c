@@ -194,70 +194,44 @@ past_record(struct backend *self, const char *path, char **record)
 
 /* ---- a directory ----------------------------------------------------------------------------- */
 
-/* The next names of the present directory, and of the same directory in each day. */
-struct candidates {
-    struct listing listing; /* must be first */
-    char **names;
-    size_t count;
-    bool has_more;
-    enum outcome outcome;
-    struct report *report;
-};
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    struct candidates *all = (struct candidates *) listing;
-
-    (void) entry;
-    all->names = memory_resize(all->names, (all->count + 1) * sizeof *all->names);
-    all->names[all->count++] = memory_copy(name, strlen(name));
-}
-
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    struct candidates *all = (struct candidates *) listing;
-
-    all->has_more |= listing->has_more;
-    if (outcome == DONE || cause_is_absent(report->cause))
-        return;
-    all->outcome = outcome;
-    *all->report = *report;
-}
-
 static int
-by_name(const void *one, const void *other)
+add_names(const struct past *past, const char *path, struct bytes *all)
 {
-    return strcmp(*(char *const *) one, *(char *const *) other);
+    struct bytes some;
+    const int result = directory_names(past->place, path, &some);
+
+    if (some.length > 0)
+        bytes_add(all, bytes_view(&some));
+    bytes_free(&some);
+    return result;
 }
 
-static void
-gather(const struct past *past, const char *path, struct candidates *all)
+/* The names of the present directory, and of the same directory in each day. */
+static enum outcome
+gather(const struct past *past, const char *path, struct names *names)
 {
+    struct bytes all = { NULL, 0, 0 };
     struct days days;
+    int result = days_read(past->place, &days) == 0 ? add_names(past, path, &all) : -1;
+    enum outcome outcome;
 
-    all->listing.path = path;
-    local_list(past->place, &all->listing);
-    if (days_read(past->place, &days) != 0)
-        all->outcome = past_failed(past, errno, path);
-    for (size_t i = 0; i < days.count && all->outcome == DONE; i++) {
+    for (size_t i = 0; i < days.count && result == 0; i++) {
         char *directory = memory_print("%s%s", days.at[i].path, path[1] ? path : "");
 
-        all->listing.path = directory;
         if (days.at[i].date >= past->at_ns / NS_PER_DAY)
-            local_list(past->place, &all->listing);
+            result = add_names(past, directory, &all);
         free(directory);
     }
+    outcome = result == 0 ? DONE : past_failed(past, errno, path);
+    rest_fill(names, &all);
+    bytes_free(&all);
     free(days.at);
-    if (all->count > 0)
-        qsort(all->names, all->count, sizeof *all->names, by_name);
+    return outcome;
 }
 
 static enum outcome
-emit_name(const struct past *past, struct listing *listing, const char *name, bool *has_told)
+emit_name(const struct past *past, const char *directory, const char *name, struct names *names)
 {
-    const char *directory = past_plain(view_of(listing->path)).at;
     char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
     enum outcome outcome = DONE;
     struct stat found;
@@ -270,8 +244,7 @@ emit_name(const struct past *past, struct listing *listing, const char *name, bo
     } else if (fd >= 0) {
         const struct entry entry = entry_of(past->place, &found);
 
-        listing->found(listing, name, &entry);
-        *has_told = true;
+        names_add(names, name, &entry);
     }
     if (fd >= 0)
         disk->close(fd);
@@ -279,47 +252,17 @@ emit_name(const struct past *past, struct listing *listing, const char *name, bo
     return outcome != DONE && past->report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
-/* Each source gives `limit` names, so only the first `limit` different names have no gap. */
-static enum outcome
-list_some(const struct past *past, struct listing *listing, char **after, bool *has_told)
-{
-    struct candidates all = {
-        .listing = { .after = *after,
-            .limit = listing->limit,
-            .found = on_found,
-            .ended = on_listed },
-        .report = past->report,
-    };
-    size_t i = 0, taken = 0;
-
-    gather(past, past_plain(view_of(listing->path)).at, &all);
-    for (; i < all.count && all.outcome == DONE; i++) {
-        if (strcmp(all.names[i], *after) == 0)
-            continue;
-        if (taken++ == listing->limit)
-            break;
-        free(*after);
-        *after = memory_copy(all.names[i], strlen(all.names[i]));
-        all.outcome = emit_name(past, listing, *after, has_told);
-    }
-    listing->has_more = all.has_more || i < all.count;
-    for (i = 0; i < all.count; i++)
-        free(all.names[i]);
-    free(all.names);
-    return all.outcome;
-}
-
 enum outcome
-past_list(struct backend *self, struct listing *listing, struct report *report)
+past_list(struct backend *self, const struct listing *listing, struct names *names,
+    struct report *report)
 {
     const struct past past = { self, past_time(view_of(listing->path)), report };
-    char *after = memory_copy(listing->after, strlen(listing->after));
+    const char *directory = past_plain(view_of(listing->path)).at, *name;
     enum outcome outcome = check_time(&past);
-    bool has_told = false;
 
-    listing->has_more = outcome == DONE;
-    while (outcome == DONE && listing->has_more && !has_told)
-        outcome = list_some(&past, listing, &after, &has_told);
-    free(after);
+    if (outcome == DONE && names->rest.length == 0)
+        outcome = gather(&past, directory, names);
+    while (outcome == DONE && rest_next(names, listing->limit, &name))
+        outcome = emit_name(&past, directory, name, names);
     return outcome;
 }

@@ -10,7 +10,6 @@
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
-#include "backends/touched.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -30,40 +29,10 @@ enum {
     AHEAD_BYTES = 32 << 20,  /* that may be on the way to the disk */
 };
 
-struct upload {
-    struct temporary temporary;
-    uint64_t written;
+struct draft {
+    struct temporary temporary; /* without a parent: placed or dropped */
     struct summing summing;
 };
-
-static void
-upload_free(struct change *change)
-{
-    struct upload *upload = change->of_backend;
-
-    summing_fini(&upload->summing);
-    free(upload);
-    change->of_backend = NULL;
-}
-
-static void
-end(struct backend *self, struct change *change, enum outcome outcome, const struct report *report)
-{
-    self->is_dirty = true;
-    upload_free(change);
-    touched_note(change);
-    change->ended(change, outcome, report);
-}
-
-static void
-abandon(struct backend *self, struct change *change, enum outcome outcome,
-    const struct report *report)
-{
-    struct upload *upload = change->of_backend;
-
-    temporary_drop(&upload->temporary);
-    end(self, change, outcome, report);
-}
 
 static int
 set_time(const struct upload *upload, const struct change *change)
@@ -74,48 +43,37 @@ set_time(const struct upload *upload, const struct change *change)
         return 0;
     if (mtime_ns == 0)
         mtime_ns = clock_wall_ns();
-    return local_set_time(upload->temporary.fd, mtime_timespec(mtime_ns));
+    return local_set_time(upload->draft->temporary.fd, mtime_timespec(mtime_ns));
 }
 
-static void
-complete(struct backend *self, struct change *change)
+static enum outcome
+complete(struct backend *self, const struct upload *upload, struct report *report)
 {
-    struct upload *upload = change->of_backend;
-    struct report report = { .cause = CAUSE_NONE };
+    const struct change *change = &upload->change;
+    struct temporary *temporary = &upload->draft->temporary;
     const bool has_attributes = change->attributes.length > 0;
-    enum outcome outcome = names_allow(self, change->path, NULL, &report); /* check again */
+    enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
-    if (outcome == DONE && change->whole > 0)
-        outcome = local_extend(self, upload->temporary.parent->fd, upload->temporary.name, change,
-            &report);
-    if (outcome != DONE || change->whole > 0) {
-        abandon(self, change, outcome, &report);
-        return;
-    }
-    summing_fini(&upload->summing);
-    if ((has_attributes && attributes_write(self, upload->temporary.fd, change->attributes) != 0) ||
+    if (outcome != DONE)
+        return outcome;
+    if (change->whole > 0)
+        return local_extend(self, temporary->parent->fd, temporary->name, change, report);
+    summing_fini(&upload->draft->summing);
+    if ((has_attributes && attributes_write(self, temporary->fd, change->attributes) != 0) ||
         set_time(upload, change) != 0 ||
-        sums_store(&upload->summing.sums, upload->temporary.fd) != 0 ||
-        (!upload->temporary.is_unnamed &&
-            temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
-                name_of(change->path), has_attributes) != 0)) {
-        outcome = local_failed(self, errno, "finish", change->path, &report);
-        abandon(self, change, outcome, &report);
-        return;
-    }
-    outcome = versions_keep(self, change, true, &report);
+        sums_store(&upload->draft->summing.sums, temporary->fd) != 0 ||
+        (!temporary->is_unnamed &&
+            temporary_settle(self, temporary->fd, temporary->parent->fd, name_of(change->path),
+                has_attributes) != 0))
+        return local_failed(self, errno, "finish", change->path, report);
+    outcome = versions_keep(self, change, true, report);
     if (outcome == DONE)
-        outcome = attributes_forget(self, change->path, &report);
-    if (outcome != DONE) {
-        abandon(self, change, outcome, &report);
-        return;
-    }
-    outcome = upload->temporary.is_unnamed
-        ? temporary_name(self, &upload->temporary, change, &report)
-        : temporary_place(self, &upload->temporary, change->path, &report);
-    if (outcome == DONE)
-        outcome = attributes_save(self, change, &report);
-    end(self, change, outcome, &report);
+        outcome = attributes_forget(self, change->path, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = temporary->is_unnamed ? temporary_name(self, temporary, change, report)
+                                    : temporary_place(self, temporary, change->path, report);
+    return outcome == DONE ? attributes_save(self, change, report) : outcome;
 }
 
 /* Reserve space for a large file: the space is contiguous, and a full disk is noticed early. */
@@ -143,32 +101,26 @@ needs_sums(const struct backend *self, const struct change *change)
         (!path_is_internal(path) || path_is_under(path, view_of(STAGE_DIRECTORY)));
 }
 
-void
-put_begin(struct backend *self, struct change *change)
+enum outcome
+local_begin(struct backend *self, struct upload *upload, struct report *report)
 {
-    struct upload *upload = memory_new(sizeof *upload);
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome;
+    const struct change *change = &upload->change;
+    enum outcome outcome = local_prepare(self, change, &(bool){ false }, report);
+    struct draft *draft;
 
-    change->of_backend = upload;
+    if (outcome != DONE)
+        return outcome;
+    draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
-        summing_init(&upload->summing);
+        summing_init(&draft->summing);
     /* A tail is opened by its name, and a copy must be able to read the attributes. */
-    upload->temporary.is_unnamed = self->has_unnamed && change->size <= UNNAMED_MAX &&
+    draft->temporary.is_unnamed = self->has_unnamed && change->size <= UNNAMED_MAX &&
         change->whole == 0 && (change->mode & S_IRUSR);
-    outcome = temporary_create(self, &upload->temporary, change->path, change->seq, change->mode,
-        &report);
-    if (outcome != DONE) {
-        end(self, change, outcome, &report);
-        return;
-    }
-    if (preallocate(upload->temporary.fd, change->size) != 0) {
-        outcome = local_failed(self, errno, "make room for", change->path, &report);
-        abandon(self, change, outcome, &report);
-        return;
-    }
-    if (change->size == 0)
-        complete(self, change);
+    outcome =
+        temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
+    if (outcome == DONE && preallocate(draft->temporary.fd, change->size) != 0)
+        return local_failed(self, errno, "make room for", change->path, report);
+    return outcome;
 }
 
 /*
@@ -180,64 +132,49 @@ static int
 write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
 {
     const off_t begin = (off_t) (upload->written / STEP_BYTES * STEP_BYTES);
-    const int fd = upload->temporary.fd;
+    const int fd = upload->draft->temporary.fd;
     const enum writeout last = self->is_primary ? WRITEOUT_WAIT : WRITEOUT_DROP;
     off_t full;
 
     if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
         return -1;
-    summing_add(&upload->summing, bytes, length);
-    upload->written += length;
-    full = (off_t) (upload->written / STEP_BYTES * STEP_BYTES) - begin;
-    if (full == 0 || self->is_careless)
+    summing_add(&upload->draft->summing, bytes, length);
+    full = (off_t) ((upload->written + length) / STEP_BYTES * STEP_BYTES) - begin;
+    if (full == 0 || self->skips_syncs)
         return 0;
     if (disk->writeout(fd, begin, full, WRITEOUT_START) != 0)
         return -1;
     return begin < AHEAD_BYTES ? 0 : disk->writeout(fd, begin - AHEAD_BYTES, full, last);
 }
 
-void
-local_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+enum outcome
+local_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
-    struct upload *upload = change->of_backend;
-    struct report report = { .cause = CAUSE_NONE };
-    bool is_last;
-
-    if (length > change->size - upload->written) {
-        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "%s: more bytes came for %s than were announced", self->name,
-            path_excerpt(change->path).text);
-        abandon(self, change, REFUSED, &report);
-        return;
-    }
-    if (write_on(self, upload, bytes, length) != 0) {
-        const enum outcome outcome = local_failed(self, errno, "write", change->path, &report);
-
-        abandon(self, change, outcome, &report);
-        return;
-    }
     self->is_dirty = true;
-    is_last = upload->written == change->size;
-    if (change->consumed)
-        change->consumed(change, length); /* may call finish */
-    if (is_last)
-        complete(self, change);
+    if (write_on(self, upload, bytes.at, bytes.length) != 0)
+        return local_failed(self, errno, "write", upload->change.path, report);
+    return DONE;
+}
+
+enum outcome
+local_finish(struct backend *self, struct upload *upload, struct report *report)
+{
+    const enum outcome outcome = complete(self, upload, report);
+
+    self->is_dirty = true;
+    if (outcome != DONE || !upload->change.is_durable)
+        return outcome;
+    return local_sync_file(self, upload->place.fiber, upload->change.path, report);
 }
 
 void
-local_finish(struct backend *self, struct change *change)
+local_drop(struct backend *self, struct draft *draft)
 {
-    complete(self, change);
-}
-
-void
-local_cancel(struct backend *self, struct change *change)
-{
-    struct upload *upload = change->of_backend;
-
     (void) self;
-    temporary_drop(&upload->temporary);
-    upload_free(change);
+    if (draft->temporary.parent)
+        temporary_drop(&draft->temporary);
+    summing_fini(&draft->summing);
+    free(draft);
 }
 
 /* A power cut must not leave the new bytes with the old checksums. */

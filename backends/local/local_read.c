@@ -78,8 +78,9 @@ open_path(struct backend *self, const char *act, const char *path, int flags, in
     return *fd < 0 ? open_failed(self, act, path, report) : DONE;
 }
 
-static enum outcome
-look_up(struct backend *self, struct lookup *lookup, struct report *report)
+enum outcome
+local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
+    struct report *report)
 {
     struct attributes *attributes = lookup->attributes;
     struct stat found;
@@ -87,6 +88,7 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
     enum outcome outcome =
         open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_LOOK, &fd, report);
 
+    (void) fiber;
     if (outcome != DONE && attributes && report->cause == CAUSE_PERMISSION_DENIED) {
         attributes = NULL; /* only a readable file shows its attributes */
         outcome = open_path(self, "look at", lookup->path, TO_LOOK, &fd, report);
@@ -104,15 +106,6 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
         return no_file(self, lookup->path, report);
     lookup->entry = entry_of(self, &found);
     return DONE;
-}
-
-void
-local_lookup(struct backend *self, struct lookup *lookup)
-{
-    struct report report = { .cause = CAUSE_NONE };
-    const enum outcome outcome = look_up(self, lookup, &report);
-
-    lookup->ended(lookup, outcome, &report);
 }
 
 static enum outcome
@@ -143,7 +136,7 @@ static enum outcome
 read_content(struct backend *self, int fd, const struct stat *found, struct reading *reading,
     struct report *report)
 {
-    const struct sums_source source = { fd, disk_read_all, reading->is_hasty };
+    const struct sums_source source = { fd, disk_read_all, reading->is_bounded };
     const uint64_t size = reading->entry.size;
     uint64_t length = reading->length;
     struct sums sums = { .shift = 0 };
@@ -161,7 +154,7 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
     got = sums_read(&sums, &source, reading->into, (size_t) length, reading->offset);
     if (got < 0 && sums.shift > 0 && errno == EBADMSG)
         return differs(self, fd, reading, report);
-    if (got < 0 && reading->is_hasty && errno == EAGAIN)
+    if (got < 0 && reading->is_bounded && errno == EAGAIN)
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: the check of %s takes long",
             self->name, path_excerpt(reading->path).text);
     if (got < 0)
@@ -189,27 +182,19 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     return read_content(self, fd, &found, reading, report);
 }
 
-static enum outcome
-read_path(struct backend *self, struct reading *reading, struct report *report)
+enum outcome
+local_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
+    enum outcome outcome;
     int fd = -1;
-    enum outcome outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);
 
+    (void) fiber;
+    days_tend(self); /* an idle backup only reads its marker, once a minute */
+    outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);
     if (outcome != DONE)
         return outcome;
     outcome = read_open(self, fd, reading, report);
     disk->close(fd);
     return outcome;
-}
-
-void
-local_read(struct backend *self, struct reading *reading)
-{
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome;
-
-    days_tend(self); /* an idle store only reads its marker, once a minute */
-    reading->got = 0;
-    outcome = read_path(self, reading, &report);
-    reading->ended(reading, outcome, &report);
 }

@@ -117,11 +117,11 @@ static bool
 is_record_of(const struct backend *self, const char *record, const char *path,
     const struct stat *file)
 {
-    const bool is_absent = strstr(name_of(record), ABSENT);
+    const bool is_absence = strstr(name_of(record), ABSENT);
     struct stat kept;
 
-    if (is_absent || !file)
-        return is_absent && !file;
+    if (is_absence || !file)
+        return is_absence && !file;
     return stat_path(self, record, &kept) == 0 && kept.st_size == file->st_size &&
         kept.st_mtim.tv_sec == file->st_mtim.tv_sec &&
         kept.st_mtim.tv_nsec == file->st_mtim.tv_nsec &&

@@ -71,6 +71,6 @@ enum outcome versions_keep(struct backend *, const struct change *, bool is_plac
 enum outcome past_open(struct backend *, const char *path, int flags, int *fd, struct report *);
 /* The record for a path of the past, or NULL; the caller frees it. Returns 0, or -1 with errno. */
 int past_record(struct backend *, const char *path, char **record);
-enum outcome past_list(struct backend *, struct listing *, struct report *);
+enum outcome past_list(struct backend *, const struct listing *, struct names *, struct report *);
 
 #endif

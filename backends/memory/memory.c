@@ -64,27 +64,23 @@ entry_of(const struct node *node)
     };
 }
 
-static void
-memory_lookup(struct backend *self, struct lookup *lookup)
+static enum outcome
+memory_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
+    struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = path_check(self->name, lookup->path, &report);
+    struct node *at;
 
-    if (outcome == DONE) {
-        struct node *at;
-
-        pthread_mutex_lock(&self->store->lock);
-        at = store_find(self->store, lookup->path);
-        if (at) {
-            lookup->entry = entry_of(at);
-            attributes_fill(lookup->attributes,
-                (struct view){ at->attributes, at->attribute_bytes });
-        }
-        pthread_mutex_unlock(&self->store->lock);
-        if (!at)
-            outcome = memory_not_found(self, lookup->path, &report);
+    (void) fiber;
+    if (path_check(self->name, lookup->path, report) != DONE)
+        return REFUSED;
+    pthread_mutex_lock(&self->store->lock);
+    at = store_find(self->store, lookup->path);
+    if (at) {
+        lookup->entry = entry_of(at);
+        attributes_fill(lookup->attributes, (struct view){ at->attributes, at->attribute_bytes });
     }
-    lookup->ended(lookup, outcome, &report);
+    pthread_mutex_unlock(&self->store->lock);
+    return at ? DONE : memory_not_found(self, lookup->path, report);
 }
 
 static enum outcome
@@ -113,50 +109,37 @@ read_file(struct backend *self, struct reading *reading, struct report *report)
     return DONE;
 }
 
-static void
-memory_read(struct backend *self, struct reading *reading)
+static enum outcome
+memory_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = path_check(self->name, reading->path, &report);
+    enum outcome outcome = path_check(self->name, reading->path, report);
 
-    reading->got = 0;
-    if (outcome == DONE) {
-        pthread_mutex_lock(&self->store->lock);
-        outcome = read_file(self, reading, &report);
-        pthread_mutex_unlock(&self->store->lock);
-    }
-    reading->ended(reading, outcome, &report);
+    (void) fiber;
+    if (outcome != DONE)
+        return outcome;
+    pthread_mutex_lock(&self->store->lock);
+    outcome = read_file(self, reading, report);
+    pthread_mutex_unlock(&self->store->lock);
+    return outcome;
 }
 
-/* Names and entries, copied so that `found` is called without the lock. */
-struct page {
-    struct line {
-        char *name;
-        struct entry entry;
-    } * lines;
-    size_t count, room;
-};
-
 static void
-copy_page(const struct node *directory, struct listing *listing, struct page *page)
+copy_page(const struct node *directory, size_t limit, struct names *names)
 {
-    struct node *at = node_after(directory, listing->after);
+    struct node *at = node_after(directory, names->last);
 
-    for (; at && page->count < listing->limit; at = at->next[0]) {
-        if (name_is_temporary(at->name))
-            continue;
-        if (page->count == page->room) {
-            page->room = page->room ? 2 * page->room : 64;
-            page->lines = memory_resize(page->lines, page->room * sizeof *page->lines);
-        }
-        page->lines[page->count++] =
-            (struct line){ memory_copy(at->name, strlen(at->name)), entry_of(at) };
+    for (; at && names->count < limit; at = at->next[0]) {
+        const struct entry entry = entry_of(at);
+
+        if (!name_is_temporary(at->name))
+            names_add(names, at->name, &entry);
     }
-    listing->has_more = at;
+    names->has_more = at;
 }
 
 static enum outcome
-list_directory(struct backend *self, struct listing *listing, struct page *page,
+list_directory(struct backend *self, const struct listing *listing, struct names *names,
     struct report *report)
 {
     struct node *directory = store_find(self->store, listing->path);
@@ -166,61 +149,30 @@ list_directory(struct backend *self, struct listing *listing, struct page *page,
     if (!directory->is_directory)
         return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is not a directory",
             self->name, path_excerpt(listing->path).text);
-    copy_page(directory, listing, page);
+    copy_page(directory, listing->limit, names);
     return DONE;
 }
 
-static void
-memory_list(struct backend *self, struct listing *listing)
+static enum outcome
+memory_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = path_check(self->name, listing->path, &report);
-    struct page page = { .count = 0 };
+    enum outcome outcome = path_check(self->name, listing->path, report);
 
-    listing->has_more = false;
-    if (outcome == DONE) {
-        pthread_mutex_lock(&self->store->lock);
-        outcome = list_directory(self, listing, &page, &report);
-        pthread_mutex_unlock(&self->store->lock);
-    }
-    for (size_t i = 0; i < page.count; i++) {
-        listing->found(listing, page.lines[i].name, &page.lines[i].entry);
-        free(page.lines[i].name);
-    }
-    free(page.lines);
-    listing->ended(listing, outcome, &report);
+    (void) fiber;
+    if (outcome != DONE)
+        return outcome;
+    pthread_mutex_lock(&self->store->lock);
+    outcome = list_directory(self, listing, names, report);
+    pthread_mutex_unlock(&self->store->lock);
+    return outcome;
 }
 
 /* ---- PUT ------------------------------------------------------------------------------------- */
 
-struct upload {
+struct draft {
     struct content *content;
 };
-
-static void
-end(struct change *change, enum outcome outcome, const struct report *report)
-{
-    free(change->of_backend);
-    change->of_backend = NULL;
-    change->ended(change, outcome, report);
-}
-
-static void
-complete(struct backend *self, struct change *change)
-{
-    const struct report report = { .cause = CAUSE_NONE };
-    struct upload *upload = change->of_backend;
-    struct node *file;
-
-    pthread_mutex_lock(&self->store->lock);
-    file = store_set_file(self->store, change->path, upload->content);
-    file->mode = change->mode & 0777;
-    node_set_attributes(file, change->attributes);
-    if (change->mtime_ns)
-        file->mtime_ns = change->mtime_ns;
-    pthread_mutex_unlock(&self->store->lock);
-    end(change, DONE, &report);
-}
 
 static enum outcome
 too_large(struct backend *self, const char *path, uint64_t size, struct report *report)
@@ -237,56 +189,37 @@ can_hold(const struct store *store, uint64_t size)
         (store->max_bytes >= CONTENT_OVERHEAD && size <= store->max_bytes - CONTENT_OVERHEAD);
 }
 
-static void
-memory_put_begin(struct backend *self, struct change *change)
+static enum outcome
+memory_begin(struct backend *self, struct upload *upload, struct report *report)
 {
+    const struct change *change = &upload->change;
     const uint64_t size = change->size == SIZE_UNKNOWN ? 0 : change->size;
-    struct upload *upload = memory_new(sizeof *upload);
-    struct report report;
 
-    change->of_backend = upload;
-    if (!can_hold(self->store, size)) {
-        too_large(self, change->path, size, &report);
-        end(change, REFUSED, &report);
-        return;
-    }
+    if (change_check(self->name, change, report) != DONE)
+        return REFUSED;
+    if (!can_hold(self->store, size))
+        return too_large(self, change->path, size, report);
+    upload->draft = memory_new(sizeof *upload->draft);
     pthread_mutex_lock(&self->store->lock);
-    upload->content = content_new(self->store);
+    upload->draft->content = content_new(self->store);
     pthread_mutex_unlock(&self->store->lock);
-    if (change->size == 0)
-        complete(self, change);
-}
-
-static void
-memory_cancel(struct backend *self, struct change *change)
-{
-    struct upload *upload = change->of_backend;
-
-    pthread_mutex_lock(&self->store->lock);
-    content_release(self->store, &upload->content);
-    pthread_mutex_unlock(&self->store->lock);
-    free(upload);
-    change->of_backend = NULL;
+    return DONE;
 }
 
 static enum outcome
-store_bytes(struct backend *self, struct change *change, const void *bytes, size_t length,
-    struct report *report)
+memory_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
-    struct content *content = ((struct upload *) change->of_backend)->content;
-    const uint64_t size = content->size;
+    const struct change *change = &upload->change;
+    struct content *content = upload->draft->content;
+    const uint64_t size = content->size, length = bytes.length;
     bool is_kept;
 
-    if (length > change->size - size)
-        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "%s: more bytes came for %s than were announced", self->name,
-            path_excerpt(change->path).text);
     if (!can_hold(self->store, size + length))
         return too_large(self, change->path, size + length, report);
     pthread_mutex_lock(&self->store->lock);
     is_kept = content_grow(self->store, content, length);
-    if (is_kept && length > 0)
-        memcpy(content->bytes + size, bytes, length);
+    if (is_kept)
+        memcpy(content->bytes + size, bytes.at, bytes.length);
     pthread_mutex_unlock(&self->store->lock);
     if (is_kept)
         return DONE;
@@ -295,36 +228,37 @@ store_bytes(struct backend *self, struct change *change, const void *bytes, size
         path_excerpt(change->path).text);
 }
 
-static void
-memory_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+static enum outcome
+memory_finish(struct backend *self, struct upload *upload, struct report *report)
 {
-    struct upload *upload = change->of_backend;
-    struct report report = { .cause = CAUSE_NONE };
-    const enum outcome outcome = store_bytes(self, change, bytes, length, &report);
-    bool is_last;
+    const struct change *change = &upload->change;
+    struct node *file;
 
-    if (outcome != DONE) {
-        memory_cancel(self, change);
-        change->ended(change, outcome, &report);
-        return;
-    }
-    is_last = upload->content->size == change->size;
-    if (change->consumed)
-        change->consumed(change, length); /* may call finish */
-    if (is_last)
-        complete(self, change);
+    (void) report;
+    pthread_mutex_lock(&self->store->lock);
+    file = store_set_file(self->store, change->path, upload->draft->content);
+    upload->draft->content = NULL;
+    file->mode = change->mode & 0777;
+    node_set_attributes(file, change->attributes);
+    if (change->mtime_ns)
+        file->mtime_ns = change->mtime_ns;
+    pthread_mutex_unlock(&self->store->lock);
+    return DONE;
 }
 
 static void
-memory_finish(struct backend *self, struct change *change)
+memory_drop(struct backend *self, struct draft *draft)
 {
-    complete(self, change);
+    pthread_mutex_lock(&self->store->lock);
+    content_release(self->store, &draft->content);
+    pthread_mutex_unlock(&self->store->lock);
+    free(draft);
 }
 
 /* ---- the other changes ----------------------------------------------------------------------- */
 
 static enum outcome
-make_directory(struct backend *self, struct change *change, struct report *report)
+make_directory(struct backend *self, const struct change *change, struct report *report)
 {
     struct store *store = self->store;
     struct node *at = store_find(store, change->path), *parent;
@@ -349,7 +283,7 @@ make_directory(struct backend *self, struct change *change, struct report *repor
 }
 
 static enum outcome
-remove_path(struct backend *self, struct change *change, struct report *report)
+remove_path(struct backend *self, const struct change *change, struct report *report)
 {
     struct node *at = store_find(self->store, change->path);
 
@@ -363,7 +297,7 @@ remove_path(struct backend *self, struct change *change, struct report *report)
 }
 
 static enum outcome
-rename_path(struct backend *self, struct change *change, struct report *report)
+rename_path(struct backend *self, const struct change *change, struct report *report)
 {
     struct store *store = self->store;
     struct node *at = store_find(store, change->path), *occupant, *parent;
@@ -384,7 +318,7 @@ rename_path(struct backend *self, struct change *change, struct report *report)
 }
 
 static enum outcome
-link_path(struct backend *self, struct change *change, struct report *report)
+link_path(struct backend *self, const struct change *change, struct report *report)
 {
     struct store *store = self->store;
     struct node *at = store_find(store, change->path), *file;
@@ -408,7 +342,7 @@ link_path(struct backend *self, struct change *change, struct report *report)
 }
 
 static enum outcome
-change_mode(struct backend *self, struct change *change, struct report *report)
+change_mode(struct backend *self, const struct change *change, struct report *report)
 {
     struct node *at = store_find(self->store, change->path);
 
@@ -423,7 +357,7 @@ change_mode(struct backend *self, struct change *change, struct report *report)
     return DONE;
 }
 
-static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct change *,
+static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, const struct change *,
     struct report *) = {
     [MKDIR] = make_directory,
     [REMOVE] = remove_path,
@@ -433,34 +367,22 @@ static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct chan
     [CHMOD] = change_mode,
 };
 
-static void
-memory_begin(struct backend *self, struct change *change)
+static enum outcome
+memory_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = change_check(self->name, change, &report);
+    enum outcome outcome = change_check(self->name, change, report);
 
-    if (outcome == DONE && change->kind == PUT) {
-        memory_put_begin(self, change);
-        return;
-    }
-    if (outcome == DONE) {
-        pthread_mutex_lock(&self->store->lock);
-        outcome = changes[change->kind](self, change, &report);
-        pthread_mutex_unlock(&self->store->lock);
-    }
-    change->ended(change, outcome, &report);
+    (void) fiber;
+    if (outcome != DONE)
+        return outcome;
+    pthread_mutex_lock(&self->store->lock);
+    outcome = changes[change->kind](self, change, report);
+    pthread_mutex_unlock(&self->store->lock);
+    return outcome;
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */
-
-static void
-memory_flush(struct backend *self, struct flush *flush)
-{
-    const struct report report = { .cause = CAUSE_NONE };
-
-    (void) self;
-    flush->ended(flush, DONE, &report);
-}
 
 static enum outcome
 memory_space(struct backend *self, struct space *space, struct report *report)
@@ -481,14 +403,14 @@ memory_space(struct backend *self, struct space *space, struct report *report)
 
 const struct backend_kind backend_memory = {
     .name = "memory",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | ENDS_AT_ONCE,
+    .traits = RENAMES_WHOLE | KEEPS_MODE | IS_NEAR,
     .open = memory_open,
     .close = memory_close,
     .begin = memory_begin,
     .write = memory_write,
     .finish = memory_finish,
-    .cancel = memory_cancel,
-    .flush = memory_flush,
+    .drop = memory_drop,
+    .change = memory_change,
     .lookup = memory_lookup,
     .read = memory_read,
     .list = memory_list,

@@ -1,7 +1,7 @@
 /*
  * s3 - files as objects of an S3-compatible service, in the layout of OpenViking's buckets.
  *
- * Each request of backend.h runs as a job in a pool thread; s3_internal.h lists the files. An
+ * Each request of backend.h runs as a job (s3_job.h); s3_internal.h lists the files. An
  * acknowledged object is durable, so a flush does no work. The writer's handle assumes that no
  * other process writes to the place.
  */
@@ -11,7 +11,7 @@
 
 #include <assert.h>
 
-enum { FIRST_WINDOW = 16 };
+enum { FIRST_WINDOW = 16, BACKGROUND_MAX = 64 };
 
 static char *
 host_of(const struct bucket *bucket)
@@ -34,11 +34,9 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
 
     assert(args->bucket);
     self->name = memory_copy(args->name, strlen(args->name));
-    if (pool_init(self, report) != DONE) {
-        free(self->name);
-        free(self);
-        return RETRY;
-    }
+    self->own_pool = args->pool ? NULL : pool_new();
+    self->pool = args->pool ? args->pool : self->own_pool;
+    self->background = (struct fibers){ .owner = self, .limit = BACKGROUND_MAX };
     self->bucket = bucket_hold(args->bucket);
     self->host = host_of(self->bucket);
     self->idle = memory_new((size_t) self->bucket->connections * sizeof *self->idle);
@@ -67,17 +65,13 @@ s3_close(struct backend **backend)
     *backend = NULL;
     if (!self)
         return;
-    pool_lock(self);
-    pool_stop(self);
-    while (self->tasks)
-        task_free(self->tasks);
-    pool_fini(self);
-    pool_unlock(self);
+    fibers_cancel(&self->background);
+    assert(!self->jobs);
+    pool_free(&self->own_pool);
     trails_free(self);
     besides_free(self);
     tags_free(self);
     recents_free(self);
-    shelves_free(self);
     folders_free(self);
     identity_free(self);
     path_locks_free(&self->locks);
@@ -90,163 +84,37 @@ s3_close(struct backend **backend)
     free(self);
 }
 
-/* ---- changes -------------------------------------------------------------------------------- */
-
-static void
-s3_begin(struct backend *self, struct change *change)
+static enum outcome
+s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
-    pool_lock(self);
-    task_begin(self, change);
-    pool_unlock(self);
+    struct reading reading = { .path = lookup->path, .attributes = lookup->attributes };
+    struct job job = { 0 };
+    enum outcome outcome;
+
+    job_init(&job, self, waiting_fiber(self, fiber));
+    outcome = object_lookup(&job, &reading);
+    lookup->entry = reading.entry;
+    return job_fini(&job, outcome, report);
 }
-
-static void
-s3_write(struct backend *self, struct change *change, const void *bytes, size_t length)
-{
-    struct task *task;
-
-    pool_lock(self);
-    task = task_of(self, change);
-    if (task && task->put)
-        gather_write(task, bytes, length);
-    pool_unlock(self);
-}
-
-static void
-s3_finish(struct backend *self, struct change *change)
-{
-    struct task *task;
-
-    pool_lock(self);
-    task = task_of(self, change);
-    if (task && task->put)
-        gather_finish(task);
-    pool_unlock(self);
-}
-
-/* Waits until no job uses the caller's memory, but not for the service. */
-static void
-s3_cancel(struct backend *self, struct change *change)
-{
-    struct task *task;
-
-    pool_lock(self);
-    task = task_of(self, change);
-    if (task) {
-        gather_abort(task);
-        task_free(task);
-    }
-    pool_unlock(self);
-}
-
-static void
-s3_flush(struct backend *self, struct flush *flush)
-{
-    const struct report none = { CAUSE_NONE, "" };
-
-    (void) self;
-    flush->ended(flush, DONE, &none);
-}
-
-/* ---- lookup, read, list --------------------------------------------------------------------- */
-
-/*
- * One of the three requests is set. The job works with a copy, so the caller's struct changes only
- * in the caller's thread. The job writes only to the caller's buffers.
- */
-struct query {
-    struct job job; /* must be first */
-    struct lookup *lookup;
-    struct reading *reading;
-    struct listing *listing;
-    struct reading copy; /* also for a lookup; for a listing, only the path */
-    struct shelf *shelf;
-};
 
 static enum outcome
-run_query(struct job *job)
+s3_read(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
-    struct query *query = (struct query *) job;
+    struct job job = { 0 };
 
-    if (query->lookup)
-        return object_lookup(job, &query->copy);
-    if (query->reading)
-        return object_read(job, &query->copy);
-    if (query->shelf)
-        return shelf_refresh(job, query->shelf, query->listing->after, query->listing->limit);
-    return shelf_fetch(job, query->copy.path, &query->shelf);
+    job_init(&job, self, waiting_fiber(self, fiber));
+    return job_fini(&job, object_read(&job, reading), report);
 }
 
-static void
-call_back(struct query *query)
+static enum outcome
+s3_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    const struct job *job = &query->job;
+    struct job job = { 0 };
 
-    if (query->lookup) {
-        query->lookup->entry = query->copy.entry;
-        query->lookup->ended(query->lookup, job->outcome, &job->report);
-    } else if (query->reading) {
-        query->reading->got = query->copy.got;
-        query->reading->entry = query->copy.entry;
-        query->reading->encrypted_size = 0;
-        query->reading->ended(query->reading, job->outcome, &job->report);
-    } else {
-        query->listing->ended(query->listing, job->outcome, &job->report);
-    }
+    job_init(&job, self, waiting_fiber(self, fiber));
+    return job_fini(&job, directory_list(&job, listing, names), report);
 }
-
-static void
-on_query_ended(struct job *job)
-{
-    struct query *query = (struct query *) job;
-    struct backend *self = job->place;
-
-    pool_unlock(self);
-    if (query->shelf && job->outcome == DONE && !job->is_cancelled)
-        shelf_emit(query->shelf, query->listing);
-    if (query->shelf) /* only this thread uses the shelves */
-        shelf_keep(self, query->shelf);
-    if (!job->is_cancelled)
-        call_back(query);
-    free(query);
-    pool_lock(self);
-}
-
-static void
-start_query(struct backend *self, const struct query *given)
-{
-    struct query *query = memory_copy(given, sizeof *given);
-
-    pool_lock(self);
-    job_start(self, &query->job, run_query, on_query_ended);
-    pool_unlock(self);
-}
-
-static void
-s3_lookup(struct backend *self, struct lookup *lookup)
-{
-    start_query(self,
-        &(struct query){ .lookup = lookup,
-            .copy = { .path = lookup->path, .attributes = lookup->attributes } });
-}
-
-static void
-s3_read(struct backend *self, struct reading *reading)
-{
-    start_query(self, &(struct query){ .reading = reading, .copy = *reading });
-}
-
-static void
-s3_list(struct backend *self, struct listing *listing)
-{
-    listing->has_more = false;
-    start_query(self,
-        &(struct query){ .listing = listing,
-            .copy.path = listing->path,
-            .shelf = shelf_take(self, listing) });
-}
-
-/* ---- the table ------------------------------------------------------------------------------ */
 
 static enum outcome
 s3_space(struct backend *self, struct space *space, struct report *report)
@@ -257,25 +125,6 @@ s3_space(struct backend *self, struct space *space, struct report *report)
     return DONE;
 }
 
-static int
-s3_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    int count;
-
-    pool_lock(self);
-    count = pool_watch(self, fds, limit, timeout_ms);
-    pool_unlock(self);
-    return count;
-}
-
-static void
-s3_turn(struct backend *self)
-{
-    pool_lock(self);
-    pool_turn(self);
-    pool_unlock(self);
-}
-
 const struct backend_kind backend_s3 = {
     .name = "s3",
     .traits = KEEPS_MODE | KEEPS_OVER_RESTART,
@@ -284,12 +133,10 @@ const struct backend_kind backend_s3 = {
     .begin = s3_begin,
     .write = s3_write,
     .finish = s3_finish,
-    .cancel = s3_cancel,
-    .flush = s3_flush,
+    .drop = s3_drop,
+    .change = s3_change,
     .lookup = s3_lookup,
     .read = s3_read,
     .list = s3_list,
     .space = s3_space,
-    .watch = s3_watch,
-    .turn = s3_turn,
 };

@@ -196,7 +196,7 @@ fetch(struct job *job, const char *key, const char *tag, size_t length)
         beside->until_ms = clock_ms() + AGAIN_MS;
     }
     beside->is_coming = false;
-    pool_wake_all(job->place);
+    jobs_wake_all(job->place);
     free(content);
     free(name);
     free(start);

@@ -164,19 +164,31 @@ object_is_intact(const struct ask *ask, struct view whole)
     return !hash || strcmp(hash, text) == 0;
 }
 
+struct check {
+    const struct ask *ask;
+    struct view bytes;
+    bool is_intact;
+};
+
+static void
+check_whole(void *arg)
+{
+    struct check *check = arg;
+
+    check->is_intact = object_is_intact(check->ask, check->bytes);
+}
+
 enum proof
 object_prove(struct job *job, const struct ask *ask, uint64_t size, uint64_t offset,
     struct view bytes)
 {
     const char *hashes = http_header(&ask->http, S3_BLOCKS_LABEL);
     const bool is_whole = offset == 0 && bytes.length == size && object_part_bytes(ask) == 0;
-    enum proof proof;
+    struct check check = { ask, bytes, false };
 
     if (is_whole) {
-        pool_unlock(job->place);
-        proof = object_is_intact(ask, bytes) ? PROOF_FOR : PROOF_AGAINST;
-        pool_lock(job->place);
-        return proof;
+        job_compute(job, bytes.length, check_whole, &check);
+        return check.is_intact ? PROOF_FOR : PROOF_AGAINST;
     }
     if (!are_whole(size, offset, bytes))
         return PROOF_NONE;

@@ -279,6 +279,6 @@ change_run(struct task *task)
     case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;
     case RENAME:
     case LINK: return change_existing(task);
-    default: return refuse(task, CAUSE_UNSUPPORTED, "a bucket has no stubs");
+    default: return refuse(task, CAUSE_UNSUPPORTED, "the change is unknown");
     }
 }

@@ -4,11 +4,10 @@
 /*
  * s3_internal - declarations shared by the files of the S3 backend.
  *
- * The backend is a library of blocking functions, whose first argument is a job or a task. An
- * adapter runs these functions in pool threads, and so provides the interface of backend.h.
+ * The backend is a library of blocking functions, whose first argument is a job or a task.
  *
- *     the adapter   s3.c          the table; lookups, reads and listings as jobs
- *                   s3_pool.c     threads and jobs
+ *     the calls     s3.c          the table
+ *                   s3_job.c      waits, helper threads and background work
  *                   s3_task.c     the lock and the end of a change
  *                   s3_put.c      gathers the content of a PUT, and starts a job for each part
  *     operations    s3_change.c   all changes
@@ -42,8 +41,8 @@
  */
 
 #include "backends/backend.h"
+#include "backends/s3/s3_job.h"
 #include "backends/s3/s3_object.h"
-#include "backends/s3/s3_pool.h"
 #include "base/bucket/bucket.h"
 #include "base/path_locks.h"
 
@@ -58,7 +57,6 @@ struct identity {
     uint64_t until_s; /* expiry, since the epoch; 0: never */
 };
 
-/* The pool's lock protects all fields that change. */
 struct backend {
     char *name;
     struct bucket *bucket;
@@ -67,7 +65,9 @@ struct backend {
     bool is_primary;
     bool is_encrypted; /* all files are encrypted, by a higher layer */
     uint64_t keep_days;
-    struct pool pool;
+    struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */
+    struct job *jobs;
+    struct fibers background;
 
     /* s3_identity.c */
     struct identity identity;
@@ -91,7 +91,6 @@ struct backend {
 
     struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;
-    uint64_t changes; /* count of begun changes */
     struct folder *folders;
     struct tag *tags; /* s3_tag.c */
     bool is_unconditional, deletes_unconditionally;
@@ -100,11 +99,17 @@ struct backend {
     struct trail *trails; /* s3_etag.c */
     struct beside *besides;
     struct job tidy;
-    uint64_t tidied_ns;    /* start of the last cleanup; since the epoch */
-    struct piece *pieces;  /* s3_read.c: running reads */
-    unsigned ranges_due;   /* s3_read.c */
-    struct shelf *shelves; /* directories that are listed in pages */
+    uint64_t tidied_ns;   /* start of the last cleanup; since the epoch */
+    struct piece *pieces; /* s3_read.c: running reads */
+    unsigned ranges_due;  /* s3_read.c */
 };
+
+/* The handle's own pool has a turn only while the thread waits. */
+static inline struct fiber *
+waiting_fiber(const struct backend *self, struct fiber *caller)
+{
+    return self->own_pool ? NULL : caller;
+}
 
 /* ---- s3_key.c ---- */
 
@@ -212,41 +217,36 @@ uint64_t doubt_of(struct backend *, const char *key);
 struct task {
     struct job job; /* must be first */
     struct path_lock lock;
-    struct change *change;
+    const struct change *change;
     struct task *prev, *next;
     char *key, *to;  /* without a final slash */
     uint64_t losses; /* backend's losses at the start */
 
     /* For a PUT. */
-    struct put *put;          /* s3_put.c */
     struct view body;         /* the content, without an upload */
     struct multipart *upload; /* or NULL; has all parts when the change runs */
     bool is_stored;           /* the object exists */
 };
 
-/* The library. The task has the lock on its paths. */
+/* The task has the lock on its paths. */
 enum outcome change_run(struct task *);
 enum outcome object_write(struct task *); /* s3_write.c */
 enum outcome tree_move(struct task *);    /* s3_move.c */
 /* When the doubt about the task's keys ends; 0: no doubt. */
 uint64_t doubt_of_task(const struct task *);
 
-/* The adapter, s3_task.c. The thread that uses the handle calls these functions, with the lock. */
-void task_begin(struct backend *, struct change *);
-struct task *task_of(struct backend *, const struct change *); /* NULL: the change has ended */
+/* s3_task.c. After DONE from task_init(), call task_fini(). */
+enum outcome task_init(struct task *, struct backend *, struct fiber *, const struct change *,
+    struct report *);
 /* Run the change when no other change works at, above or below the task's paths. */
-void task_commit(struct task *);
-void task_end(struct task *, enum outcome, const struct report *);
-void task_consumed(struct task *, size_t bytes); /* calls `consumed` */
-void task_free(struct task *);                   /* without a call of `ended` */
+enum outcome task_commit(struct task *);
+void task_fini(struct task *);
 
-/* The adapter, s3_put.c. */
-void gather_begin(struct task *);
-void gather_write(struct task *, const void *bytes, size_t length);
-void gather_finish(struct task *);
-size_t gather_borrowed(const struct task *); /* bytes of the caller that are the request's body */
-void gather_abort(struct task *);            /* the upload will not be resumed */
-void gather_free(struct task *);
+enum outcome s3_change(struct backend *, struct fiber *, const struct change *, struct report *);
+enum outcome s3_begin(struct backend *, struct upload *, struct report *);
+enum outcome s3_write(struct backend *, struct upload *, struct view, struct report *);
+enum outcome s3_finish(struct backend *, struct upload *, struct report *);
+void s3_drop(struct backend *, struct draft *);
 
 /* s3_examine.c: RETRY unless the bucket keeps versions. */
 enum outcome versioning_demand(struct job *);
@@ -257,15 +257,7 @@ enum outcome versioning_demand(struct job *);
 enum outcome object_lookup(struct job *, struct reading *);
 enum outcome object_read(struct job *, struct reading *);
 
-/* A shelf is a whole directory, sorted by name. */
-enum outcome shelf_fetch(struct job *, const char *path, struct shelf **);
-/* Remove a shelf with the listing's next page from the cache, and return the shelf; or NULL. */
-struct shelf *shelf_take(struct backend *, const struct listing *);
-/* Look up the touched names of the page after `after`. */
-enum outcome shelf_refresh(struct job *, struct shelf *, const char *after, size_t limit);
-void shelf_emit(const struct shelf *, struct listing *); /* calls `found`; needs no lock */
-void shelf_keep(struct backend *, struct shelf *take);
-void shelves_free(struct backend *);
+enum outcome directory_list(struct job *, const struct listing *, struct names *);
 
 void tidy_now_and_then(struct backend *);
 /* Abort an upload in the background, unless the upload is complete. */

@@ -1,42 +1,26 @@
 /*
- * Gathers the content of a PUT, in the thread that uses the handle. So no pool thread waits for a
- * client.
+ * Gathers the content of a PUT.
  *
- *     up to part_bytes:   all bytes received ──▶ task_commit
- *     more:               a job begins the upload ──▶ a job for each part ──▶ task_commit
+ *     up to part_bytes:   all bytes ──▶ task_commit
+ *     more:               begin the upload ──▶ a job for each part ──▶ task_commit
  */
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
 #include "base/content_hash.h"
 #include "base/crypto/cipher.h"
 
-#include <utlist.h>
-
 enum { PARTS_SENT = 4 /* at once */, UPLOADS_BYTES = 256 << 20 };
 
 static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes; limit of S3 */
 
-struct part {
-    struct job job; /* must be first */
-    struct part *prev, *next;
-    struct task *task;
-    struct bytes bytes;
-    unsigned number;
-};
-
-struct put {
-    struct multipart upload;
-    uint64_t came;
-    struct view *given; /* bytes from the caller that are not yet reported as consumed */
-    size_t given_count;
-    bool is_over; /* no more bytes will arrive */
-    bool is_committing, is_working;
+struct draft {
+    struct task task;
+    struct multipart multipart;
     struct content_hash *hash; /* of the received bytes, if a hash was announced; else NULL */
-    struct view whole;         /* the caller's bytes, if one write() had the whole file */
     struct bytes buffer;       /* bytes not sent yet */
     struct bytes spare;        /* buffer of a sent part; allocating costs more than filling */
-    struct part *parts;        /* being sent */
-    unsigned sending;
+    struct fibers parts;       /* being sent */
+    enum outcome outcome;      /* of the requests; the task's job has the report */
 };
 
 /* 0: unknown. */
@@ -46,308 +30,177 @@ size_of(const struct change *change)
     return change->size == SIZE_UNKNOWN ? change->expected : change->size;
 }
 
-static void
-fail(struct task *task, enum outcome outcome, enum cause cause, const char *before,
-    const char *after)
-{
-    struct report report;
-
-    report_set(&report, outcome, cause, "%s: %s %s %s", task->job.place->name, before,
-        path_excerpt(task->change->path).text, after);
-    gather_abort(task);
-    task_end(task, outcome, &report);
-}
-
-/* ---- jobs ----------------------------------------------------------------------------------- */
-
-static void advance(struct task *);
-
 static enum outcome
-begin_upload(struct job *job)
+outcome_of(const struct draft *draft, struct report *report)
 {
-    return multipart_begin(job, ((struct task *) job)->upload);
+    if (draft->outcome != DONE)
+        *report = draft->task.job.report;
+    return draft->outcome;
 }
 
-static void
-on_upload_begun(struct job *job)
-{
-    if (job->outcome == DONE)
-        advance((struct task *) job);
-    else
-        task_end((struct task *) job, job->outcome, &job->report);
-}
+/* ---- parts ---------------------------------------------------------------------------------- */
 
+/* The job begins at once, and takes the buffer. */
 static enum outcome
-upload_part(struct job *job)
+part_job(struct fiber *fiber, void *owner, void *unused, struct report *report)
 {
-    const struct part *part = (struct part *) job;
+    struct draft *draft = owner;
+    const struct bytes part = draft->buffer;
+    const unsigned number = multipart_add(&draft->multipart, bytes_view(&part));
+    struct job job = { 0 };
+    enum outcome outcome;
 
-    return multipart_send(job, part->task->upload, part->number,
-        (struct view){ part->bytes.at, part->bytes.length });
-}
-
-static void
-part_free(struct put *put, struct part *part)
-{
-    job_cancel(&part->job);
-    DL_DELETE(put->parts, part);
-    put->sending--;
-    bytes_free(&put->spare);
-    put->spare = part->bytes;
-    free(part);
-}
-
-static void
-on_part_uploaded(struct job *job)
-{
-    struct part *part = (struct part *) job;
-    struct task *task = part->task;
-
-    if (job->outcome != DONE) {
-        task_end(task, job->outcome, &job->report);
-        return;
+    (void) unused;
+    draft->buffer = (struct bytes){ NULL, 0, 0 };
+    job_init(&job, draft->task.job.place, fiber);
+    outcome =
+        job_fini(&job, multipart_send(&job, &draft->multipart, number, bytes_view(&part)), report);
+    if (outcome != DONE && draft->outcome == DONE) {
+        draft->outcome = outcome;
+        draft->task.job.report = *report;
     }
-    part_free(task->put, part);
-    advance(task);
+    bytes_free(&draft->spare);
+    draft->spare = part;
+    job_wake(&draft->task.job);
+    return outcome;
 }
 
-/* Send the buffer as a part. False if the upload cannot accept a part now. */
+/* Wait until at most so many parts are being sent. False: the upload has failed. */
 static bool
-send_part(struct task *task)
+await_parts(struct draft *draft, size_t most)
 {
-    struct put *put = task->put;
-    const struct view bytes = { put->buffer.at, put->buffer.length };
-    struct part *part;
-
-    if (!task->upload) {
-        task->upload = &put->upload;
-        put->upload.is_encrypted = cipher_is_encrypted(bytes);
-        job_start(task->job.place, &task->job, begin_upload, on_upload_begun);
-    }
-    if (task->job.state != JOB_IDLE || put->sending == PARTS_SENT)
-        return false;
-    part = memory_new(sizeof *part);
-    part->task = task;
-    part->number = multipart_add(task->upload, bytes);
-    part->bytes = put->buffer;
-    put->buffer = (struct bytes){ NULL, 0, 0 };
-    DL_APPEND(put->parts, part);
-    put->sending++;
-    job_start(task->job.place, &part->job, upload_part, on_part_uploaded);
-    return true;
+    while (draft->outcome == DONE && draft->parts.running_count > most)
+        if (job_wait(&draft->task.job, NO_DEADLINE) != DONE)
+            draft->outcome = RETRY;
+    return draft->outcome == DONE;
 }
 
-/* ---- gathering ------------------------------------------------------------------------------ */
-
-/* Allocate the buffer once, for the whole file or for one part. */
 static void
-make_room(struct task *task)
+send_part(struct draft *draft)
 {
-    struct put *put = task->put;
-    const uint64_t size = size_of(task->change), part_bytes = put->upload.part_bytes;
-    const size_t room = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
-
-    put->buffer = (struct bytes){ put->spare.at, 0, put->spare.room };
-    put->spare = (struct bytes){ NULL, 0, 0 };
-    if (put->buffer.at)
-        return;
-    if (size > 0 || task->upload)
-        put->buffer = (struct bytes){ memory_large(room), 0, room };
-    else /* the file may be small */
-        bytes_more(&put->buffer, room);
+    if (!draft->task.upload) {
+        draft->task.upload = &draft->multipart;
+        draft->multipart.is_encrypted = cipher_is_encrypted(bytes_view(&draft->buffer));
+        draft->outcome = multipart_begin(&draft->task.job, &draft->multipart);
+    }
+    if (await_parts(draft, PARTS_SENT - 1))
+        fiber_start(&draft->parts, part_job, NULL, NULL);
 }
 
-/*
- * May this upload hold another part in memory? All uploads share UPLOADS_BYTES, but every upload
- * may hold one part. Bytes that do not fit are not consumed, so the client waits.
- */
-static bool
-may_have_more(const struct task *task)
+/* The parts in memory for one upload. All uploads share UPLOADS_BYTES, but each may hold one part. */
+static size_t
+share_of_memory(const struct backend *self)
 {
     uint64_t bytes = 0;
 
-    if (task->put->sending == 0)
-        return true;
-    for (const struct task *other = task->job.place->tasks; other; other = other->next)
-        bytes += other->upload ? other->upload->part_bytes : 0;
-    return (task->put->sending + 1) * bytes <= UPLOADS_BYTES;
+    for (const struct task *task = self->tasks; task; task = task->next)
+        bytes += task->upload ? task->upload->part_bytes : 0;
+    return bytes > 0 && bytes < UPLOADS_BYTES ? (size_t) (UPLOADS_BYTES / bytes) : 1;
 }
 
-/* No job uses the buffer or the hash, so the jobs may have the lock meanwhile. */
+/* Allocate the buffer once, for the whole file or for one part. */
 static void
-copy_in(struct task *task, struct view bytes)
+make_room(struct draft *draft)
 {
-    struct put *put = task->put;
+    const uint64_t size = size_of(draft->task.change), part_bytes = draft->multipart.part_bytes;
+    const size_t room = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
 
-    pool_unlock(task->job.place);
-    if (!put->buffer.at)
-        make_room(task);
-    bytes_add(&put->buffer, bytes);
-    if (put->hash)
-        content_hash_add(put->hash, bytes.at, bytes.length);
-    pool_lock(task->job.place);
+    draft->buffer = (struct bytes){ draft->spare.at, 0, draft->spare.room };
+    draft->spare = (struct bytes){ NULL, 0, 0 };
+    if (draft->buffer.at)
+        return;
+    if (size > 0 || draft->task.upload)
+        draft->buffer = (struct bytes){ memory_large(room), 0, room };
+    else /* the file may be small */
+        bytes_more(&draft->buffer, room);
 }
 
-/* Copy as many given bytes as fit into the buffer. Returns the number of bytes copied. */
-static size_t
-gather(struct task *task)
+/* ---- the calls ------------------------------------------------------------------------------ */
+
+enum outcome
+s3_begin(struct backend *self, struct upload *upload, struct report *report)
 {
-    struct put *put = task->put;
-    size_t done = 0, taken = 0;
+    const struct change *change = &upload->change;
+    struct draft *draft;
 
-    while (done < put->given_count) {
-        struct view *given = &put->given[done];
-        const size_t room = (size_t) put->upload.part_bytes - put->buffer.length;
-        const size_t length = given->length < room ? given->length : room;
+    if (size_of(change) > object_max)
+        return report_set(report, REFUSED, CAUSE_TOO_LARGE,
+            "%s: more bytes are announced for %s than an object in S3 can have", self->name,
+            path_excerpt(change->path).text);
+    draft = memory_new(sizeof *draft);
+    if (task_init(&draft->task, self, upload->place.fiber, change, report) != DONE) {
+        free(draft);
+        return REFUSED;
+    }
+    draft->parts = (struct fibers){ .owner = draft, .limit = PARTS_SENT };
+    draft->multipart.task = &draft->task;
+    draft->multipart.part_bytes = s3_part_bytes(self->bucket, size_of(change));
+    if (change->hash && change->size > draft->multipart.part_bytes)
+        draft->hash = content_hash_new();
+    upload->draft = draft;
+    return DONE;
+}
 
-        if (room == 0 && !send_part(task))
-            break;
-        if (room == 0)
+enum outcome
+s3_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
+{
+    struct draft *draft = upload->draft;
+
+    if (bytes.length > S3_PARTS_MAX * draft->multipart.part_bytes - upload->written)
+        return report_set(report, REFUSED, CAUSE_TOO_LARGE,
+            "%s: more bytes came for %s than 10000 parts have room for: part_bytes is too small",
+            self->name, path_excerpt(upload->change.path).text);
+    if (draft->hash)
+        content_hash_add(draft->hash, bytes.at, bytes.length);
+    while (bytes.length > 0 && draft->outcome == DONE) {
+        const size_t room = (size_t) draft->multipart.part_bytes - draft->buffer.length;
+        const size_t length = bytes.length < room ? bytes.length : room;
+
+        if (room == 0) {
+            send_part(draft);
+            await_parts(draft, share_of_memory(self) - 1);
             continue;
-        if (put->buffer.length == 0 && !may_have_more(task))
-            break;
-        copy_in(task, (struct view){ given->at, length });
-        *given = (struct view){ given->at + length, given->length - length };
-        taken += length;
-        done += given->length == 0;
+        }
+        if (!draft->buffer.at)
+            make_room(draft);
+        bytes_add(&draft->buffer, (struct view){ bytes.at, length });
+        bytes = view_after(bytes, length);
     }
-    put->given_count -= done;
-    memmove(put->given, put->given + done, put->given_count * sizeof *put->given);
-    return taken;
+    return outcome_of(draft, report);
 }
 
-/* Commit the PUT once all bytes are in the buffer, or all parts are uploaded. */
-static void
-conclude(struct task *task)
+enum outcome
+s3_finish(struct backend *self, struct upload *upload, struct report *report)
 {
-    struct put *put = task->put;
+    struct draft *draft = upload->draft;
 
-    if (put->is_committing || !put->is_over || put->given_count > 0)
-        return;
-    if (task->upload && put->buffer.length > 0)
-        send_part(task);
-    if (task->upload && (put->buffer.length > 0 || put->sending > 0))
-        return;
     /* The file was replaced while being read, or the announced hash is wrong. */
-    if (task->upload && put->hash && !content_hash_is(put->hash, task->change->hash)) {
-        fail(task, RETRY, CAUSE_CONFLICT, "what came of", "has another hash");
-        return;
-    }
-    put->is_committing = true;
-    task->body =
-        put->whole.length > 0 ? put->whole : (struct view){ put->buffer.at, put->buffer.length };
-    task_commit(task);
+    if (draft->task.upload && draft->hash && !content_hash_is(draft->hash, upload->change.hash))
+        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: what came of %s has another hash",
+            self->name, path_excerpt(upload->change.path).text);
+    if (draft->task.upload)
+        send_part(draft);
+    draft->task.body = bytes_view(&draft->buffer);
+    if (await_parts(draft, 0))
+        draft->outcome = task_commit(&draft->task);
+    return outcome_of(draft, report);
 }
 
-static void
-advance(struct task *task)
-{
-    struct put *put = task->put;
-
-    if (put->is_working)
-        return; /* the outer call continues */
-    put->is_working = true;
-    task_consumed(task, gather(task)); /* may call finish */
-    put->is_working = false;
-    conclude(task);
-}
-
-/* ---- receiving content ---------------------------------------------------------------------- */
-
+/* After a failed request or a stop, the next attempt resumes the upload. */
 void
-gather_begin(struct task *task)
+s3_drop(struct backend *self, struct draft *draft)
 {
-    const struct change *change = task->change;
-    struct put *put = memory_new(sizeof *put);
+    const bool is_abandoned =
+        draft->outcome == DONE && !draft->task.is_stored && !job_is_cancelled(&draft->task.job);
 
-    task->put = put;
-    put->upload.task = task;
-    if (size_of(change) > object_max) {
-        fail(task, REFUSED, CAUSE_TOO_LARGE, "more bytes are announced for",
-            "than an object in S3 can have");
-        return;
-    }
-    put->upload.part_bytes = s3_part_bytes(task->job.place->bucket, size_of(change));
-    if (change->hash && change->size > put->upload.part_bytes)
-        put->hash = content_hash_new();
-    if (change->size == 0)
-        gather_finish(task);
-}
-
-void
-gather_write(struct task *task, const void *bytes, size_t length)
-{
-    const struct change *change = task->change;
-    struct put *put = task->put;
-
-    if (length > change->size - put->came) {
-        fail(task, REFUSED, CAUSE_INVALID_ARGUMENT, "more bytes came for", "than were announced");
-        return;
-    }
-    if (length > S3_PARTS_MAX * put->upload.part_bytes - put->came) { /* size not announced */
-        fail(task, REFUSED, CAUSE_TOO_LARGE, "more bytes came for",
-            "than 10000 parts have room for: part_bytes is too small");
-        return;
-    }
-    if (length == 0)
-        return;
-    put->came += length;
-    put->is_over = put->came == change->size;
-    if (put->is_over && put->came == length && length <= put->upload.part_bytes) {
-        put->whole = (struct view){ bytes, length };
-        conclude(task);
-        return;
-    }
-    put->given = memory_resize(put->given, (put->given_count + 1) * sizeof *put->given);
-    put->given[put->given_count++] = (struct view){ bytes, length };
-    advance(task);
-}
-
-void
-gather_finish(struct task *task)
-{
-    task->put->is_over = true;
-    if (!task->put->is_working)
-        conclude(task);
-}
-
-size_t
-gather_borrowed(const struct task *task)
-{
-    return task->put->whole.length;
-}
-
-static void
-stop_jobs(struct task *task)
-{
-    job_cancel(&task->job);
-    while (task->put->parts)
-        part_free(task->put, task->put->parts);
-}
-
-void
-gather_abort(struct task *task)
-{
-    if (!task->upload)
-        return;
-    stop_jobs(task);
-    multipart_abort(task->upload);
-}
-
-void
-gather_free(struct task *task)
-{
-    struct put *put = task->put;
-
-    if (!put)
-        return;
-    stop_jobs(task);
-    multipart_release(&put->upload);
-    bytes_free(&put->buffer);
-    bytes_free(&put->spare);
-    content_hash_free(&put->hash);
-    free(put->given);
-    free(put);
-    task->put = NULL;
-    task->upload = NULL;
+    (void) self;
+    fibers_cancel(&draft->parts);
+    if (is_abandoned)
+        multipart_abort(&draft->multipart);
+    multipart_release(&draft->multipart);
+    task_fini(&draft->task);
+    bytes_free(&draft->buffer);
+    bytes_free(&draft->spare);
+    content_hash_free(&draft->hash);
+    free(draft);
 }

@@ -322,11 +322,8 @@ read_file(struct job *job, const char *key, const char *version_id, struct readi
 enum outcome
 object_read(struct job *job, struct reading *reading)
 {
-    enum outcome outcome;
+    const enum outcome outcome = object_lookup(job, reading);
 
-    reading->got = 0;
-    reading->encrypted_size = 0;
-    outcome = object_lookup(job, reading);
     if (outcome != DONE)
         reading->got = 0;
     else if (reading->entry.is_directory)

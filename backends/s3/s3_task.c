@@ -1,10 +1,10 @@
 /*
  * A task is a change in progress.
  *
- *     task_begin ──▶ the content of a PUT ──▶ task_commit ──lock──▶ change_run ──▶ task_end
+ *     task_init ──▶ the content of a PUT ──▶ task_commit ──lock──▶ change_run ──▶ task_fini
  *
  * Two changes run in sequence if the paths are equal or one path is above the other. All other
- * changes run concurrently. A task needs no thread until the task has the lock.
+ * changes run concurrently.
  *
  * A change with an unanswered request may still be executed, for some seconds or for the duration
  * of a copy. On a backup this is harmless: the wanted state is sent again and arrives later. But
@@ -14,77 +14,51 @@
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
-#include "backends/touched.h"
 #include "base/clock.h"
 
 #include <utlist.h>
 
-static void
-call_ended(struct backend *self, struct change *change, enum outcome outcome,
-    const struct report *report)
+enum outcome
+task_init(struct task *task, struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
-    pool_unlock(self);
-    touched_note(change);
-    change->ended(change, outcome, report);
-    pool_lock(self);
-}
+    char *key = change_check(self->name, change, report) == DONE
+        ? key_of(self, change->path, false, report)
+        : NULL;
+    char *to = key && change->to ? key_of(self, change->to, false, report) : NULL;
 
-void
-task_consumed(struct task *task, size_t bytes)
-{
-    struct backend *self = task->job.place;
-
-    if (bytes == 0 || !task->change->consumed)
-        return;
-    pool_unlock(self);
-    task->change->consumed(task->change, bytes);
-    pool_lock(self);
-}
-
-/* ---- the end -------------------------------------------------------------------------------- */
-
-/* Stop the task's jobs, record the doubts, and drop the lock. A second call has no effect. */
-static void
-release(struct task *task)
-{
-    struct backend *self = task->job.place;
-    const bool is_put = task->put;
-
-    job_cancel(&task->job);
-    gather_free(task);
-    if (self->losses > task->losses) {
-        doubt_begin(self, task->key);
-        if (task->to)
-            doubt_begin(self, task->to);
-        if (is_put && !task->is_stored) {
-            tag_doubt(self, task->key);
-            folder_doubt(self, task->key, true); /* the file may hide a directory */
-        }
+    if (!key || (change->to && !to)) {
+        free(key);
+        return REFUSED;
     }
-    task->losses = UINT64_MAX;
-    path_lock_release(self->locks, &task->lock);
+    *task = (struct task){ .change = change, .key = key, .to = to, .losses = self->losses };
+    job_init(&task->job, self, waiting_fiber(self, fiber));
+    DL_APPEND(self->tasks, task);
+    tidy_now_and_then(self);
+    return DONE;
 }
 
 void
-task_free(struct task *task)
+task_fini(struct task *task)
 {
-    release(task);
     DL_DELETE(task->job.place->tasks, task);
+    job_fini(&task->job, DONE, NULL);
     free(task->key);
     free(task->to);
-    free(task);
 }
 
 static void
-call_back(struct task *task)
+record_doubts(const struct task *task)
 {
     struct backend *self = task->job.place;
-    struct change *change = task->change;
-    const enum outcome outcome = task->job.outcome;
-    const struct report report = task->job.report;
 
-    task_free(task);
-    call_ended(self, change, outcome, &report);
+    doubt_begin(self, task->key);
+    if (task->to)
+        doubt_begin(self, task->to);
+    if (task->change->kind == PUT && !task->is_stored) {
+        tag_doubt(self, task->key);
+        folder_doubt(self, task->key, true); /* the file may hide a directory */
+    }
 }
 
 /*
@@ -92,104 +66,56 @@ call_back(struct task *task)
  * have lost the marker.
  */
 static void
-on_certain(struct job *job)
+await_certainty(struct task *task)
 {
-    struct task *task = (struct task *) job;
     const char *const keys[] = { task->key, task->to, NULL };
 
+    job_sleep(&task->job, doubt_of_task(task));
     for (const char *const *key = keys; *key; key++) {
-        folder_doubt(job->place, *key, true);
-        folder_forget_above(job->place, *key);
+        folder_doubt(task->job.place, *key, true);
+        folder_forget_above(task->job.place, *key);
     }
-    call_back(task);
-}
-
-void
-task_end(struct task *task, enum outcome outcome, const struct report *report)
-{
-    struct backend *self = task->job.place;
-    const struct change *change = task->change;
-    const struct report kept = *report; /* may belong to a job that ends now */
-    const bool may_come = outcome != DONE && self->is_primary && self->losses > task->losses &&
-        !path_is_internal(view_of(change->to ? change->to : change->path)); /* not on backups */
-
-    release(task);
-    task->job.outcome = outcome;
-    task->job.report = kept;
-    if (may_come)
-        job_end_at(self, &task->job, doubt_of_task(task), on_certain);
-    else
-        call_back(task);
-}
-
-/* ---- the beginning -------------------------------------------------------------------------- */
-
-static enum outcome
-run(struct job *job)
-{
-    return change_run((struct task *) job);
-}
-
-static void
-on_run(struct job *job)
-{
-    struct task *task = (struct task *) job;
-
-    if (task->is_stored)
-        task_consumed(task, gather_borrowed(task));
-    task_end(task, job->outcome, &job->report);
 }
 
 static void
 on_granted(struct path_lock *lock)
 {
-    struct task *task = (struct task *) (void *) ((char *) lock - offsetof(struct task, lock));
-
-    job_start(task->job.place, &task->job, run, on_run);
+    job_wake((struct job *) (void *) ((char *) lock - offsetof(struct task, lock)));
 }
 
-void
+enum outcome
 task_commit(struct task *task)
 {
+    struct backend *self = task->job.place;
+    const struct change *change = task->change;
+    enum outcome outcome = DONE;
+
     task->lock.granted = on_granted;
-    path_lock_request(task->job.place->locks, &task->lock, task->change->path, task->change->to);
+    path_lock_request(self->locks, &task->lock, change->path, change->to);
+    while (outcome == DONE && !path_lock_is_granted(&task->lock))
+        outcome = job_wait(&task->job, NO_DEADLINE);
+    if (outcome == DONE)
+        outcome = change_run(task);
+    if (self->losses > task->losses)
+        record_doubts(task);
+    path_lock_release(self->locks, &task->lock);
+    if (outcome != DONE && self->is_primary && self->losses > task->losses &&
+        !path_is_internal(view_of(change->to ? change->to : change->path))) /* not on backups */
+        await_certainty(task);
+    return outcome;
 }
 
-void
-task_begin(struct backend *self, struct change *change)
+enum outcome
+s3_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
-    struct report report;
-    char *key = change_check(self->name, change, &report) == DONE
-        ? key_of(self, change->path, false, &report)
-        : NULL;
-    char *to = key && change->to ? key_of(self, change->to, false, &report) : NULL;
-    struct task *task;
+    struct task task;
+    enum outcome outcome = task_init(&task, self, fiber, change, report);
 
-    self->changes++;
-    if (!key || (change->to && !to)) {
-        free(key);
-        call_ended(self, change, REFUSED, &report);
-        return;
-    }
-    task = memory_new(sizeof *task);
-    task->job.place = self;
-    task->change = change;
-    task->key = key;
-    task->to = to;
-    task->losses = self->losses;
-    DL_APPEND(self->tasks, task);
-    tidy_now_and_then(self);
-    if (change->kind == PUT)
-        gather_begin(task);
-    else
-        task_commit(task);
-}
-
-struct task *
-task_of(struct backend *self, const struct change *change)
-{
-    struct task *task;
-
-    DL_SEARCH_SCALAR(self->tasks, task, change, change);
-    return task;
+    if (outcome != DONE)
+        return outcome;
+    outcome = task_commit(&task);
+    *report = task.job.report;
+    task_fini(&task);
+    return outcome;
 }

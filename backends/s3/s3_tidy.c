@@ -169,7 +169,6 @@ tidy_upload(struct backend *self, const char *key, const char *id)
 
     snprintf(given_up->upload.key, sizeof given_up->upload.key, "%s", key);
     snprintf(given_up->upload.id, sizeof given_up->upload.id, "%s", id);
-    given_up->job.is_detached = true;
     job_start(self, &given_up->job, end_given_up, given_up_free);
 }
 
@@ -242,7 +241,7 @@ tidy_now_and_then(struct backend *self)
 {
     const uint64_t now_ns = clock_wall_ns();
 
-    if (self->tidy.state != JOB_IDLE || now_ns < self->tidied_ns + AGAIN_HOURS * hour_ns)
+    if (self->tidy.is_running || now_ns < self->tidied_ns + AGAIN_HOURS * hour_ns)
         return;
     self->tidied_ns = now_ns;
     job_start(self, &self->tidy, tidy, NULL);

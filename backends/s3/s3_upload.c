@@ -329,18 +329,29 @@ multipart_add(struct multipart *upload, struct view bytes)
     return ++upload->part_count;
 }
 
+struct digest {
+    struct view bytes;
+    char tag[S3_MD5_BYTES];
+};
+
+static void
+digest_part(void *arg)
+{
+    struct digest *digest = arg;
+
+    s3_md5(digest->bytes, digest->tag);
+}
+
 /* The ETag of a part is the part's MD5, unless the service encrypts. */
 static bool
 has_part(struct job *job, const struct parts *parts, unsigned number, struct view bytes)
 {
-    char tag[S3_MD5_BYTES];
+    struct digest digest = { .bytes = bytes };
 
     if (number > parts->count || !*parts->tags[number - 1])
         return false;
-    pool_unlock(job->place);
-    s3_md5(bytes, tag);
-    pool_lock(job->place);
-    return version_of(tag) == version_of(parts->tags[number - 1]);
+    job_compute(job, bytes.length, digest_part, &digest);
+    return version_of(digest.tag) == version_of(parts->tags[number - 1]);
 }
 
 enum outcome

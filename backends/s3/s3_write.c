@@ -9,7 +9,17 @@
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
 
+#include <stdlib.h>
+
 enum { TRIES_MAX = 8 };
+
+static void
+describe(void *arg)
+{
+    struct task *task = arg;
+
+    object_describe(task, 0, &task->job.ask);
+}
 
 static enum outcome
 send_object(struct task *task)
@@ -18,9 +28,7 @@ send_object(struct task *task)
     struct ask *ask = ask_next(&task->job);
 
     ask->body = task->body;
-    pool_unlock(self);
-    object_describe(task, 0, ask);
-    pool_lock(self);
+    job_compute(&task->job, task->body.length, describe, task);
     tag_demand(self, task->key, ask);
     return ask_send(&task->job, HTTP_PUT, task->key);
 }
@@ -31,7 +39,7 @@ put_object(struct task *task)
 {
     struct job *job = &task->job;
 
-    for (unsigned tries = 0; tries < (task->change->yields ? 1 : TRIES_MAX); tries++) {
+    for (unsigned tries = 0; tries < (task->change->is_conditional ? 1 : TRIES_MAX); tries++) {
         enum outcome outcome = send_object(task);
         bool exists;
 
@@ -92,12 +100,27 @@ outlast_doubt(struct task *task, uint64_t version)
         path_excerpt(task->change->path).text);
 }
 
+/* A directory that only the caller knows begins to exist in the bucket with this object. */
+static enum outcome
+prepare_parent(struct task *task)
+{
+    char *parent;
+
+    if (!task->change->is_path_ready)
+        return folder_make_parent(&task->job, task->key);
+    parent = view_dup(key_parent(task->key));
+    if (!folder_is_known(task->job.place, parent))
+        folder_doubt(task->job.place, parent, false);
+    free(parent);
+    return DONE;
+}
+
 enum outcome
 object_write(struct task *task)
 {
     struct job *job = &task->job;
     struct multipart *upload = task->upload;
-    enum outcome outcome = task->change->is_aside ? DONE : folder_make_parent(job, task->key);
+    enum outcome outcome = prepare_parent(task);
     const char *tag;
     uint64_t version;
 
@@ -110,7 +133,7 @@ object_write(struct task *task)
     version = version_of(tag);
     write_beside(task, tag);
     recent_note(job->place, task->key, tag, upload ? upload->size : task->body.length);
-    if (folder_may_have(job->place, task->key)) {
+    if (!task->change->is_path_ready && folder_may_have(job->place, task->key)) {
         outcome = sweep_clear(job, task->key);
         if (outcome != DONE)
             return outcome;

@@ -11,8 +11,7 @@
  *                                 └─▶ returns to the caller
  *
  * The job runs only inside fiber_start(), fiber_wake() and fibers_cancel(), so the job needs no lock
- * for the state of its owner. That state may change during a wait. After a wait, the job may be in
- * another thread: keep no lock, errno or thread-local pointer across a wait.
+ * for the state of its owner. That state may change during a wait. Keep no mutex and no errno across a wait. pool.h has timers and helper threads for jobs.
  */
 
 #include "base/outcome.h"

@@ -4,6 +4,7 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/openviking/state.h"
 #include "actors/prover/proxy.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/places/identity.h"

@@ -8,6 +8,7 @@
 #include "cli/knarrd/export.h"
 
 #include "actors/prover/proxy.h"
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/names/uri.h"

@@ -9,6 +9,7 @@
 #include "actors/prover/proxy.h"
 #include "backends/backend.h"
 #include "backends/s3/s3.h"
+#include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -32,8 +33,7 @@ enum { DOUBTS_MAX = 64 /* that are asked of at once */, PIECE_BYTES = 1 << 20 };
 
 /* What is at a path, by now. */
 struct look {
-    struct lookup lookup; /* first */
-    struct place_side *side;
+    struct lookup lookup;
     enum outcome outcome;
     struct report report;
     struct attributes attributes; /* with `reads_content` */
@@ -43,10 +43,9 @@ struct look {
 /* One of the two trees. */
 struct place_side {
     const struct backend_kind *kind;
-    struct backend *backend, *walked; /* of many lookups at once; of one request after the other */
+    struct backend *backend;
     struct walk walk;
     bool has_next;
-    size_t asked; /* lookups under way */
 };
 
 struct doubt {
@@ -58,6 +57,7 @@ struct comparison {
     const struct conf *conf;
     const struct verify_options *options;
     unsigned backup;
+    struct pool *pool;
     struct place_side primary, copy;
     struct doubt doubts[DOUBTS_MAX];
     size_t doubt_count;
@@ -229,7 +229,7 @@ read_piece(const struct place_side *side, const char *path, uint64_t offset, cha
         .into = into,
         .length = PIECE_BYTES,
         .shows_damage = true };
-    const enum outcome outcome = backend_read(side->kind, side->walked, &reading, report);
+    const enum outcome outcome = backend_read(side->kind, side->backend, &reading, report);
 
     child_beat();
     *got = reading.got;
@@ -255,12 +255,12 @@ has_same_hash(struct comparison *self, const char *path, uint64_t version)
             .into = self->pieces[0],
             .length = PIECE_BYTES,
             .shows_damage = true,
-            .takes_encrypted = backup->is_encrypted };
+            .wants_stored = backup->is_encrypted };
 
         is_read =
-            backend_read(self->primary.kind, self->primary.walked, &reading, &untold) == DONE &&
+            backend_read(self->primary.kind, self->primary.backend, &reading, &untold) == DONE &&
             reading.got > 0;
-        size = reading.encrypted_size ? reading.encrypted_size : reading.entry.size;
+        size = reading.stored_size ? reading.stored_size : reading.entry.size;
         etag = etag ? etag : s3_etag_new(backup->bucket, size);
         s3_etag_add(etag, self->pieces[0], reading.got);
         at += reading.got;
@@ -324,33 +324,23 @@ judge(struct comparison *self, struct doubt *doubt)
 
 /* ---- those that lists leave in doubt ------------------------------------------------------------ */
 
+/* Each doubt has two lookups. */
 static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+ask(struct fiber *fiber, size_t index, void *arg)
 {
-    struct look *look = (struct look *) lookup;
-    const bool is_absent = cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH;
+    struct comparison *self = arg;
+    struct doubt *doubt = &self->doubts[index / 2];
+    const struct place_side *side = index % 2 ? &self->primary : &self->copy;
+    struct look *look = index % 2 ? &doubt->here : &doubt->there;
 
-    look->side->asked--;
-    look->is_there = outcome == DONE;
-    look->outcome = outcome == DONE || is_absent ? DONE : outcome;
-    look->report = *report;
-}
-
-static void
-ask(const struct comparison *self, struct place_side *side, struct look *look, const char *path)
-{
-    *look = (struct look){ .lookup = { .path = path, .ended = on_looked }, .side = side };
+    *look = (struct look){ .lookup.path = doubt->path };
     if (self->options->reads_content)
         look->lookup.attributes = &look->attributes;
-    side->asked++;
-    side->kind->lookup(side->backend, &look->lookup);
-}
-
-static void
-await(struct place_side *side)
-{
-    while (side->asked > 0)
-        backend_turn(side->kind, side->backend);
+    look->outcome = blocking_lookup((struct blocking){ side->kind, side->backend, fiber },
+        &look->lookup, &look->report);
+    look->is_there = look->outcome == DONE;
+    if (cause_is_absent(look->report.cause) || look->report.cause == CAUSE_INVALID_PATH)
+        look->outcome = DONE;
 }
 
 static void
@@ -365,12 +355,7 @@ note_failure(struct comparison *self, const struct look *look)
 static void
 settle(struct comparison *self)
 {
-    for (size_t i = 0; i < self->doubt_count; i++) {
-        ask(self, &self->copy, &self->doubts[i].there, self->doubts[i].path);
-        ask(self, &self->primary, &self->doubts[i].here, self->doubts[i].path);
-    }
-    await(&self->copy);
-    await(&self->primary);
+    pool_for_each(self->pool, NULL, 2 * self->doubt_count, 2 * DOUBTS_MAX, ask, self);
     for (size_t i = 0; i < self->doubt_count; i++) {
         note_failure(self, &self->doubts[i].here);
         note_failure(self, &self->doubts[i].there);
@@ -449,7 +434,7 @@ pass_over_unknown(struct comparison *self)
     struct walk *walk = &self->copy.walk;
     uint64_t uncounted = 0;
 
-    if (!foreign_is(self->copy.kind, self->copy.walked, walk))
+    if (!foreign_is(self->copy.kind, self->copy.backend, walk))
         return false;
     print_finding(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
     walk_prune(walk);
@@ -460,7 +445,7 @@ pass_over_unknown(struct comparison *self)
 static void
 compare(struct comparison *self)
 {
-    verify_progress_measure(self->primary.kind, self->primary.walked);
+    verify_progress_measure(self->primary.kind, self->primary.backend);
     step(self, &self->primary);
     step(self, &self->copy);
     while (self->outcome == DONE && (self->primary.has_next || self->copy.has_next)) {
@@ -486,9 +471,10 @@ compare(struct comparison *self)
 /* ---- beginning and end ------------------------------------------------------------------------------ */
 
 static enum outcome
-open_side(const struct conf *conf, const struct conf_backend *backend, struct place_side *side,
-    struct report *report)
+open_side(const struct conf *conf, struct pool *pool, const struct conf_backend *backend,
+    struct place_side *side, struct report *report)
 {
+    struct backend_args args;
     struct stat found;
     enum outcome outcome;
 
@@ -496,11 +482,12 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct pl
         return report_errno_at(report, errno, backend->place, "cannot open %.200s",
             backend->place); /* a look makes none */
     side->kind = backend_kind_of(conf, backend);
-    outcome = place_open_reader(conf, backend, side->kind, &side->backend, report);
+    backend_args_of(conf, backend, &args);
+    args.is_reader = true;
+    args.pool = pool;
+    outcome = side->kind->open(&side->backend, &args, report);
     if (outcome == DONE)
-        outcome = place_open_reader(conf, backend, side->kind, &side->walked, report);
-    if (outcome == DONE)
-        walk_init(&side->walk, side->kind, side->walked, "/", view_of(""));
+        walk_init(&side->walk, side->kind, side->backend, "/", view_of(""));
     return outcome;
 }
 
@@ -511,7 +498,6 @@ close_side(struct place_side *side)
         return;
     if (side->walk.kind)
         walk_fini(&side->walk);
-    side->kind->close(&side->walked);
     side->kind->close(&side->backend);
 }
 
@@ -524,15 +510,18 @@ compare_one(struct comparison *self)
         return report_set(self->report, DONE, CAUSE_NONE, "it receives nothing");
     if (!place_is_kept(backup))
         return report_set(self->report, DONE, CAUSE_NONE, "only its server knows what it has");
-    self->outcome = open_side(self->conf, &self->conf->primary, &self->primary, self->report);
+    self->pool = pool_new();
+    self->outcome =
+        open_side(self->conf, self->pool, &self->conf->primary, &self->primary, self->report);
     if (self->outcome == DONE)
-        self->outcome = open_side(self->conf, backup, &self->copy, self->report);
+        self->outcome = open_side(self->conf, self->pool, backup, &self->copy, self->report);
     if (self->outcome == DONE)
         compare(self);
     while (self->doubt_count > 0)
         free(self->doubts[--self->doubt_count].path);
     close_side(&self->primary);
     close_side(&self->copy);
+    pool_free(&self->pool);
     return self->outcome;
 }
 

@@ -102,7 +102,7 @@ what_cannot_be_marked_has_no_id(void)
 static void
 a_mark_is_durable_even_where_files_are_not(void)
 {
-    const struct backend_args args = { .name = "b1", .place = directory, .is_careless = true };
+    const struct backend_args args = { .name = "b1", .place = directory, .skips_syncs = true };
     struct place place;
 
     set_up();

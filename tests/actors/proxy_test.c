@@ -9,26 +9,30 @@
 static zsock_t *hub;
 static struct backend *proxy;
 static enum outcome result;
-static unsigned ends;
+static struct pool *pool;
+static struct fibers jobs = { .limit = 1 };
 
 static void
 begin(void)
 {
     hub = zsock_new_router("@" HUB);
     proxy_reach(HUB);
-    check(proxy_kind.open(&proxy, &(struct backend_args){ .name = "far" }, &(struct report){ 0 }) ==
-        DONE);
+    pool = pool_new();
+    check(proxy_kind.open(&proxy, &(struct backend_args){ .name = "far", .pool = pool },
+              &(struct report){ 0 }) == DONE);
 }
 
 static void
 end(void)
 {
+    fibers_cancel(&jobs);
     proxy_kind.close(&proxy);
+    pool_free(&pool);
     check(zmq_unbind(zsock_resolve(hub), HUB) == 0);
     zsock_destroy(&hub);
 }
 
-/* Send the same answer several times. The request must end exactly once. */
+/* Send the same answer several times. */
 static enum outcome
 answer(struct message_accessed m, struct view bytes)
 {
@@ -38,38 +42,30 @@ answer(struct message_accessed m, struct view bytes)
     check(zmq_poll(&(zmq_pollitem_t){ zsock_resolve(hub), 0, ZMQ_POLLIN, 0 }, 1, 20000) == 1);
     check(message_receive(zsock_resolve(hub), true, &request) == 1);
     m.ticket = envelope_message(request)->access.ticket;
-    ends = 0;
     for (int i = 0; i < 3; i++) {
         body_copy(&body, bytes);
         check(message_send(zsock_resolve(hub), envelope_peer(request),
             &(struct message){ .tag = ACCESSED, .accessed = m }, &body));
-        proxy_kind.turn(proxy);
     }
     envelope_close(&request);
-    check(ends == 1);
+    while (jobs.running)
+        pool_serve(pool);
     return result;
 }
 
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+/* Without a reading: a listing. */
+static enum outcome
+job(struct fiber *fiber, void *owner, void *reading, struct report *report)
 {
-    (void) reading, (void) report;
-    result = outcome;
-    ends++;
-}
+    const struct blocking place = { &proxy_kind, proxy, fiber };
+    struct names names = { 0 };
 
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    (void) listing;
-    on_read(NULL, outcome, report);
-}
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    (void) listing, (void) entry;
-    check(strlen(name) == 1 && name[0] >= 'a');
+    (void) owner;
+    result = reading
+        ? blocking_read(place, reading, report)
+        : blocking_list(place, &(struct listing){ .path = "/", .limit = 2 }, &names, report);
+    names_free(&names);
+    return result;
 }
 
 static void
@@ -91,9 +87,9 @@ a_read_takes_no_more_bytes_than_were_asked_for(void)
     message_append(&(struct message){ .tag = FOUND, .found.size = 4 }, &entry);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         char into[16] = "";
-        struct reading reading = { .path = "/f", .into = into, .length = 4, .ended = on_read };
+        struct reading reading = { .path = "/f", .into = into, .length = 4 };
 
-        proxy_kind.read(proxy, &reading);
+        fiber_start(&jobs, job, NULL, &reading);
         check(answer((struct message_accessed){ .continues = rows[i].continues,
                          .found = rows[i].has_entry ? bytes_view(&entry) : view_of("garbage") },
                   view_of(rows[i].bytes)) == rows[i].outcome);
@@ -119,16 +115,11 @@ a_listing_takes_only_legal_names_in_order(void)
 
     begin();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct listing listing = { .path = "/",
-            .after = "",
-            .limit = 2,
-            .found = on_found,
-            .ended = on_listed };
         struct bytes names = { NULL, 0, 0 };
 
         for (const char *const *name = rows[i]; *name; name++)
             message_append(&(struct message){ .tag = FOUND, .found.name = view_of(*name) }, &names);
-        proxy_kind.list(proxy, &listing);
+        fiber_start(&jobs, job, NULL, NULL);
         check(answer((struct message_accessed){ .more = true }, bytes_view(&names)) ==
             (i == 0 ? DONE : RETRY));
         bytes_free(&names);

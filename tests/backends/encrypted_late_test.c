@@ -1,6 +1,7 @@
 /* An encrypted place that answers reads later, like a bucket. */
 
 #include "backends/encrypted/encrypted.h"
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "tests/check.h"
 
@@ -9,34 +10,17 @@ enum { PIECE = 256 << 10, PIECES = 8, SMALL = 100 };
 /* ---- a place in memory that keeps the reads until the next turn ----------------------------- */
 
 static const struct backend_kind *memory;
-static struct reading *waiting[PIECES];
+static struct pool *pool;
 static size_t waiting_count, bytes_read;
 
-static void
-late_read(struct backend *backend, struct reading *reading)
+static enum outcome
+late_read(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
-    (void) backend;
-    check(waiting_count < PIECES);
-    waiting[waiting_count++] = reading;
-}
-
-static void
-late_turn(struct backend *backend)
-{
-    struct reading *reading = waiting[0];
-
-    check(waiting_count > 0);
-    memmove(waiting, waiting + 1, --waiting_count * sizeof *waiting);
+    waiting_count++;
+    if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, 0))
+        return RETRY;
     bytes_read += reading->length;
-    memory->read(backend, reading);
-}
-
-static int
-late_watch(struct backend *backend, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    (void) backend, (void) fds, (void) limit;
-    *timeout_ms = 0;
-    return 0;
+    return memory->read(self, fiber, reading, report);
 }
 
 /* ---- the tests ------------------------------------------------------------------------------ */
@@ -45,14 +29,23 @@ static const struct backend_kind *kind;
 static struct backend *backend;
 static char content[PIECES * PIECE], copy[PIECES * PIECE];
 static struct reading readings[PIECES];
+static struct fibers jobs = { .limit = PIECES };
 static size_t ended;
 
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+static enum outcome
+read_job(struct fiber *fiber, void *owner, void *reading, struct report *report)
 {
-    (void) report;
-    check(outcome == DONE && reading->got == reading->length);
-    ended++;
+    (void) owner;
+    ended += blocking_read((struct blocking){ kind, backend, fiber }, reading, report) == DONE;
+    return DONE;
+}
+
+static void
+stop(void)
+{
+    fibers_cancel(&jobs);
+    kind->close(&backend);
+    pool_free(&pool);
 }
 
 /* Write one file that is encrypted as a whole, and ask for all its pieces at once. */
@@ -66,10 +59,9 @@ begin(size_t piece)
 
     memory = backend_kind_find("memory");
     late = *memory;
-    late.traits &= ~(unsigned) ENDS_AT_ONCE;
+    late.traits &= ~(unsigned) IS_NEAR;
     late.read = late_read;
-    late.turn = late_turn;
-    late.watch = late_watch;
+    args.pool = pool = pool_new();
     kind = encrypted_kind(&late);
     args.encrypted = (struct encrypted_args){ .kind = &late,
         .keys = keys_new((const uint8_t[KEY_BYTES]){ 1 }, KEY_LOCAL),
@@ -85,9 +77,8 @@ begin(size_t piece)
         readings[i] = (struct reading){ .path = "/a/f",
             .offset = i * piece,
             .into = copy + i * piece,
-            .length = piece,
-            .ended = on_read };
-        kind->read(backend, &readings[i]);
+            .length = piece };
+        fiber_start(&jobs, read_job, NULL, &readings[i]);
     }
 }
 
@@ -95,9 +86,9 @@ static void
 end(size_t piece)
 {
     while (ended < PIECES)
-        kind->turn(backend);
+        check(pool_turn(pool));
     check(memcmp(copy, content, PIECES * piece) == 0);
-    kind->close(&backend);
+    stop();
 }
 
 static void
@@ -117,12 +108,11 @@ the_pieces_of_a_whole_file_fetch_the_file_once(void)
 }
 
 static void
-a_close_ends_no_read(void)
+a_cancel_fails_the_reads_in_line(void)
 {
     begin(PIECE);
-    for (int i = 0; i < PIECES; i++)
-        kind->turn(backend);
-    kind->close(&backend);
+    pool_turn(pool);
+    stop();
     check(ended == 0);
 }
 
@@ -130,7 +120,7 @@ static const struct test tests[] = {
     { "reads wait side by side", reads_wait_side_by_side },
     { "the pieces of a whole file fetch the file once",
         the_pieces_of_a_whole_file_fetch_the_file_once },
-    { "a close ends no read", a_close_ends_no_read },
+    { "a cancel fails the reads in line", a_cancel_fails_the_reads_in_line },
 };
 
 TEST_MAIN(tests)

@@ -125,7 +125,7 @@ what_is_stored_is_encrypted_and_seen_plain(void)
             act_write(&act, bytes + at,
                 rows[i].length - at < 400000 ? rows[i].length - at : 400000);
         if (!rows[i].is_known)
-            scene.kind->finish(scene.backend, &act.change);
+            act_finish(&act);
         check(act_wait(&act) == DONE);
         found = stored(&scene, "/d/f");
         check(found.length == cipher_encrypted_size(rows[i].layout, rows[i].length));
@@ -160,22 +160,16 @@ a_large_file_of_openviking_is_read_in_parts(void)
 }
 
 /* A place that reports the same version for every file. */
-static void (*told)(struct reading *, enum outcome, const struct report *);
-
-static void
-tell_one_version(struct reading *reading, enum outcome outcome, const struct report *report)
+static enum outcome
+lying_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    reading->entry.version = 1;
-    told(reading, outcome, report);
-}
+    enum outcome outcome;
 
-static void
-read_as_one_version(struct backend *backend, struct reading *reading)
-{
-    told = reading->ended;
-    reading->ended = tell_one_version;
     reading->if_version = 0;
-    how.kind->read(backend, reading);
+    outcome = how.kind->read(self, fiber, reading, report);
+    reading->entry.version = 1;
+    return outcome;
 }
 
 static void
@@ -186,7 +180,7 @@ versions_are_of_one_path_only(void)
     struct subject other = subject;
     struct scene scene;
 
-    liar.read = read_as_one_version;
+    liar.read = lying_read;
     lying.kind = &liar;
     other.encrypted = &lying;
     for (size_t kept = 0; kept < 2; kept++) { /* 0: the file is only known to be intact */
@@ -227,42 +221,29 @@ begin_plain(struct encrypted_args *plain, struct subject *other)
     return scene;
 }
 
-struct copying {
-    struct reading reading; /* must be first */
-    enum outcome outcome;
-};
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    (void) report;
-    ((struct copying *) reading)->outcome = outcome;
-}
-
 /* Copy the stored bytes, as for a backup. */
 static enum outcome
 copy(struct scene *from, struct scene *to, const char *path, const char *to_path, int flip)
 {
     char *bytes = memory_resize(NULL, 2 * LARGE);
-    struct copying copying = { .reading = { .path = path,
-                                   .into = bytes,
-                                   .length = 2 * LARGE,
-                                   .takes_encrypted = true,
-                                   .ended = on_read } };
+    struct reading reading = { .path = path,
+        .into = bytes,
+        .length = 2 * LARGE,
+        .wants_stored = true };
     struct act act;
 
-    from->kind->read(from->backend, &copying.reading);
-    check(copying.outcome == DONE && copying.reading.encrypted_size == copying.reading.got);
+    check(blocking_read(scene_place(from), &reading, &from->report) == DONE);
+    check(reading.stored_size == reading.got);
     if (flip >= 0)
         bytes[flip] ^= 1;
     act_begin(&act, to,
         (struct change){ .kind = PUT,
             .path = to_path,
-            .size = copying.reading.got,
+            .size = reading.got,
             .mode = 0600,
             .is_encrypted = true,
             .owner = path });
-    act_write(&act, bytes, copying.reading.got);
+    act_write(&act, bytes, reading.got);
     free(bytes);
     return act_wait(&act);
 }

@@ -230,7 +230,7 @@ long_puts_outlive_a_flush(void)
         (struct change){ .kind = PUT, .path = "/f", .size = SIZE_UNKNOWN, .mode = 0644 });
     act_write(&act, "text", 4);
     check(flush(&scene) == DONE && fault_count("syncfs") == 3);
-    scene.kind->finish(scene.backend, &act.change);
+    act_finish(&act);
     check(act_wait(&act) == DONE && flush(&scene) == DONE);
     check(fault_count("syncfs") == 4);
     fault_plan(NULL);
@@ -283,7 +283,7 @@ static void
 careless_never_syncs(void)
 {
     struct scene scene;
-    const struct backend_args args = { .name = "c", .place = NULL, .is_careless = true };
+    const struct backend_args args = { .name = "c", .place = NULL, .skips_syncs = true };
     struct backend_args here = args;
 
     scene_begin(&scene, &subject);
@@ -337,7 +337,7 @@ a_large_file_goes_to_the_disk_as_it_comes(void)
             act_write(&act, piece, PIECE_BYTES);
         check(fault_count("writeout") == 6); /* five steps, and a wait for the first */
         if (!fails)
-            scene.kind->finish(scene.backend, &act.change);
+            act_finish(&act);
         check(act_wait(&act) == (fails ? RETRY : DONE));
     }
     fault_plan(NULL);

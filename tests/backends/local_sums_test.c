@@ -1,5 +1,6 @@
 /* The local backend keeps the checksums of a file valid through every change. */
 
+#include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"

@@ -91,7 +91,7 @@ nothing_stays_open(void)
         check(put(&scene, path, "x") == DONE && is_file(&scene, path, "x"));
         act_begin(&act, &scene, (struct change){ .kind = PUT, .path = path, .size = 5 });
         act_write(&act, "x", 1);
-        scene.kind->cancel(scene.backend, &act.change);
+        act_cancel(&act);
         check(folder_open_files() <= open_files + 20);
     }
     check(make_clear(&scene, "/") == DONE);

@@ -154,7 +154,7 @@ unfinished_puts_count(void)
     act_write(&first, bytes, 1999);
     act_write(&second, bytes, 1999);
     check(act_wait(&second) == RETRY && second.report.cause == CAUSE_NO_SPACE);
-    scene.kind->cancel(scene.backend, &first.change);
+    act_cancel(&first);
     check(put_bytes(&scene, "/g", bytes, sizeof bytes, 0644) == DONE);
     scene.kind->close(&scene.backend);
 }

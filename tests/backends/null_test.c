@@ -32,11 +32,11 @@ changes_are_accepted(void)
     act_begin(&act, &scene,
         (struct change){ .kind = PUT, .path = "/f", .size = SIZE_UNKNOWN, .mode = 0644 });
     act_write(&act, "abc", 3);
-    check(act.endings == 0 && act.consumed == 3);
-    scene.kind->finish(scene.backend, &act.change);
+    check(act.endings == 0);
+    act_finish(&act);
     check(act_wait(&act) == DONE);
     act_begin(&act, &scene, (struct change){ .kind = PUT, .path = "/f", .size = 9 });
-    scene.kind->cancel(scene.backend, &act.change);
+    act_cancel(&act);
     check(act.endings == 0 && flush(&scene) == DONE);
     scene_end(&scene);
 }

@@ -302,7 +302,7 @@ any_sequence_grants_what_the_model_grants(void)
 static uint64_t
 cost_beside(struct asker *others, size_t count)
 {
-    char(*paths)[32] = calloc(count + 1, sizeof *paths);
+    char(*paths)[48] = calloc(count + 1, sizeof *paths);
     uint64_t best = UINT64_MAX;
     struct asker asker;
 

@@ -458,7 +458,7 @@ feed_assign(struct journal *self, unsigned b)
             .assign = { .session = feed->assignment,
                 .name = view_of(backup->name),
                 .receives = backup->receives,
-                .careless = self->primary.args.is_careless,
+                .careless = self->primary.args.skips_syncs,
                 .guard = bytes_view(&guard),
                 .mixed = self->conf->keys && self->conf->allows_plain,
                 .marker = { marker,

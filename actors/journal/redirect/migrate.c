@@ -26,6 +26,7 @@
 #include "actors/journal/redirect/offload_internal.h"
 
 #include "actors/policy/plan.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -330,8 +331,8 @@ check_keepers(struct journal *self, const struct catalog_redirected *redirected)
 static enum outcome
 wrap_key_again(struct journal *self, struct step *step)
 {
-    return self->primary.kind->renew(step->place.backend, step->place.fiber, step->path, step->path,
-        &step->report);
+    (void) self;
+    return encrypted_renew(step->place, step->path, &step->report);
 }
 
 static void
@@ -389,13 +390,13 @@ is_edited(struct journal *self, const char *path, const struct entry *entry)
 }
 
 static void
-look_at_stored(struct journal *self, const char *path, const struct entry *entry)
+look_at_stored(struct journal *self, const char *path, const struct entry *entry, bool is_outdated)
 {
     if (entry->is_directory || is_edited(self, path, entry))
         return;
     if (plan_placement(self->conf, path, entry->size, false, false) != CONTENT_STAYS)
         redirect(self, path, entry);
-    else if (entry->is_odd)
+    else if (is_outdated)
         renew_key(self, path);
 }
 
@@ -411,8 +412,9 @@ note_closed(struct migration *self, const char *path)
 static enum outcome
 look_closely(struct journal *self, struct step *step)
 {
-    struct lookup lookup = { .path = step->path, .wants_odd = true };
-    const enum outcome outcome = blocking_lookup(step->place, &lookup, &step->report);
+    struct lookup lookup = { .path = step->path };
+    const enum outcome outcome =
+        encrypted_examine(step->place, &lookup, &step->is_outdated, &step->report);
 
     (void) self;
     step->entry = lookup.entry;
@@ -430,7 +432,7 @@ on_looked(struct journal *self, struct step *step)
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
         look_at_released(self, &redirected);
     else if (step->outcome == DONE)
-        look_at_stored(self, step->path, &step->entry);
+        look_at_stored(self, step->path, &step->entry, step->is_outdated);
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
         note_closed(&self->migration, step->path);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)

@@ -14,6 +14,7 @@
 
 #include "actors/openviking/state.h"
 #include "actors/place/walk.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mtime.h"

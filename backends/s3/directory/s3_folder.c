@@ -23,7 +23,7 @@
 
 enum { FOLDERS_MAX = 4096, NAMES_MAX = 65536 /* per folder */, PAGES_MAX = 32 };
 
-struct name {
+struct subdirectory {
     UT_hash_handle hh;
     char text[];
 };
@@ -45,7 +45,7 @@ struct folder {
     bool knows_all; /* `names` has all subdirectories; else every PUT must check */
     bool is_there, is_marked, was_moved, is_new;
     unsigned pages; /* listed */
-    struct name *names;
+    struct subdirectory *names;
     char key[]; /* "a/b/" */
 };
 
@@ -77,7 +77,7 @@ file_key(const struct folder *folder)
 static void
 forget_names(struct folder *folder)
 {
-    struct name *name, *next;
+    struct subdirectory *name, *next;
 
     HASH_ITER(hh, folder->names, name, next)
     {
@@ -97,7 +97,7 @@ name_of(const char *key)
 static void
 add_name(struct folder *folder, struct view text)
 {
-    struct name *name;
+    struct subdirectory *name;
 
     HASH_FIND(hh, folder->names, text.at, text.length, name);
     if (name || !folder->knows_all)
@@ -125,7 +125,7 @@ folder_may_have(const struct backend *self, const char *key)
 {
     const struct folder *above = find(self, key_parent(key));
     const struct view text = name_of(key);
-    struct name *name;
+    struct subdirectory *name;
 
     if (!above || !above->is_ready || !above->knows_all)
         return true;
@@ -146,7 +146,7 @@ folder_free(struct folder *folder)
 static void
 forget_name(struct folder *folder, struct view text)
 {
-    struct name *name;
+    struct subdirectory *name;
 
     HASH_FIND(hh, folder->names, text.at, text.length, name);
     if (!name)
@@ -216,16 +216,9 @@ folder_forget_above(struct backend *self, const char *key)
 void
 folder_doubt(struct backend *self, const char *key, bool is_gone)
 {
-    const size_t length = strlen(key);
-    struct folder *folder, *next;
-
-    HASH_ITER(hh, self->folders, folder, next)
-    {
-        if (is_gone && folder->is_ready && strncmp(folder->key, key, length) == 0 &&
-            folder->key[length] == '/')
-            folder_free(folder);
-    }
-    for (char *above = memory_copy(key, length); above;) {
+    if (is_gone)
+        forget_tree(self, key, false);
+    for (char *above = view_dup(view_of(key)); above;) {
         char *parent = is_root(self, above) ? NULL : view_dup(key_parent(above));
 
         if (parent)
@@ -382,13 +375,13 @@ examine_for_all(struct job *job, const char *key, bool *is_new)
     for (struct folder_wait *wait = folder->waits; wait; wait = wait->next) {
         wait->has_result = true;
         wait->is_new = folder->is_new;
-        wait->outcome = job->is_cancelled ? DONE : outcome;
+        wait->outcome = job_is_cancelled(job) ? DONE : outcome;
         wait->job->report = job->report;
         job_wake(wait->job);
     }
     folder->waits = NULL;
     folder->is_ready = outcome == DONE;
-    if (!is_root(self, key) && (outcome == DONE || job->is_cancelled))
+    if (!is_root(self, key) && (outcome == DONE || job_is_cancelled(job)))
         folder_note(self, key); /* the marker of a cancelled job may exist, too */
     if (outcome != DONE)
         folder_free(folder);

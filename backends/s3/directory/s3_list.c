@@ -1,9 +1,7 @@
 /*
  * list. S3 lists keys in byte order, which differs from the order of names: the directory "a/"
  * sorts after "a-b", and escapes change the order, too. So the whole directory is listed and sorted
- * into a "shelf". Pages come from the shelf until the next change of this handle. The names that
- * other handles have touched are looked up when their page comes. A request for the first page
- * always lists the directory again; several listings may run concurrently.
+ * for the first page. The caller holds the later pages.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -11,19 +9,15 @@
 #include "backends/s3/directory/s3_listed.h"
 #include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
-#include "backends/touched.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
 #include <stdio.h>
 #include <time.h>
-#include <utlist.h>
 
 #define KEYS_TO_COUNT "8" /* enough to include a key that counts */
 
 enum {
-    SHELF_MS = 60000,
-    IDLE_SHELVES = 5, /* shelves that are kept for a possible next page */
     NAMES_MAX = 10000000,
     PAGES_MAX = 1000 /* consecutive empty pages */
 };
@@ -154,211 +148,61 @@ listed_below(struct job *job, const char *key, struct below *below)
 
 /* ---- a directory, sorted -------------------------------------------------------------------- */
 
-struct item {
-    char *name;
-    struct entry entry;
-    bool is_touched; /* the entry is unknown */
-};
-
-struct shelf {
+struct directory {
     struct backend *place;
-    struct shelf *prev, *next;
-    char *path, *key; /* of the directory, with a slash */
-    struct touched *touched;
-    struct item *items;
-    size_t count, room;
+    const char *path;
+    char *key; /* with a slash */
+    struct names all;
     bool is_there;
-    uint64_t taken_ms, changes;
 };
-
-static void
-shelf_free(struct shelf *shelf)
-{
-    for (size_t i = 0; i < shelf->count; i++)
-        free(shelf->items[i].name);
-    touched_free(&shelf->touched);
-    free(shelf->items);
-    free(shelf->path);
-    free(shelf->key);
-    free(shelf);
-}
-
-static void
-drop_oldest(struct backend *self)
-{
-    struct shelf *shelf = self->shelves;
-
-    DL_DELETE(self->shelves, shelf);
-    shelf_free(shelf);
-}
-
-void
-shelves_free(struct backend *self)
-{
-    while (self->shelves)
-        drop_oldest(self);
-}
-
-void
-shelf_keep(struct backend *self, struct shelf *take)
-{
-    const struct shelf *shelf;
-    unsigned count;
-
-    DL_APPEND(self->shelves, take);
-    DL_COUNT(self->shelves, shelf, count);
-    if (count > IDLE_SHELVES)
-        drop_oldest(self);
-}
-
-/* The index of the first name greater than `after`. */
-static size_t
-first_after(const struct shelf *shelf, const char *after)
-{
-    size_t first = 0, end = shelf->count;
-
-    while (first < end) {
-        const size_t middle = first + (end - first) / 2;
-
-        if (strcmp(shelf->items[middle].name, after) > 0)
-            end = middle;
-        else
-            first = middle + 1;
-    }
-    return first;
-}
-
-static struct item *
-insert(struct shelf *shelf, size_t at, const char *name)
-{
-    if (shelf->count == shelf->room) {
-        shelf->room = shelf->room ? 2 * shelf->room : LIST_MAX;
-        shelf->items = memory_resize(shelf->items, shelf->room * sizeof *shelf->items);
-    }
-    memmove(shelf->items + at + 1, shelf->items + at, (shelf->count++ - at) * sizeof *shelf->items);
-    shelf->items[at] = (struct item){ .name = memory_copy(name, strlen(name)) };
-    return &shelf->items[at];
-}
-
-static void
-touch(void *context, const char *name)
-{
-    struct shelf *shelf = context;
-    const size_t at = first_after(shelf, name);
-
-    if (at > 0 && strcmp(shelf->items[at - 1].name, name) == 0)
-        shelf->items[at - 1].is_touched = true;
-    else
-        insert(shelf, at, name)->is_touched = true;
-}
-
-struct shelf *
-shelf_take(struct backend *self, const struct listing *listing)
-{
-    for (struct shelf *shelf = self->shelves; shelf && *listing->after; shelf = shelf->next)
-        if (strcmp(shelf->path, listing->path) == 0 && shelf->changes == self->changes &&
-            clock_ms() < shelf->taken_ms + SHELF_MS && touched_take(shelf->touched, touch, shelf)) {
-            DL_DELETE(self->shelves, shelf);
-            return shelf;
-        }
-    return NULL;
-}
-
-static enum outcome
-look_again(struct job *job, const struct shelf *shelf, struct item *item)
-{
-    char *path = memory_print("%s/%s", shelf->path[1] ? shelf->path : "", item->name);
-    struct reading reading = { .path = path };
-    const enum outcome outcome = object_lookup(job, &reading);
-
-    item->entry = reading.entry;
-    item->is_touched = outcome != DONE;
-    free(path);
-    return outcome;
-}
-
-enum outcome
-shelf_refresh(struct job *job, struct shelf *shelf, const char *after, size_t limit)
-{
-    const size_t first = first_after(shelf, after);
-
-    for (size_t i = first; i < shelf->count && i - first < limit;) {
-        struct item *item = &shelf->items[i];
-        const enum outcome outcome = item->is_touched ? look_again(job, shelf, item) : DONE;
-
-        if (outcome == DONE) {
-            i++;
-            continue;
-        }
-        if (!cause_is_absent(job->report.cause) && job->report.cause != CAUSE_INVALID_PATH)
-            return outcome;
-        free(item->name);
-        memmove(item, item + 1, (--shelf->count - i) * sizeof *item);
-    }
-    return DONE;
-}
 
 static int
 by_name(const void *a, const void *b)
 {
-    return strcmp(((const struct item *) a)->name, ((const struct item *) b)->name);
-}
-
-/* Report one page, starting after `after`. */
-void
-shelf_emit(const struct shelf *shelf, struct listing *listing)
-{
-    const size_t first = first_after(shelf, listing->after);
-    const size_t last =
-        shelf->count - first > listing->limit ? first + listing->limit : shelf->count;
-
-    listing->has_more = last < shelf->count;
-    for (size_t i = first; i < last; i++)
-        listing->found(listing, shelf->items[i].name, &shelf->items[i].entry);
+    return strcmp(((const struct name *) a)->name, ((const struct name *) b)->name);
 }
 
 static void
-add_item(struct shelf *shelf, const struct listed *listed)
+add_item(struct directory *directory, const struct listed *listed)
 {
-    const size_t above = strlen(shelf->key), length = strlen(listed->key);
+    const size_t above = strlen(directory->key), length = strlen(listed->key);
     char name[NAME_BYTES_MAX + 1];
 
     if (strcmp(listed->key + above, MOVED) == 0 || strcmp(listed->key + above, NOTES "/") == 0)
         return; /* knarr's own objects */
-    shelf->is_there = shelf->is_there || !is_about(listed->key, above);
+    directory->is_there = directory->is_there || !is_about(listed->key, above);
     if (length <= above || (listed->is_prefix && !key_fits_xml(listed->key)) ||
-        !key_name(shelf->place,
+        !key_name(directory->place,
             (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
         name_is_temporary(name))
         return; /* the marker, or a key without a legal path */
-    insert(shelf, shelf->count, name)->entry = (struct entry){ .is_directory = listed->is_prefix,
-        .mode = listed->is_prefix ? 0755 : 0644,
-        .size = listed->size,
-        .mtime_ns = listed->mtime_ns,
-        .is_dated_late = true,
-        .version = listed->is_prefix ? 1 : version_of(listed->tag) };
+    names_add(&directory->all, name,
+        &(struct entry){ .is_directory = listed->is_prefix,
+            .mode = listed->is_prefix ? 0755 : 0644,
+            .size = listed->size,
+            .mtime_ns = listed->mtime_ns,
+            .is_dated_late = true,
+            .version = listed->is_prefix ? 1 : version_of(listed->tag) });
 }
 
-/* A file hides a directory with the same name. */
+/* Pack the names after names->last, each after its entry. A file hides a directory of its name. */
 static void
-sort(struct shelf *shelf)
+keep_sorted(struct names *all, struct names *names)
 {
-    size_t kept = 0;
+    if (all->count > 0)
+        qsort(all->at, all->count, sizeof *all->at, by_name);
+    for (size_t i = 0; i < all->count; i++) {
+        const struct name *name = &all->at[i];
 
-    if (shelf->count > 0)
-        qsort(shelf->items, shelf->count, sizeof *shelf->items, by_name);
-    for (size_t i = 0; i < shelf->count; i++) {
-        struct item *before = kept > 0 ? &shelf->items[kept - 1] : NULL;
-
-        if (!before || strcmp(before->name, shelf->items[i].name) != 0) {
-            shelf->items[kept++] = shelf->items[i];
-            continue;
+        while (i + 1 < all->count && strcmp(all->at[i + 1].name, name->name) == 0) {
+            i++;
+            name = name->entry.is_directory ? &all->at[i] : name;
         }
-        if (before->entry.is_directory)
-            before->entry = shelf->items[i].entry;
-        free(shelf->items[i].name);
+        if (strcmp(name->name, names->last) <= 0)
+            continue;
+        bytes_add(&names->rest, (struct view){ (const char *) &name->entry, sizeof name->entry });
+        bytes_add(&names->rest, (struct view){ name->name, strlen(name->name) + 1 });
     }
-    shelf->count = kept;
 }
 
 /* ---- fetching the listing ------------------------------------------------------------------- */
@@ -368,44 +212,44 @@ sort(struct shelf *shelf)
  * miss a late object, and the object would stay.
  */
 static enum outcome
-fill(struct job *job, struct shelf *shelf)
+fill(struct job *job, struct directory *directory)
 {
-    const struct list_query query = { .prefix = shelf->key, .is_shallow = true };
+    const struct list_query query = { .prefix = directory->key, .is_shallow = true };
     struct listed_page page = { 0 };
     enum outcome outcome;
 
     do {
-        outcome = job_sleep(job, doubt_of(job->place, shelf->key));
+        outcome = job_sleep(job, doubt_of(job->place, directory->key));
         if (outcome == DONE)
             outcome = listed_next(job, &query, &page);
-        if (outcome == DONE && shelf->count > NAMES_MAX)
+        if (outcome == DONE && directory->all.count > NAMES_MAX)
             outcome =
                 report_set(&job->report, REFUSED, CAUSE_TOO_LARGE, "%s: %s has more than %d names",
-                    job->place->name, path_excerpt(shelf->path).text, NAMES_MAX);
+                    job->place->name, path_excerpt(directory->path).text, NAMES_MAX);
         for (size_t i = 0; i < page.count && outcome == DONE; i++)
-            add_item(shelf, &page.at[i]);
+            add_item(directory, &page.at[i]);
     } while (outcome == DONE && page.has_more);
     listed_free(&page);
     return outcome;
 }
 
 static enum outcome
-fill_from_past(struct job *job, struct shelf *shelf, uint64_t at_ns)
+fill_from_past(struct job *job, struct directory *directory, uint64_t at_ns)
 {
     struct versions versions;
-    const enum outcome outcome = versions_find(job, shelf->key, false, at_ns, &versions);
+    const enum outcome outcome = versions_find(job, directory->key, false, at_ns, &versions);
 
     for (size_t i = 0; i < versions.count && outcome == DONE; i++)
-        add_item(shelf, &versions.at[i].listed);
+        add_item(directory, &versions.at[i].listed);
     versions_fini(&versions);
     return outcome;
 }
 
 /* No objects are below the key. The report says whether the key is a file. */
 static enum outcome
-refuse_missing(struct job *job, const struct shelf *shelf)
+refuse_missing(struct job *job, const struct directory *directory)
 {
-    char *key = memory_copy(shelf->key, strlen(shelf->key) - 1);
+    char *key = memory_copy(directory->key, strlen(directory->key) - 1);
     bool is_file;
     const enum outcome outcome = ask_find(job, HTTP_HEAD, key, &is_file);
 
@@ -414,37 +258,46 @@ refuse_missing(struct job *job, const struct shelf *shelf)
         return outcome;
     if (is_file)
         return report_set(&job->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is a file",
-            job->place->name, path_excerpt(shelf->path).text);
+            job->place->name, path_excerpt(directory->path).text);
     return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s",
-        job->place->name, path_excerpt(shelf->path).text);
+        job->place->name, path_excerpt(directory->path).text);
+}
+
+static enum outcome
+fetch_names(struct job *job, const char *path, struct names *names)
+{
+    uint64_t at_ns;
+    struct directory directory = { .place = job->place,
+        .path = path,
+        .key = past_key(job, path, true, &at_ns) };
+    enum outcome outcome;
+
+    if (!directory.key)
+        return REFUSED;
+    outcome = at_ns > 0 ? fill_from_past(job, &directory, at_ns) : fill(job, &directory);
+    if (outcome == DONE && at_ns == 0 && !directory.is_there && path[1])
+        outcome = refuse_missing(job, &directory);
+    if (outcome == DONE)
+        keep_sorted(&directory.all, names);
+    names_free(&directory.all);
+    free(directory.key);
+    return outcome;
 }
 
 enum outcome
-shelf_fetch(struct job *job, const char *path, struct shelf **fetched)
+directory_list(struct job *job, const struct listing *listing, struct names *names)
 {
-    struct backend *self = job->place;
-    uint64_t at_ns;
-    char *key = past_key(job, path, true, &at_ns);
-    struct shelf *shelf;
-    enum outcome outcome;
+    const enum outcome outcome =
+        names->rest.length > 0 ? DONE : fetch_names(job, listing->path, names);
 
-    if (!key)
-        return REFUSED;
-    shelf = memory_new(sizeof *shelf);
-    shelf->place = self;
-    shelf->path = memory_copy(path, strlen(path));
-    shelf->key = key;
-    shelf->touched = touched_new(path);
-    shelf->taken_ms = clock_ms();
-    shelf->changes = self->changes;
-    outcome = at_ns > 0 ? fill_from_past(job, shelf, at_ns) : fill(job, shelf);
-    if (outcome == DONE && at_ns == 0 && !shelf->is_there && path[1])
-        outcome = refuse_missing(job, shelf);
-    if (outcome != DONE) {
-        shelf_free(shelf);
-        return outcome;
+    while (names->rest_offset < names->rest.length && names->count < listing->limit) {
+        const char *packed = names->rest.at + names->rest_offset;
+        struct entry entry;
+
+        memcpy(&entry, packed, sizeof entry);
+        names_add(names, packed + sizeof entry, &entry);
+        names->rest_offset += sizeof entry + strlen(packed + sizeof entry) + 1;
     }
-    sort(shelf);
-    *fetched = shelf;
-    return DONE;
+    names->has_more = names->rest_offset < names->rest.length;
+    return outcome;
 }

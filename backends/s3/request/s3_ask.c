@@ -16,6 +16,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/request.h"
 #include "base/clock.h"
 #include "base/names/percent.h"
 
@@ -254,7 +255,7 @@ judge(struct job *job, enum outcome *outcome)
 
     if (*outcome != DONE) { /* a transport error is never the fault of a file */
         const struct report why = job->report;
-        const bool may_pass = *outcome == RETRY && !job->is_cancelled;
+        const bool may_pass = *outcome == RETRY && !job_is_cancelled(job);
 
         *outcome = report_set(&job->report, RETRY, why.cause, "%s: %.400s", self->name, why.text);
         return may_pass && may_repeat(self, ask, COST_OF_SILENCE) ? wait_ms(self, ask)
@@ -350,7 +351,8 @@ static enum outcome
 try_until_final(struct job *job)
 {
     while (window_enter(job)) {
-        enum outcome outcome = job->is_cancelled ? job_cancelled(job) : identity_await(job);
+        enum outcome outcome =
+            job_is_cancelled(job) ? report_cancelled(&job->report) : identity_await(job);
         uint64_t pause_ms = NO_DEADLINE;
 
         if (outcome == DONE) {
@@ -363,7 +365,7 @@ try_until_final(struct job *job)
         if (job_sleep(job, clock_ms() + pause_ms) != DONE)
             break;
     }
-    return job_cancelled(job);
+    return report_cancelled(&job->report);
 }
 
 /*
@@ -371,8 +373,9 @@ try_until_final(struct job *job)
  * requires the MD5 for each PUT in a bucket with Object Lock.
  */
 static void
-hash_body(struct ask *ask)
+hash_body(void *arg)
 {
+    struct ask *ask = arg;
     char md5[S3_MD5_BASE64_BYTES];
 
     if (!*ask->hash)
@@ -391,11 +394,8 @@ ask_send(struct job *job, enum http_method method, const char *key)
 
     ask->method = method;
     ask->key = key ? memory_copy(key, strlen(key)) : NULL;
-    if (ask->body.length > 0)
-        pool_unlock(job->place);
-    hash_body(ask);
-    if (ask->body.length > 0)
-        pool_lock(job->place);
+    job_compute(job, *ask->hash && job->place->keep_days == 0 ? 0 : ask->body.length, hash_body,
+        ask);
     outcome = try_until_final(job);
     if (outcome != DONE)
         doubt_given_up(job->place, ask);
@@ -517,7 +517,6 @@ start(struct backend *self, const char *key, char *take_query, char *take_text)
     memcpy(aside->key, key, strlen(key));
     aside->query = take_query;
     aside->text = take_text;
-    aside->job.is_detached = true;
     job_start(self, &aside->job, run, aside_free);
 }
 

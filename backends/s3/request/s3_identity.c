@@ -182,9 +182,9 @@ search_if_due(struct job *job)
     if (!read_file(self))
         end_search(self, ask_machine(job));
     self->is_identity_sought = false;
-    if (job->is_cancelled)
+    if (job_is_cancelled(job))
         self->identity_next_ms = 0;
-    pool_wake_all(self);
+    jobs_wake_all(self);
     return DONE;
 }
 
@@ -223,7 +223,7 @@ identity_await(struct job *job)
     if (unset)
         return report_set(&job->report, RETRY, CAUSE_PERMISSION_DENIED,
             "%s: %s names a variable that is not set", self->name, unset);
-    if (identity_is_known(self) && is_due(self) && self->renewal.state == JOB_IDLE)
+    if (identity_is_known(self) && is_due(self) && !self->renewal.is_running)
         job_start(self, &self->renewal, search_if_due, NULL);
     if (!identity_is_known(self))
         search_if_due(job);

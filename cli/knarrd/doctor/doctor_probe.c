@@ -10,6 +10,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/place/place.h"
+#include "backends/shorthand.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -5,6 +5,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "backends/s3/s3.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

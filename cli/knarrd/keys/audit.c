@@ -10,6 +10,7 @@
 #include "actors/place/aside.h"
 #include "actors/place/walk.h"
 #include "actors/prover/proxy.h"
+#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"

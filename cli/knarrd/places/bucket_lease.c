@@ -1,6 +1,7 @@
 #include "cli/knarrd/places/bucket_lease.h"
 
 #include "actors/prover/proxy.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -67,7 +68,7 @@ write_lease(struct bucket_lease *self, struct report *report)
         .seq = 1,
         .size = (uint64_t) snprintf(text, sizeof text, "%s%" PRIu64 "\n", self->run, ++self->count),
         .mode = 0600,
-        .yields = true };
+        .is_conditional = true };
 
     return backend_do(self->kind, self->backend, &change, text, report);
 }

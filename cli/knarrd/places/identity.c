@@ -81,7 +81,7 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
         .place = backend->place,
         .max_bytes = backend->max_bytes,
         .bucket = backend->bucket,
-        .is_careless = conf->durability == DURABILITY_PROCESS,
+        .skips_syncs = conf->durability == DURABILITY_PROCESS,
         .is_primary = backend == &conf->primary,
         .keeps_flushed = backend != &conf->primary, /* the journal has the primary's new data */
         .encrypted = encrypted_args_of(conf, backend),

@@ -1,6 +1,7 @@
 #include "cli/knarrd/places/workers.h"
 
 #include "actors/prover/proxy.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

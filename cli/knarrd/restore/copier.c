@@ -1,6 +1,7 @@
 #include "cli/knarrd/restore/copier.h"
 
 #include "actors/place/walk.h"
+#include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -9,29 +10,15 @@
 #include <fcntl.h>
 #include <string.h>
 
-enum { DESCRIPTORS = 8 };
-
-enum { COPIES = 32 /* at the same time, if requests end later */ };
-
-struct copying;
+enum { COPIES = 32 /* at the same time, over a network */ };
 
 /* The copy of one file or directory. */
 struct copy {
     struct copying *all;
-    void (*next)(struct copy *); /* NULL: the slot is free */
-    bool is_waiting;             /* for the end of a request */
-    char *path;
+    struct blocking source, target;
     struct entry entry; /* at the source */
-    struct lookup here, there;
-    struct reading reading;
-    struct change put;
-    struct attributes attributes; /* from the first read */
-    char *piece;
-    uint64_t given, held; /* bytes of the file: passed to the target; not consumed yet */
-    bool replaces;        /* the target has another version */
-    bool is_begun, has_ended;
-    enum outcome outcome; /* of the last request */
-    struct report report;
+    bool has_source_failed;
+    char path[];
 };
 
 /* Mode and time of a directory, set after the copy of the files in the directory. */
@@ -43,8 +30,7 @@ struct folder {
 
 struct copying {
     struct copier *copier;
-    struct copy copies[COPIES];
-    size_t busy;
+    struct fibers copies;
     uint64_t seq, failures;
     struct folder *folders;
     size_t folder_count, folder_room;
@@ -89,32 +75,6 @@ source_path(const struct copier *copier, const char *path)
     return copier->content ? copier->content : path;
 }
 
-static struct copy *
-copy_of(void *member, size_t offset)
-{
-    return (struct copy *) (void *) ((char *) member - offset);
-}
-
-static void
-wake(struct copy *copy, enum outcome outcome, const struct report *report)
-{
-    copy->is_waiting = false;
-    copy->outcome = outcome;
-    if (outcome != DONE)
-        copy->report = *report;
-}
-
-/* ---- the end of a file ----------------------------------------------------------------- */
-
-static void
-end(struct copy *copy)
-{
-    free(copy->path);
-    copy->path = NULL;
-    copy->next = NULL;
-    copy->all->busy--;
-}
-
 /* Keeps the first failure that ends the whole copy. */
 static void
 copier_stop(struct copying *all, enum outcome outcome, const struct report *report)
@@ -125,315 +85,164 @@ copier_stop(struct copying *all, enum outcome outcome, const struct report *repo
     *all->report = *report;
 }
 
-/* Skips the file.  The copy continues, unless the source or the target is gone. */
-static void
-fail(struct copy *copy, bool is_hopeless)
+static enum outcome
+read_piece(struct copy *copy, struct reading *reading, struct report *report)
 {
-    struct copying *all = copy->all;
-
-    if (all->copier->failed++ == 0)
-        all->copier->first = copy->report;
-    if (is_hopeless || ++all->failures == FAILURES_MAX)
-        copier_stop(all, copy->outcome, &copy->report);
-    end(copy);
-}
-
-static void
-succeed(struct copy *copy)
-{
+    enum outcome outcome = blocking_read(copy->source, reading, report);
     struct copier *copier = copy->all->copier;
 
-    copy->all->failures = 0;
-    if (copier->has_copied && !copy->entry.is_directory)
-        copier->has_copied(copier->context, 0, true);
-    end(copy);
-}
-
-/* ---- the content ------------------------------------------------------------------------ */
-
-static void read_piece(struct copy *);
-
-static void
-on_ended(struct change *change, enum outcome outcome, const struct report *report)
-{
-    struct copy *copy = copy_of(change, offsetof(struct copy, put));
-
-    copy->has_ended = true;
-    wake(copy, outcome, report);
-}
-
-static void
-on_consumed(struct change *change, size_t bytes)
-{
-    struct copy *copy = copy_of(change, offsetof(struct copy, put));
-
-    copy->held -= bytes;
-    if (copy->held == 0 && copy->given < change->size)
-        copy->is_waiting = false;
-}
-
-static void
-after_write(struct copy *copy)
-{
-    struct copier *copier = copy->all->copier;
-
-    if (!copy->has_ended) {
-        copy->next = read_piece;
-        return;
-    }
-    free(copy->piece);
-    copy->piece = NULL;
-    if (copy->outcome != DONE) { /* REFUSED: the target may accept other files */
-        fail(copy, copy->outcome == RETRY);
-        return;
-    }
-    copier->files += copy->put.kind == PUT;
-    succeed(copy);
-}
-
-static void
-begin_put(struct copy *copy)
-{
-    const struct entry *entry = &copy->reading.entry;
-    struct copier_side *target = &copy->all->copier->target;
-
-    copy->put = (struct change){ .kind = PUT,
-        .path = copy->path,
-        .seq = ++copy->all->seq,
-        .size = entry->size,
-        .mode = entry->mode,
-        .mtime_ns = copy_mtime_ns(entry->mtime_ns),
-        .attributes = attributes_view(&copy->attributes),
-        .ended = on_ended,
-        .consumed = on_consumed };
-    copy->is_begun = true;
-    target->kind->begin(target->backend, &copy->put);
-}
-
-static void
-give_up(struct copy *copy)
-{
-    struct copier_side *target = &copy->all->copier->target;
-
-    if (copy->is_begun && !copy->has_ended)
-        target->kind->cancel(target->backend, &copy->put);
-    free(copy->piece);
-    copy->piece = NULL;
-    fail(copy, false);
-}
-
-static void
-after_read(struct copy *copy)
-{
-    struct copier *copier = copy->all->copier;
-    const size_t got = copy->reading.got;
-
-    if (copy->outcome == DONE && got == 0 && copy->given < copy->reading.entry.size)
-        copy->outcome =
-            report_set(&copy->report, RETRY, CAUSE_IO, "%s is shorter than its size", copy->path);
-    if (copy->outcome != DONE) {
-        give_up(copy);
-        return;
-    }
-    copy->next = after_write;
-    copy->is_waiting = true;
-    if (!copy->is_begun)
-        begin_put(copy);
-    if (copy->has_ended || got == 0)
-        return;
-    copy->given += got;
-    copy->held += got;
-    copier->bytes += got;
+    if (outcome == DONE && reading->got == 0 && reading->offset < reading->entry.size)
+        outcome = report_set(report, RETRY, CAUSE_IO, "%s is shorter than its size", copy->path);
+    copy->has_source_failed = outcome != DONE;
+    if (outcome != DONE)
+        return outcome;
+    reading->offset += reading->got;
+    reading->if_version = reading->entry.version;
+    reading->attributes = NULL;
+    copier->bytes += reading->got;
     if (copier->has_copied)
-        copier->has_copied(copier->context, got, false);
-    copier->target.kind->write(copier->target.backend, &copy->put, copy->piece, got);
+        copier->has_copied(copier->context, reading->got, false);
+    return DONE;
 }
 
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+static enum outcome
+copy_content(struct copy *copy, struct report *report)
 {
-    wake(copy_of(reading, offsetof(struct copy, reading)), outcome, report);
-}
-
-/* A handle keeps only one decrypted file for its pieces, so such files must not overlap. */
-static void
-read_piece(struct copy *copy)
-{
-    struct copier_side *source = &copy->all->copier->source;
-    const uint64_t size = copy->entry.size;
-    struct report report;
-
-    if (!copy->piece)
-        copy->piece = memory_resize(NULL, size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES);
-    copy->reading = (struct reading){ .path = source_path(copy->all->copier, copy->path),
+    const size_t length =
+        copy->entry.size < PIECE_BYTES ? (size_t) copy->entry.size + 1 : PIECE_BYTES;
+    struct attributes attributes = { .length = 0 };
+    struct reading reading = { .path = source_path(copy->all->copier, copy->path),
         .owner = copy->path,
-        .offset = copy->given,
-        .into = copy->piece,
-        .length = size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES,
-        .if_version = copy->given > 0 ? copy->reading.entry.version : 0,
-        .attributes = copy->is_begun ? NULL : &copy->attributes,
-        .ended = on_read };
-    copy->next = after_read;
-    copy->is_waiting = true;
-    if (copy->all->copier->is_encrypted && size > PIECE_BYTES)
-        wake(copy, backend_read(source->kind, source->backend, &copy->reading, &report), &report);
-    else
-        source->kind->read(source->backend, &copy->reading);
-}
+        .into = memory_resize(NULL, length),
+        .length = length,
+        .attributes = &attributes };
+    enum outcome outcome = read_piece(copy, &reading, report);
+    struct upload upload = { .change = { .kind = PUT,
+                                 .path = copy->path,
+                                 .seq = ++copy->all->seq,
+                                 .size = reading.entry.size,
+                                 .mode = reading.entry.mode,
+                                 .mtime_ns = copy_mtime_ns(reading.entry.mtime_ns),
+                                 .attributes = attributes_view(&attributes) } };
 
-/* ---- the lookup at the target ------------------------------------------------------------- */
-
-static void make_folder(struct copy *);
-
-static bool
-is_taken(const struct copy *copy, const struct entry *source, const struct entry *target)
-{
-    const struct copier *copier = copy->all->copier;
-
-    return !copier->takes || copier->takes(copier->context, copy->path, source, target);
-}
-
-/* A listing may lack the real time of a file, so the comparison uses a lookup. */
-static void
-compare(struct copy *copy)
-{
-    const struct entry *here = &copy->here.entry, *there = &copy->there.entry;
-
-    if (copy->outcome != DONE)
-        fail(copy, false);
-    else if (entry_difference(here, there) && is_taken(copy, here, there))
-        copy->next = here->is_directory ? make_folder : read_piece;
-    else
-        succeed(copy);
-}
-
-static void
-on_looked_here(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    wake(copy_of(lookup, offsetof(struct copy, here)), outcome, report);
-}
-
-static void
-look_here(struct copy *copy)
-{
-    struct copier_side *source = &copy->all->copier->source;
-
-    copy->here = (struct lookup){ .path = source_path(copy->all->copier, copy->path),
-        .ended = on_looked_here };
-    copy->next = compare;
-    copy->is_waiting = true;
-    source->kind->lookup(source->backend, &copy->here);
+    if (outcome == DONE)
+        upload_start(&upload, copy->target);
+    while (outcome == DONE && upload_write(&upload, (struct view){ reading.into, reading.got }))
+        outcome = read_piece(copy, &reading, report);
+    free(reading.into);
+    outcome = upload_end(&upload, outcome, report);
+    copy->all->copier->files += outcome == DONE;
+    return outcome;
 }
 
 /* The owner may write to the directory until its files are copied. */
-static void
-make_folder(struct copy *copy)
+static enum outcome
+make_folder(struct copy *copy, bool replaces, struct report *report)
 {
-    struct copier_side *target = &copy->all->copier->target;
-    const uint32_t more = copier_directory(target) >= 0 ? 0700 : 0;
+    const uint32_t more = copier_directory(&copy->all->copier->target) >= 0 ? 0700 : 0;
 
     copier_note_folder(copy->all, copy->path, &copy->entry);
-    copy->put = (struct change){ .kind = MKDIR,
-        .path = copy->path,
-        .seq = ++copy->all->seq,
-        .mode = copy->entry.mode | more,
-        .clear = copy->replaces,
-        .ended = on_ended };
-    copy->next = after_write;
-    copy->is_waiting = true;
-    target->kind->begin(target->backend, &copy->put);
+    return blocking_change(copy->target,
+        &(struct change){ .kind = MKDIR,
+            .path = copy->path,
+            .seq = ++copy->all->seq,
+            .mode = copy->entry.mode | more,
+            .clear = replaces },
+        NULL, report);
 }
 
-static void
-decide(struct copy *copy)
+/* A listing may lack the real time of a file, so the comparison uses a lookup. */
+static enum outcome
+replace(struct copy *copy, const struct entry *there, struct report *report)
 {
-    const struct entry *there = &copy->there.entry;
-    const bool is_there = copy->outcome == DONE;
+    const struct copier *copier = copy->all->copier;
+    struct lookup here = { .path = source_path(copier, copy->path) };
+    const enum outcome outcome = blocking_lookup(copy->source, &here, report);
 
-    if (!is_there && copy->report.cause != CAUSE_NOT_FOUND) {
-        fail(copy, copy->outcome == RETRY); /* REFUSED: a parent is a file there */
-        return;
+    copy->has_source_failed = outcome != DONE;
+    if (outcome != DONE || !entry_difference(&here.entry, there) ||
+        !copier->takes(copier->context, copy->path, &here.entry, there))
+        return outcome;
+    return here.entry.is_directory ? make_folder(copy, true, report) : copy_content(copy, report);
+}
+
+static enum outcome
+copy_path(struct copy *copy, struct report *report)
+{
+    const struct copier *copier = copy->all->copier;
+    struct lookup there = { .path = copy->path };
+    const enum outcome outcome = blocking_lookup(copy->target, &there, report);
+
+    if (outcome == DONE && copy->entry.is_directory && there.entry.is_directory) {
+        if (copier->is_whole)
+            copier_note_folder(copy->all, copy->path, &copy->entry); /* after an interruption */
+        return DONE;
     }
-    if (is_there && copy->all->copier->is_whole && copy->entry.is_directory && there->is_directory)
-        copier_note_folder(copy->all, copy->path, &copy->entry); /* after an interruption */
-    copy->replaces = is_there;
-    if (!is_there && is_taken(copy, &copy->entry, NULL))
-        copy->next = copy->entry.is_directory ? make_folder : read_piece;
-    else if (is_there && copy->all->copier->takes &&
-        !(copy->entry.is_directory && there->is_directory))
-        copy->next = look_here;
-    else
-        succeed(copy);
+    if (outcome == DONE)
+        return copier->takes ? replace(copy, &there.entry, report) : DONE;
+    if (report->cause != CAUSE_NOT_FOUND)
+        return outcome;
+    if (copier->takes && !copier->takes(copier->context, copy->path, &copy->entry, NULL))
+        return DONE;
+    return copy->entry.is_directory ? make_folder(copy, false, report) : copy_content(copy, report);
 }
 
-static void
-on_looked_there(struct lookup *lookup, enum outcome outcome, const struct report *report)
+/* A failure skips the file. The copy continues, unless the source or the target is gone. */
+static enum outcome
+copy_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    wake(copy_of(lookup, offsetof(struct copy, there)), outcome, report);
-}
+    struct copying *all = owner;
+    struct copier *copier = all->copier;
+    struct copy *copy = arg;
+    enum outcome outcome;
 
-static void
-look_there(struct copy *copy)
-{
-    struct copier_side *target = &copy->all->copier->target;
-
-    copy->there = (struct lookup){ .path = copy->path, .ended = on_looked_there };
-    copy->next = decide;
-    copy->is_waiting = true;
-    target->kind->lookup(target->backend, &copy->there);
-}
-
-/* ---- from the beginning ------------------------------------------------------------------ */
-
-/* Continues until the copy has to wait. */
-static void
-copier_advance(struct copy *copy)
-{
-    while (copy->next && !copy->is_waiting)
-        copy->next(copy);
-}
-
-/* Starts a copy in a free slot. */
-static void
-copier_begin(struct copying *all, const char *path, const struct entry *entry)
-{
-    struct copy *copy = all->copies;
-
-    while (copy->next)
-        copy++;
-    *copy = (struct copy){ .all = all,
-        .next = look_there,
-        .path = memory_copy(path, strlen(path)),
-        .entry = *entry };
-    all->busy++;
-    copier_advance(copy);
+    copy->source = (struct blocking){ copier->source.kind, copier->source.backend, fiber };
+    copy->target = (struct blocking){ copier->target.kind, copier->target.backend, fiber };
+    outcome = copy_path(copy, report);
+    all->failures = outcome == DONE ? 0 : all->failures + 1;
+    if (outcome == DONE && copier->has_copied && !copy->entry.is_directory)
+        copier->has_copied(copier->context, 0, true);
+    if (outcome != DONE && copier->failed++ == 0)
+        copier->first = *report;
+    if ((outcome == RETRY && !copy->has_source_failed) || all->failures == FAILURES_MAX)
+        copier_stop(all, outcome, report);
+    free(copy);
+    return outcome;
 }
 
 /* ---- all files ------------------------------------------------------------------------------ */
 
-/* Sleeps until a request of either side can continue, then continues every copy. */
-static void
-turn(struct copying *all)
+struct pool *
+copier_pool(void)
 {
-    struct copier_side *sides[] = { &all->copier->source, &all->copier->target };
-    struct pollfd fds[2 * DESCRIPTORS];
-    int timeout_ms = -1, count = 0;
+    static struct pool *pool;
 
-    for (size_t i = 0; i < 2; i++) {
-        int own_ms = -1;
+    if (!pool)
+        pool = pool_new();
+    return pool;
+}
 
-        if (sides[i]->kind->traits & ENDS_AT_ONCE)
-            continue;
-        count += sides[i]->kind->watch(sides[i]->backend, fds + count, DESCRIPTORS, &own_ms);
-        if (own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms))
-            timeout_ms = own_ms;
-    }
-    poll(fds, (nfds_t) count, timeout_ms);
-    for (size_t i = 0; i < 2; i++)
-        if (!(sides[i]->kind->traits & ENDS_AT_ONCE))
-            sides[i]->kind->turn(sides[i]->backend);
-    for (size_t i = 0; i < COPIES; i++)
-        copier_advance(&all->copies[i]);
+static void
+await_copies(const struct copying *all, size_t most)
+{
+    while (all->copies.running_count > most)
+        pool_serve(copier_pool());
+}
+
+/* A handle keeps only one decrypted file for its pieces, so such files must not overlap. */
+static void
+copier_begin(struct copying *all, const char *path, const struct entry *entry)
+{
+    struct copy *copy = memory_new(sizeof *copy + strlen(path) + 1);
+
+    copy->all = all;
+    copy->entry = *entry;
+    strcpy(copy->path, path);
+    if (all->copier->is_encrypted && entry->size > PIECE_BYTES)
+        copy_job(NULL, all, copy, &(struct report){ .cause = CAUSE_NONE });
+    else
+        fiber_start(&all->copies, copy_job, NULL, copy);
+    await_copies(all, COPIES - 1);
 }
 
 static bool
@@ -456,28 +265,10 @@ next_wanted(const struct copier *copier, struct walk *walk, bool tells_foreign)
 static void
 copy_all(struct copying *all, struct walk *walk)
 {
-    const struct copier *copier = all->copier;
-    const bool is_late =
-        !(copier->source.kind->traits & copier->target.kind->traits & ENDS_AT_ONCE);
-    const size_t most = is_late ? COPIES : 1;
-
-    while (all->outcome == DONE && next_wanted(copier, walk, false)) {
+    while (all->outcome == DONE && next_wanted(all->copier, walk, false))
         copier_begin(all, walk->path, &walk->entry);
-        while (all->busy == most)
-            turn(all);
-    }
-    while (all->busy > 0)
-        turn(all);
     if (walk->outcome != DONE)
         copier_stop(all, walk->outcome, &walk->report);
-}
-
-static void
-copy_file(struct copying *all, const struct entry *entry)
-{
-    copier_begin(all, all->copier->start, entry);
-    while (all->busy > 0)
-        turn(all);
 }
 
 /* ---- the end ----------------------------------------------------------------------------- */
@@ -536,6 +327,7 @@ copier_run(struct copier *self, struct report *report)
     enum outcome outcome;
 
     all->copier = self;
+    all->copies = (struct fibers){ .owner = all, .limit = COPIES };
     all->report = report;
     outcome = backend_look(self->listed.kind, self->listed.backend, source_path(self, self->start),
         &entry, report);
@@ -545,7 +337,9 @@ copier_run(struct copier *self, struct report *report)
     else if (entry.is_directory)
         copy_all(all, walk);
     else
-        copy_file(all, &entry);
+        copier_begin(all, self->start, &entry);
+    await_copies(all, 0);
+    fibers_cancel(&all->copies);
     walk_fini(walk);
     settle_folders(all);
     flush(all);

@@ -57,4 +57,7 @@ enum outcome copier_count(const struct copier *, uint64_t *files, uint64_t *byte
 /* DONE: the copied files are durable. */
 enum outcome copier_run(struct copier *, struct report *);
 
+/* Open the source and the target with this pool. The pool ends with the program. */
+struct pool *copier_pool(void);
+
 #endif

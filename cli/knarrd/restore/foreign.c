@@ -1,5 +1,6 @@
 #include "cli/knarrd/restore/foreign.h"
 
+#include "backends/shorthand.h"
 #include "base/names/uri.h"
 
 #include <string.h>

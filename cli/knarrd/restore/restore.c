@@ -32,6 +32,7 @@ restore_open(const struct conf *conf, const struct conf_backend *backend,
 
     backend_args_of(conf, backend, &args);
     args.is_reader = backend != &conf->primary;
+    args.pool = copier_pool();
     side->kind = kind;
     return kind->open(&side->backend, &args, report);
 }

@@ -10,6 +10,7 @@
 #include "actors/backup/manifest.h"
 #include "actors/prover/proxy.h"
 #include "backends/request.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 
 #include <stdio.h>

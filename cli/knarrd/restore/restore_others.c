@@ -23,6 +23,7 @@
 
 #include "actors/journal/journal.h"
 #include "actors/policy/plan.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"

@@ -7,6 +7,7 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"

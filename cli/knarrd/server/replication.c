@@ -11,6 +11,7 @@
 #include "actors/journal/journal.h"
 #include "actors/prover/prover.h"
 #include "actors/runtime/mailbox.h"
+#include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"

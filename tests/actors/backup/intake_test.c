@@ -331,7 +331,7 @@ a_full_log_is_due(void)
 static void
 places_without_a_directory_have_none(void)
 {
-    const struct backend_args careless = { .name = "c", .place = place, .is_careless = true };
+    const struct backend_args careless = { .name = "c", .place = place, .skips_syncs = true };
 
     set_up();
     check(!intake_new(kind, backend, &careless));

@@ -42,7 +42,7 @@ begin(void)
     snprintf(index_directory, sizeof index_directory, "%s/index", directory);
     place.kind = backend_kind_find("local");
     check(place.kind->open(&place.backend,
-              &(struct backend_args){ .name = "b1", .place = root, .is_careless = true },
+              &(struct backend_args){ .name = "b1", .place = root, .skips_syncs = true },
               &report) == DONE);
     reopen_after("mkdir index");
     check(manifest.head.series == 0);

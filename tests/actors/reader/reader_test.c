@@ -128,77 +128,42 @@ a_long_search_keeps_nobody_waiting(void)
 }
 
 /*
- * A wrapper around the local backend. The wrapper ends every request in a later turn, in any order.
+ * A wrapper around the local backend. The wrapper ends every request in a later turn.
  */
-enum { LATE_MAX = 1024 };
+static struct pool *pool;
+static uint64_t late_until_ms;
 
-static struct {
-    bool never;
-    size_t count;
-    struct {
-        struct lookup *lookup;
-        struct reading *reading;
-        struct listing *listing;
-    } asked[LATE_MAX];
-} late;
-
-static void
-late_lookup(struct backend *self, struct lookup *lookup)
+static enum outcome
+open_local(struct backend **backend, const struct backend_args *args, struct report *report)
 {
-    (void) self;
-    check(late.count < LATE_MAX);
-    late.asked[late.count++].lookup = lookup;
+    if (args->pool)
+        pool = args->pool;
+    return backend_kind_find("local")->open(backend, args, report);
 }
 
-static void
-late_read(struct backend *self, struct reading *reading)
+static enum outcome
+late_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
-    (void) self;
-    check(late.count < LATE_MAX);
-    late.asked[late.count++].reading = reading;
+    if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, late_until_ms))
+        return RETRY;
+    return backend_kind_find("local")->lookup(self, fiber, lookup, report);
 }
 
-static void
-late_list(struct backend *self, struct listing *listing)
+static enum outcome
+late_read(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
-    (void) self;
-    check(late.count < LATE_MAX);
-    late.asked[late.count++].listing = listing;
+    if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, late_until_ms))
+        return RETRY;
+    return backend_kind_find("local")->read(self, fiber, reading, report);
 }
 
-static void
-late_turn(struct backend *self)
+static enum outcome
+late_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
 {
-    size_t count = late.count;
-
-    if (late.never)
-        return;
-    while (count-- > 0) { /* the newest first */
-        struct lookup *lookup = late.asked[count].lookup;
-        struct reading *reading = late.asked[count].reading;
-        struct listing *listing = late.asked[count].listing;
-
-        late.count--;
-        memmove(&late.asked[count], &late.asked[count + 1],
-            (late.count - count) * sizeof *late.asked);
-        memset(&late.asked[late.count], 0, sizeof *late.asked);
-        if (lookup)
-            backend_kind_find("local")->lookup(self, lookup);
-        if (reading)
-            backend_kind_find("local")->read(self, reading);
-        if (listing)
-            backend_kind_find("local")->list(self, listing);
-    }
-}
-
-static int
-wait_a_little(struct backend *backend, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    (void) backend;
-    (void) fds;
-    (void) limit;
-    *timeout_ms = 1;
-    return 0;
+    if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, late_until_ms))
+        return RETRY;
+    return backend_kind_find("local")->list(self, fiber, listing, names, report);
 }
 
 static void
@@ -206,15 +171,13 @@ begin_late(bool never)
 {
     static struct backend_kind kind;
 
-    memset(&late, 0, sizeof late);
-    late.never = never;
+    late_until_ms = never ? NO_DEADLINE : 0;
     kind = *backend_kind_find("local");
-    kind.traits &= ~(unsigned) ENDS_AT_ONCE;
+    kind.traits &= ~(unsigned) IS_NEAR;
     kind.lookup = late_lookup;
     kind.read = late_read;
     kind.list = late_list;
-    kind.turn = late_turn;
-    kind.watch = wait_a_little;
+    kind.open = open_local;
     strcpy(reader_place, "/tmp/knarr-reader-XXXXXX");
     check(mkdtemp(reader_place));
     make_tree();

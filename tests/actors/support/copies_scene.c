@@ -1,6 +1,7 @@
 #include "tests/actors/support/copies_scene.h"
 
 #include "actors/router/router.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 #include "tests/actors/support/scanned.h"
 #include "tests/actors/support/still_clock.h"

@@ -2,6 +2,7 @@
 
 #include "tests/check.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,64 +12,58 @@ static struct gate_call calls[CALLS_MAX];
 static _Atomic size_t count;
 static size_t seen;
 
-static struct held_call {
-    struct flush *flush;
-    struct change *change;
-    void (*ended)(struct change *, enum outcome, const struct report *);
-} held[CALLS_MAX];
+static struct pool *pool;
 
-static void
-on_changed(struct change *change, enum outcome outcome, const struct report *report)
+static enum outcome
+open_local(struct backend **backend, const struct backend_args *args, struct report *report)
 {
-    (void) change, (void) outcome, (void) report;
+    if (args->pool)
+        pool = args->pool;
+    return backend_kind_find("local")->open(backend, args, report);
 }
 
-static void
-hold_change(struct backend *backend, struct change *change)
+/* Without a change: a flush. */
+static enum outcome
+hold(struct fiber *fiber, const struct change *change, struct report *report)
 {
+    struct gate_call *call = &calls[count];
+
     check(count < CALLS_MAX);
-    calls[count].kind = change->kind;
-    calls[count].seq = change->as_of;
-    snprintf(calls[count].path, sizeof calls->path, "%s", change->path);
-    held[count++] = (struct held_call){ NULL, change, change->ended };
-    change->ended = on_changed;
-    backend_kind_find("local")->begin(backend, change);
-}
-
-static void
-hold_flush(struct backend *backend, struct flush *flush)
-{
-    (void) backend;
-    check(count < CALLS_MAX);
-    calls[count].is_flush = true;
-    held[count++] = (struct held_call){ .flush = flush };
-}
-
-static int
-watch(struct backend *backend, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    (void) backend, (void) fds, (void) limit;
-    *timeout_ms = 1;
-    return 0;
-}
-
-static void
-turn(struct backend *backend)
-{
-    (void) backend;
-    for (size_t i = 0; i < count; i++) {
-        const struct held_call call = held[i];
-        struct report report = { CAUSE_NONE, "as the test wants" };
-
-        if (!calls[i].is_answered)
-            continue;
-        report.cause = calls[i].cause;
-        held[i] = (struct held_call){ .flush = NULL };
-        if (call.flush)
-            call.flush->ended(call.flush, report.cause == CAUSE_NONE ? DONE : REFUSED, &report);
-        if (call.change)
-            call.ended(call.change, report.cause == CAUSE_NONE ? DONE : REFUSED, &report);
+    call->is_flush = !change;
+    if (change) {
+        call->kind = change->kind;
+        call->seq = change->as_of;
+        snprintf(call->path, sizeof call->path, "%s", change->path);
     }
+    count++;
+    do
+        if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, 0))
+            return RETRY;
+    while (!call->is_answered && poll(NULL, 0, 1) == 0); /* the test's clock may stand still */
+    return report_set(report, call->cause == CAUSE_NONE ? DONE : REFUSED, call->cause,
+        "as the test wants");
+}
+
+static enum outcome
+hold_change(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
+{
+    backend_kind_find("local")->change(self, NULL, change, report);
+    return hold(fiber, change, report);
+}
+
+static enum outcome
+hold_finish(struct backend *self, struct upload *upload, struct report *report)
+{
+    backend_kind_find("local")->finish(self, upload, report);
+    return hold(upload->place.fiber, &upload->change, report);
+}
+
+static enum outcome
+hold_flush(struct backend *self, struct fiber *fiber, struct report *report)
+{
+    (void) self;
+    return hold(fiber, NULL, report);
 }
 
 const struct backend_kind *
@@ -79,11 +74,11 @@ gate_kind(void)
     memset(calls, 0, sizeof calls);
     count = seen = 0;
     kind = *backend_kind_find("local");
-    kind.traits &= ~(unsigned) ENDS_AT_ONCE;
-    kind.begin = hold_change;
+    kind.traits &= ~(unsigned) IS_NEAR;
+    kind.open = open_local;
+    kind.change = hold_change;
+    kind.finish = hold_finish;
     kind.flush = hold_flush;
-    kind.watch = watch;
-    kind.turn = turn;
     return &kind;
 }
 

@@ -48,20 +48,14 @@ static void
 a_late_removal_for_a_directory_removes_nothing(void)
 {
     struct backend *store = late_open(false);
-    struct change change = { .kind = PUT,
-        .path = "/a/x",
-        .seq = UINT64_MAX,
-        .size = 1,
-        .mode = 0600,
-        .ended = late_ended };
+    struct errand put;
 
     late.file = '1';
     late.loses_next = true;
-    late.kind->begin(store, &change);
-    late.kind->write(store, &change, "x", 1);
-    late_turns(store, TURN_MS);
+    late_start(&put, store, (struct change){ .kind = PUT, .path = "/a/x", .size = 1 }, "x");
+    late_turns(TURN_MS);
     check(!late.loses_next);
-    late.kind->cancel(store, &change);
+    errand_stop(&put);
     late.kind->close(&store);
     store = late_open(false);
     while (late_try(store, (struct change){ .kind = PUT, .size = 1 }, "2") != DONE)

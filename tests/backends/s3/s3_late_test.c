@@ -4,17 +4,6 @@
 
 enum { UPLOADS = 8, MEMORY_BYTES = 256 << 20 };
 
-static struct change
-change_to(char content)
-{
-    return (struct change){ .kind = content ? PUT : REMOVE,
-        .path = "/a",
-        .seq = UINT64_MAX,
-        .size = content != 0,
-        .mode = 0600,
-        .ended = late_ended };
-}
-
 /* The request is repeated, but the upload no longer exists. */
 static void
 a_copy_in_parts_is_done_without_an_answer(void)
@@ -55,20 +44,15 @@ what_may_be_complete_is_not_aborted(void)
     struct change changes[] = { { .kind = CHMOD }, { .kind = PUT, .size = 2 } };
 
     for (unsigned i = 0; i < 2; i++) {
-        struct change *change = &changes[i];
+        struct errand errand;
         struct backend *store = late_open(false);
 
         late.file = '1';
-        change->path = "/a";
-        change->mode = 0600;
-        change->ended = late_ended;
-        late.kind->begin(store, change);
-        if (change->kind == PUT)
-            late.kind->write(store, change, "12", 2);
+        late_start(&errand, store, changes[i], "12");
         while (!late.upload.is_complete)
-            late_turns(store, TURN_MS);
-        late.kind->cancel(store, change);
-        late_turns(store, LONG_MS);
+            late_turns(TURN_MS);
+        errand_stop(&errand);
+        late_turns(LONG_MS);
         check(late.file == '1');
         late.kind->close(&store);
         memset(&late.upload, 0, sizeof late.upload);
@@ -104,41 +88,27 @@ a_file_in_parts_is_sent_again_unless_it_was_just_put(void)
     check(parts_sent_again(20 * LONG_MS) == 2);
 }
 
-static uint64_t taken;
-
-static void
-on_consumed(struct change *change, size_t bytes)
-{
-    (void) change;
-    taken += bytes;
-}
-
-/* Clients send faster than the service receives, so all consumed bytes are in memory. */
+/* Clients send faster than the service receives, so all written bytes are in memory. */
 static void
 uploads_have_so_much_memory_together(void)
 {
     static const char part[PART_BYTES],
         *const paths[UPLOADS] = { "/b", "/c", "/d", "/e", "/f", "/g", "/h", "/i" };
-    struct change changes[UPLOADS];
+    struct errand uploads[UPLOADS];
+    uint64_t taken = 0;
     struct backend *store;
 
     late.holds_parts = true;
     store = late_open(false);
-    for (unsigned i = 0; i < UPLOADS; i++) {
-        changes[i] = (struct change){ .kind = PUT,
-            .path = paths[i],
-            .size = LARGE_BYTES,
-            .mode = 0600,
-            .consumed = on_consumed,
-            .ended = late_ended };
-        late.kind->begin(store, &changes[i]);
-        for (unsigned j = 0; j < 4; j++)
-            late.kind->write(store, &changes[i], part, PART_BYTES);
-    }
-    late_turns(store, 10 * TURN_MS);
-    check(taken == MEMORY_BYTES);
     for (unsigned i = 0; i < UPLOADS; i++)
-        late.kind->cancel(store, &changes[i]);
+        late_start(&uploads[i], store,
+            (struct change){ .kind = PUT, .path = paths[i], .size = LARGE_BYTES }, part);
+    late_turns(10 * TURN_MS);
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        taken += uploads[i].upload.written;
+        errand_stop(&uploads[i]);
+    }
+    check(taken == MEMORY_BYTES);
     late.kind->close(&store);
     late.holds_parts = false;
     memset(&late.upload, 0, sizeof late.upload);
@@ -149,28 +119,22 @@ static void
 what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
 {
     static const char part[PART_BYTES];
-    struct change upload = { .kind = PUT,
-        .path = "/b",
-        .size = LARGE_BYTES,
-        .mode = 0600,
-        .consumed = on_consumed,
-        .ended = late_ended };
-    struct change removal = change_to(0);
+    struct errand upload, removal;
     struct backend *store;
 
     late.holds_parts = true;
     store = late_open(false);
     late.file = '1';
-    late.kind->begin(store, &upload);
-    for (unsigned i = 0; i < 5; i++)
-        late.kind->write(store, &upload, part, PART_BYTES);
-    late_turns(store, 10 * TURN_MS);
-    late.kind->begin(store, &removal);
-    late_turns(store, 10 * TURN_MS);
+    late_start(&upload, store, (struct change){ .kind = PUT, .path = "/b", .size = LARGE_BYTES },
+        part);
+    late_turns(10 * TURN_MS);
+    late_start(&removal, store, (struct change){ .kind = REMOVE }, NULL);
+    late_turns(10 * TURN_MS);
     check(late.file == '1');
-    late.kind->cancel(store, &upload);
-    late_turns(store, 10 * TURN_MS);
+    errand_stop(&upload);
+    late_turns(10 * TURN_MS);
     check(late.file == 0);
+    errand_stop(&removal);
     late.kind->close(&store);
     late.holds_parts = false;
     memset(&late.upload, 0, sizeof late.upload);

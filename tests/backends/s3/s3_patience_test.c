@@ -9,10 +9,11 @@
 #include "tests/check.h"
 
 #include <arpa/inet.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { LOOKUPS = 40, TRIES_MAX = 5, REPEATS_MAX = 50, DESCRIPTORS = 64 };
+enum { LOOKUPS = 40, TRIES_MAX = 5, REPEATS_MAX = 50, TURN_MS = 10 };
 enum { CONNECT_MS = 100, CONNECT_PATIENCE_S = 20 }; /* the timeout for a stall is longer */
 
 static int listener = -1;
@@ -54,54 +55,54 @@ bucket_there(void)
     return bucket_behind("http", port);
 }
 
-static unsigned under_way;
+static struct pool *pool;
+static struct backend *store;
+static struct fibers lookups = { .limit = LOOKUPS };
 
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+static enum outcome
+look(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    (void) lookup;
-    (void) report;
-    check(outcome == RETRY);
-    under_way--;
+    (void) owner, (void) arg;
+    check(blocking_lookup((struct blocking){ backend_kind_find("s3"), store, fiber },
+              &(struct lookup){ .path = "/a" }, report) == RETRY);
+    return DONE;
 }
 
-/* Wait for work and do the work. Returns the number of new connections. */
-static unsigned
-turn(const struct backend_kind *kind, struct backend *backend)
+static void
+begin(struct bucket *bucket, unsigned count)
 {
-    struct pollfd fds[DESCRIPTORS + 1];
-    int timeout_ms = -1, one;
-    const int watched = kind->watch(backend, fds, DESCRIPTORS, &timeout_ms);
-    unsigned connections = 0;
+    const struct backend_args args = { .name = "store",
+        .bucket = bucket,
+        .is_reader = true,
+        .pool = pool_new() };
+    struct report report;
 
-    fds[watched] = (struct pollfd){ .fd = listener, .events = POLLIN };
-    poll(fds, (nfds_t) watched + 1, timeout_ms);
-    for (; (one = accept(listener, NULL, NULL)) >= 0; connections++)
-        close(one);
-    kind->turn(backend);
-    return connections;
+    pool = args.pool;
+    check(backend_kind_find("s3")->open(&store, &args, &report) == DONE);
+    for (unsigned i = 0; i < count; i++)
+        fiber_start(&lookups, look, NULL, NULL);
+}
+
+static void
+end(void)
+{
+    fibers_cancel(&lookups);
+    backend_kind_find("s3")->close(&store);
+    pool_free(&pool);
 }
 
 /* Returns the number of connections for `count` concurrent lookups. */
 static unsigned
 connections_for(struct bucket *bucket, unsigned count)
 {
-    const struct backend_kind *kind = backend_kind_find("s3");
-    const struct backend_args args = { .name = "store", .bucket = bucket, .is_reader = true };
-    struct lookup lookups[LOOKUPS];
-    struct backend *backend;
-    struct report report;
     unsigned connections = 0;
 
-    check(kind->open(&backend, &args, &report) == DONE);
-    under_way = count;
-    for (unsigned i = 0; i < count; i++) {
-        lookups[i] = (struct lookup){ .path = "/a", .ended = on_looked };
-        kind->lookup(backend, &lookups[i]);
+    for (begin(bucket, count); lookups.running; pool_turn(pool)) {
+        poll(&(struct pollfd){ .fd = listener, .events = POLLIN }, 1, TURN_MS);
+        for (int one; (one = accept(listener, NULL, NULL)) >= 0; connections++)
+            close(one);
     }
-    while (under_way > 0)
-        connections += turn(kind, backend);
-    kind->close(&backend);
+    end();
     return connections;
 }
 
@@ -146,20 +147,14 @@ who_does_not_greet_is_given_up(void)
 static void
 closing_does_not_wait_for_the_service(void)
 {
-    const struct backend_kind *kind = backend_kind_find("s3");
     unsigned short port;
     struct pollfd silent = { .fd = listen_somewhere(&port), .events = POLLIN };
     struct bucket *bucket = bucket_behind("http", port);
-    const struct backend_args args = { .name = "store", .bucket = bucket, .is_reader = true };
-    struct lookup lookup = { .path = "/a" }; /* never ends */
-    struct backend *backend;
-    struct report report;
 
     alarm(CONNECT_PATIENCE_S);
-    check(kind->open(&backend, &args, &report) == DONE);
-    kind->lookup(backend, &lookup);
+    begin(bucket, 1);
     check(poll(&silent, 1, -1) == 1);
-    kind->close(&backend);
+    end();
     alarm(0);
     bucket_free(&bucket);
     close(silent.fd);

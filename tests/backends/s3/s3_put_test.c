@@ -96,14 +96,18 @@ say_other(const struct http_call *call)
 static void
 a_put_that_yields_replaces_nothing_of_others(void)
 {
-    struct change change = { .kind = PUT, .path = "/a", .size = 1, .mode = 0644, .yields = true };
+    struct change change = { .kind = PUT,
+        .path = "/a",
+        .size = 1,
+        .mode = 0644,
+        .is_conditional = true };
     struct backend *store;
 
     for (int yields = 1; yields >= 0; yields--) {
         store = open_store(8 << 20);
         answers.to = say_other;
         put_count = 0;
-        change.yields = yields;
+        change.is_conditional = yields;
         check(answers_do(store, change, "x") == (yields ? RETRY : DONE));
         check(!yields || answers.report.cause == CAUSE_CONFLICT);
         answers_close(&store);

@@ -159,7 +159,7 @@ it_is_asked_for_once(void)
     change(store, REMOVE_TREE, "/d", NULL);
     check(removals == 2);
     change(store, PUT, "/d/late", NULL);
-    answers_turns(store, LONG_MS);
+    answers_turns(LONG_MS);
     change(store, REMOVE_TREE, "/d", NULL);
     check(removals == 2);
     answers_close(&store);

@@ -37,10 +37,8 @@ only_a_list_of_its_parts_ends_an_upload(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         list = rows[i].list;
         is_aborted = false;
-        pool_lock(store);
         tidy_upload(store, "a", "u");
-        pool_unlock(store);
-        answers_turns(store, 1000);
+        answers_turns(1000);
         check(is_aborted == rows[i].is_aborted);
     }
     answers_close(&store);

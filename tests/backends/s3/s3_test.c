@@ -187,7 +187,11 @@ put_aside(struct scene *scene, const char *path)
     struct act act;
 
     act_begin(&act, scene,
-        (struct change){ .kind = PUT, .path = path, .size = 1, .mode = 0644, .is_aside = true });
+        (struct change){ .kind = PUT,
+            .path = path,
+            .size = 1,
+            .mode = 0644,
+            .is_path_ready = true });
     act_write(&act, "x", 1);
     return act_wait(&act);
 }

@@ -79,7 +79,7 @@ answers_keep_time(void)
 struct backend *
 answers_open(struct bucket *take)
 {
-    const struct backend_args args = { .name = "store", .bucket = take };
+    const struct backend_args args = { .name = "store", .bucket = take, .pool = calls_pool() };
     struct backend *store;
     struct report report;
 
@@ -97,89 +97,41 @@ answers_close(struct backend **store)
 }
 
 void
-answers_turns(struct backend *store, uint64_t ms)
+answers_turns(uint64_t ms)
 {
     for (const uint64_t end_ms = answers.now_ms + ms; answers.now_ms < end_ms;
          answers.now_ms += TURN_MS)
-        calls_turn(store);
-}
-
-static bool is_over;
-static enum outcome last_outcome;
-
-static void
-end(enum outcome outcome, const struct report *report)
-{
-    last_outcome = outcome;
-    answers.report = *report;
-    is_over = true;
+        calls_turn();
 }
 
 static enum outcome
-await_end(struct backend *store)
+run(struct backend *store, struct errand errand)
 {
     const uint64_t end_ms = answers.now_ms + PATIENCE_MS;
 
-    while (!is_over) {
+    for (errand_start(&errand, store); !errand.has_ended; answers_turns(TURN_MS))
         check(answers.now_ms < end_ms);
-        answers_turns(store, TURN_MS);
-    }
-    return last_outcome;
-}
-
-static void
-on_changed(struct change *change, enum outcome outcome, const struct report *report)
-{
-    (void) change;
-    end(outcome, report);
+    errand_stop(&errand);
+    answers.report = errand.report;
+    return errand.outcome;
 }
 
 enum outcome
 answers_do(struct backend *store, struct change change, const char *content)
 {
-    static uint64_t seq;
-
-    change.seq = ++seq;
-    change.ended = on_changed;
-    is_over = false;
-    kind()->begin(store, &change);
-    if (!is_over && change.size > 0)
-        kind()->write(store, &change, content, strlen(content));
-    if (!is_over && change.size == SIZE_UNKNOWN)
-        kind()->finish(store, &change);
-    return await_end(store);
-}
-
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    (void) lookup;
-    end(outcome, report);
+    return run(store,
+        (struct errand){ .change = change, .content = view_of(change.size > 0 ? content : "") });
 }
 
 enum outcome
 answers_look(struct backend *store, const char *path)
 {
-    struct lookup lookup = { .path = path, .ended = on_looked };
-
-    is_over = false;
-    kind()->lookup(store, &lookup);
-    return await_end(store);
-}
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    (void) reading;
-    end(outcome, report);
+    return run(store, (struct errand){ .lookup.path = path });
 }
 
 enum outcome
 answers_read(struct backend *store, const char *path, char *into, size_t length)
 {
-    struct reading reading = { .path = path, .into = into, .length = length, .ended = on_read };
-
-    is_over = false;
-    kind()->read(store, &reading);
-    return await_end(store);
+    return run(store,
+        (struct errand){ .reading = { .path = path, .into = into, .length = length } });
 }

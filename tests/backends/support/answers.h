@@ -33,7 +33,7 @@ extern struct answers answers;
 void answers_keep_time(void); /* answers_open also does this */
 struct backend *answers_open(struct bucket *take);
 void answers_close(struct backend **);
-void answers_turns(struct backend *, uint64_t ms);
+void answers_turns(uint64_t ms);
 enum outcome answers_do(struct backend *, struct change, const char *content);
 enum outcome answers_look(struct backend *, const char *path);
 enum outcome answers_read(struct backend *, const char *path, char *into, size_t length);

@@ -38,16 +38,60 @@ calls_hold(struct http *http, struct report *report)
     return report_set(report, RETRY, CAUSE_NETWORK, "cancelled");
 }
 
-void
-calls_turn(struct backend *store)
+struct pool *
+calls_pool(void)
 {
-    const struct backend_kind *kind = backend_kind_find("s3");
-    int timeout_ms;
+    static struct pool *pool;
 
-    do {
-        kind->turn(store);
+    if (!pool)
+        pool = pool_new();
+    return pool;
+}
+
+void
+calls_turn(void)
+{
+    do
         turns_run();
-        timeout_ms = -1;
-        kind->watch(store, NULL, 0, &timeout_ms);
-    } while (timeout_ms == 0);
+    while (pool_turn(calls_pool()));
+}
+
+static enum outcome
+ask(struct errand *self, struct blocking place)
+{
+    if (self->lookup.path)
+        return blocking_lookup(place, &self->lookup, &self->report);
+    if (self->reading.path)
+        return blocking_read(place, &self->reading, &self->report);
+    if (self->change.kind != PUT)
+        return blocking_change(place, &self->change, NULL, &self->report);
+    self->upload.change = self->change;
+    upload_start(&self->upload, place);
+    while (upload_write(&self->upload, self->content) && self->change.size != SIZE_UNKNOWN)
+        continue;
+    return upload_end(&self->upload, DONE, &self->report);
+}
+
+static enum outcome
+errand_job(struct fiber *fiber, void *errand, void *store, struct report *unused)
+{
+    struct errand *self = errand;
+
+    (void) unused;
+    self->outcome = ask(self, (struct blocking){ backend_kind_find("s3"), store, fiber });
+    self->has_ended = true;
+    return DONE;
+}
+
+void
+errand_start(struct errand *self, struct backend *store)
+{
+    self->fibers = (struct fibers){ .owner = self, .limit = 1 };
+    fiber_start(&self->fibers, errand_job, NULL, store);
+}
+
+void
+errand_stop(struct errand *self)
+{
+    fibers_cancel(&self->fibers);
 }

@@ -21,7 +21,6 @@ contract_put_makes_a_file(const struct subject *subject)
             .mtime_ns = 1234567890987654321 });
     act_write(&act, "hello", 5);
     check(act_wait(&act) == DONE);
-    check(act.consumed == 5);
     check(is_file(&scene, "/f", "hello"));
     check(entry_difference(&scene.entry,
               &(struct entry){ .size = 5, .mtime_ns = 1234567890987654321, .has_no_mode = true }) ==
@@ -153,9 +152,8 @@ contract_put_of_unknown_size(const struct subject *subject)
     act_write(&act, "thing", 5);
     check(act.endings == 0);
     check(is_nothing(&scene, "/f"));
-    scene.kind->finish(scene.backend, &act.change);
+    act_finish(&act);
     check(act_wait(&act) == DONE);
-    check(act.consumed == 9);
     check(is_file(&scene, "/f", "something"));
     scene_end(&scene);
 }
@@ -170,7 +168,7 @@ contract_put_of_nothing_unknown(const struct subject *subject)
     scene_begin(&scene, subject);
     change.size = SIZE_UNKNOWN;
     act_begin(&act, &scene, change);
-    scene.kind->finish(scene.backend, &act.change);
+    act_finish(&act);
     check(act_wait(&act) == DONE);
     check(is_file(&scene, "/f", ""));
     scene_end(&scene);
@@ -189,6 +187,10 @@ contract_put_refuses_more_bytes(const struct subject *subject)
     act_write(&act, "too many", 8);
     check(act_wait(&act) == REFUSED);
     check(act.report.cause == CAUSE_INVALID_ARGUMENT);
+    act_begin(&act, &scene, upload);
+    act_write(&act, "few", 3);
+    act_finish(&act);
+    check(act_wait(&act) == REFUSED);
     check(is_file(&scene, "/f", "old"));
     check(names_are(&scene, "/", "f|"));
     scene_end(&scene);
@@ -212,7 +214,6 @@ contract_put_in_pieces(const struct subject *subject)
         act_write(&act, bytes + at, piece);
     }
     check(act_wait(&act) == DONE);
-    check(act.consumed == SIZE);
     check(read_at(&scene, "/f", 0, back, SIZE, 0) == DONE);
     check(scene.got == SIZE && memcmp(bytes, back, SIZE) == 0);
     scene_end(&scene);
@@ -288,7 +289,7 @@ contract_cancel_leaves_nothing(const struct subject *subject)
         act_begin(&act, &scene, upload);
         if (written)
             act_write(&act, "hello", 5);
-        scene.kind->cancel(scene.backend, &act.change);
+        act_cancel(&act);
         check(act.endings == 0);
         check(is_nothing(&scene, "/f"));
         check(names_are(&scene, "/", "g|"));
@@ -351,6 +352,6 @@ contract_temporaries_are_hidden(const struct subject *subject)
     act_begin(&act, &scene, upload);
     act_write(&act, "hello", 5);
     check(names_are(&scene, "/", ".hidden|.knarr-marker|"));
-    scene.kind->cancel(scene.backend, &act.change);
+    act_cancel(&act);
     scene_end(&scene);
 }

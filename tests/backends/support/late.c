@@ -282,7 +282,8 @@ late_open(bool is_primary)
     struct bucket *bucket = bucket_at("http://store", "", "key", "secret");
     const struct backend_args args = { .name = "store",
         .bucket = bucket,
-        .is_primary = is_primary };
+        .is_primary = is_primary,
+        .pool = calls_pool() };
     struct backend *store;
     struct report report;
 
@@ -299,37 +300,26 @@ late_open(bool is_primary)
     return store;
 }
 
-static bool is_under_way;
-static enum outcome last_outcome;
-
 void
-late_ended(struct change *change, enum outcome outcome, const struct report *report)
+late_start(struct errand *errand, struct backend *store, struct change change, const char *content)
 {
-    (void) change;
-    (void) report;
-    last_outcome = outcome;
-    is_under_way = false;
+    change.path = change.path ? change.path : "/a";
+    change.mode = 0600;
+    *errand = (struct errand){ .change = change,
+        .content = { content, change.size < PART_BYTES ? change.size : PART_BYTES } };
+    errand_start(errand, store);
 }
 
 enum outcome
 late_try(struct backend *store, struct change change, const char *content)
 {
-    static uint64_t seq;
     const uint64_t begun_ms = late.now_ms;
+    struct errand errand;
 
-    change.path = change.path ? change.path : "/a";
-    change.seq = ++seq;
-    change.mode = 0600;
-    change.ended = late_ended;
-    is_under_way = true;
-    late.kind->begin(store, &change);
-    if (change.size > 0)
-        late.kind->write(store, &change, content, change.size);
-    for (; is_under_way; late_pass(TURN_MS)) {
+    for (late_start(&errand, store, change, content); !errand.has_ended; late_turns(TURN_MS))
         check(late.now_ms < begun_ms + (late.is_large ? 2 * COPY_MS : LONG_MS));
-        calls_turn(store);
-    }
-    return last_outcome;
+    errand_stop(&errand);
+    return errand.outcome;
 }
 
 void
@@ -346,8 +336,8 @@ late_make(struct backend *store, char content)
 }
 
 void
-late_turns(struct backend *store, uint64_t ms)
+late_turns(uint64_t ms)
 {
     for (const uint64_t end_ms = late.now_ms + ms; late.now_ms < end_ms; late_pass(TURN_MS))
-        calls_turn(store);
+        calls_turn();
 }

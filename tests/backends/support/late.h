@@ -15,6 +15,7 @@
 
 #include "backends/backend.h"
 #include "backends/s3/s3_object.h"
+#include "tests/backends/support/calls.h"
 
 enum {
     TURN_MS = 10,
@@ -50,13 +51,13 @@ extern struct late late;
 
 void late_pass(uint64_t ms);
 struct backend *late_open(bool is_primary);
-void late_turns(struct backend *, uint64_t ms);
+void late_turns(uint64_t ms);
 
 /* Run a change to its end. The change is for the file, unless the change has a path. */
 enum outcome late_try(struct backend *, struct change, const char *content);
 void late_do(struct backend *, struct change, const char *content); /* must succeed */
 /* Write the content or remove the file, as far as this handle can know. */
 void late_make(struct backend *, char content);
-void late_ended(struct change *, enum outcome, const struct report *);
+void late_start(struct errand *, struct backend *, struct change, const char *content);
 
 #endif

@@ -38,67 +38,60 @@ scene_open(struct scene *scene, bool is_reader)
     return backend;
 }
 
-/* Run an asynchronous backend until the request ends. */
-static void
-turn_until(struct scene *scene, const int *endings)
+static enum outcome
+explained(const struct scene *scene, enum outcome outcome)
 {
-    enum { TURNS_MAX = 100000 };
-
-    for (int turns = 0; *endings == 0 && turns < TURNS_MAX && scene->kind->turn; turns++) {
-        struct pollfd fds[64];
-        int timeout_ms = 10;
-        const int count = scene->kind->watch(scene->backend, fds, 64, &timeout_ms);
-
-        poll(fds, (nfds_t) count, timeout_ms);
-        scene->kind->turn(scene->backend);
-    }
-    check(*endings == 1);
+    check(outcome == DONE || (scene->report.cause != CAUSE_NONE && scene->report.text[0]));
+    return outcome;
 }
 
-static void
-on_ended(struct change *change, enum outcome outcome, const struct report *report)
+static struct report *
+fresh_report(struct scene *scene)
 {
-    struct act *act = (struct act *) change;
-
-    act->endings++;
-    act->outcome = outcome;
-    if (outcome != DONE)
-        act->report = *report;
-}
-
-static void
-on_consumed(struct change *change, size_t bytes)
-{
-    ((struct act *) change)->consumed += bytes;
+    scene->report = (struct report){ CAUSE_NONE, "" };
+    return &scene->report;
 }
 
 void
 act_begin(struct act *act, struct scene *scene, struct change change)
 {
-    *act = (struct act){ .change = change, .scene = scene };
-    if (!act->change.seq)
-        act->change.seq = scene->seq++;
-    act->change.ended = on_ended;
-    act->change.consumed = on_consumed;
-    scene->kind->begin(scene->backend, &act->change);
+    change.seq = change.seq ? change.seq : scene->seq++;
+    *act = (struct act){ .upload.change = change, .scene = scene };
+    if (change.kind != PUT) {
+        act->outcome = blocking_change(scene_place(scene), &change, NULL, &act->report);
+        act->endings++;
+        return;
+    }
+    upload_start(&act->upload, scene_place(scene));
+    act_write(act, "", 0);
 }
 
 void
 act_write(struct act *act, const void *bytes, size_t length)
 {
-    act->scene->kind->write(act->scene->backend, &act->change, bytes, length);
+    if (!upload_write(&act->upload, (struct view){ bytes, length }))
+        act_finish(act);
+}
+
+void
+act_finish(struct act *act)
+{
+    act->outcome = upload_end(&act->upload, DONE, &act->report);
+    act->endings++;
+}
+
+void
+act_cancel(struct act *act)
+{
+    check(upload_end(&act->upload, RETRY, &act->report) == RETRY);
 }
 
 enum outcome
 act_wait(struct act *act)
 {
-    turn_until(act->scene, &act->endings);
-    if (act->outcome != DONE) {
-        check(act->report.cause != CAUSE_NONE);
-        check(act->report.text[0]);
-    }
+    check(act->endings == 1);
     act->scene->report = act->report;
-    return act->outcome;
+    return explained(act->scene, act->outcome);
 }
 
 enum outcome
@@ -119,9 +112,7 @@ put_bytes(struct scene *scene, const char *path, const void *bytes, size_t size,
         (struct change){ .kind = PUT, .path = path, .size = size, .mode = mode });
     if (act.endings == 0 && size > 0)
         act_write(&act, bytes, size);
-    if (act_wait(&act) == DONE)
-        check(act.consumed == size);
-    return act.outcome;
+    return act_wait(&act);
 }
 
 enum outcome
@@ -173,104 +164,37 @@ set_mode(struct scene *scene, const char *path, uint32_t mode)
     return change(scene, (struct change){ .kind = CHMOD, .path = path, .mode = mode });
 }
 
-/* The result of a request that is not a change. */
-struct ending {
-    int endings;
-    enum outcome outcome;
-    struct report report;
-};
-
-static void
-note(struct ending *ending, enum outcome outcome, const struct report *report)
-{
-    ending->endings++;
-    ending->outcome = outcome;
-    if (outcome != DONE)
-        ending->report = *report;
-}
-
-static enum outcome
-await(struct scene *scene, struct ending *ending)
-{
-    turn_until(scene, &ending->endings);
-    if (ending->outcome != DONE)
-        check(ending->report.cause != CAUSE_NONE && ending->report.text[0]);
-    scene->report = ending->report;
-    return ending->outcome;
-}
-
-struct flushing {
-    struct flush flush;
-    struct ending ending;
-};
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    note(&((struct flushing *) flush)->ending, outcome, report);
-}
-
 enum outcome
 flush(struct scene *scene)
 {
-    struct flushing flushing = { .flush.ended = on_flushed };
-
-    scene->kind->flush(scene->backend, &flushing.flush);
-    return await(scene, &flushing.ending);
-}
-
-struct looking {
-    struct lookup lookup;
-    struct ending ending;
-};
-
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    note(&((struct looking *) lookup)->ending, outcome, report);
+    return explained(scene, blocking_flush(scene_place(scene), fresh_report(scene)));
 }
 
 enum outcome
 lookup(struct scene *scene, const char *path)
 {
-    struct looking looking = {
-        .lookup = { .path = path, .attributes = scene->attributes, .ended = on_looked }
-    };
+    struct lookup found = { .path = path, .attributes = scene->attributes };
+    const enum outcome outcome = blocking_lookup(scene_place(scene), &found, fresh_report(scene));
 
-    scene->kind->lookup(scene->backend, &looking.lookup);
-    await(scene, &looking.ending);
-    scene->entry = looking.lookup.entry;
-    return looking.ending.outcome;
-}
-
-struct fetching {
-    struct reading reading;
-    struct ending ending;
-};
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    note(&((struct fetching *) reading)->ending, outcome, report);
+    scene->entry = found.entry;
+    return explained(scene, outcome);
 }
 
 enum outcome
 read_at(struct scene *scene, const char *path, uint64_t offset, void *into, size_t length,
     uint64_t if_version)
 {
-    struct fetching fetching = { .reading = { .path = path,
-                                     .offset = offset,
-                                     .into = into,
-                                     .length = length,
-                                     .if_version = if_version,
-                                     .attributes = scene->attributes,
-                                     .ended = on_read } };
+    struct reading reading = { .path = path,
+        .offset = offset,
+        .into = into,
+        .length = length,
+        .if_version = if_version,
+        .attributes = scene->attributes };
+    const enum outcome outcome = blocking_read(scene_place(scene), &reading, fresh_report(scene));
 
-    scene->kind->read(scene->backend, &fetching.reading);
-    await(scene, &fetching.ending);
-    scene->entry = fetching.reading.entry;
-    scene->got = fetching.reading.got;
-    return fetching.ending.outcome;
+    scene->entry = reading.entry;
+    scene->got = reading.got;
+    return explained(scene, outcome);
 }
 
 bool
@@ -298,80 +222,53 @@ is_file(struct scene *scene, const char *path, const char *text)
     return is_so;
 }
 
-struct paging {
-    struct listing listing;
-    struct ending ending;
-    size_t count;
-    char last[NAME_BYTES_MAX + 1];
-    char *names; /* collected if not NULL */
-};
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    struct paging *paging = (struct paging *) listing;
-
-    check(entry->version != 0);
-    check(strcmp(name, paging->last) > 0);
-    strcpy(paging->last, name);
-    paging->count++;
-    if (paging->names) {
-        const size_t used = strlen(paging->names), length = strlen(name);
-
-        paging->names = memory_resize(paging->names, used + length + 2);
-        memcpy(paging->names + used, name, length);
-        memcpy(paging->names + used + length, "|", 2);
-    }
-}
-
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    note(&((struct paging *) listing)->ending, outcome, report);
-}
-
 static enum outcome
-page(struct scene *scene, struct paging *paging, const char *path, const char *after, size_t limit)
+page(struct scene *scene, const struct listing *listing, struct names *names, char *last)
 {
-    paging->listing = (struct listing){ .path = path,
-        .after = after,
-        .limit = limit,
-        .found = on_found,
-        .ended = on_listed };
-    paging->ending = (struct ending){ .endings = 0 };
-    strcpy(paging->last, after);
-    paging->count = 0;
-    scene->kind->list(scene->backend, &paging->listing);
-    await(scene, &paging->ending);
-    check(paging->count <= limit);
-    return paging->ending.outcome;
+    const enum outcome outcome =
+        blocking_list(scene_place(scene), listing, names, fresh_report(scene));
+
+    check(names->count <= listing->limit);
+    for (size_t i = 0; i < names->count; i++) {
+        check(names->at[i].entry.version != 0 && strcmp(names->at[i].name, last) > 0);
+        strcpy(last, names->at[i].name);
+    }
+    return explained(scene, outcome);
 }
 
 enum outcome
 list_page(struct scene *scene, const char *path, const char *after, size_t limit, size_t *count,
     bool *has_more, char last[NAME_BYTES_MAX + 1])
 {
-    struct paging paging = { .names = NULL };
-    const enum outcome outcome = page(scene, &paging, path, after, limit);
+    struct names names = { 0 };
+    enum outcome outcome;
 
-    *count = paging.count;
-    *has_more = paging.listing.has_more;
-    strcpy(last, paging.last);
+    memmove(last, after, strlen(after) + 1);
+    outcome = page(scene, &(struct listing){ .path = path, .after = after, .limit = limit }, &names,
+        last);
+    *count = names.count;
+    *has_more = names.has_more;
+    names_free(&names);
     return outcome;
 }
 
 char *
 names_after(struct scene *scene, const char *path, const char *after, size_t limit)
 {
-    struct paging paging = { .names = memory_copy("", 0) };
-    char from[NAME_BYTES_MAX + 1];
+    struct listing listing = { .path = path, .after = after, .limit = limit };
+    struct names names = { .has_more = true };
+    struct bytes text = { NULL, 0, 0 };
+    char last[NAME_BYTES_MAX + 1];
 
-    strcpy(paging.last, after);
-    do {
-        strcpy(from, paging.last);
-        check(page(scene, &paging, path, from, limit) == DONE);
-    } while (paging.listing.has_more);
-    return paging.names;
+    for (strcpy(last, after); names.has_more; listing.after = NULL) {
+        check(page(scene, &listing, &names, last) == DONE);
+        for (size_t i = 0; i < names.count; i++) {
+            bytes_add_text(&text, names.at[i].name);
+            bytes_add_text(&text, "|");
+        }
+    }
+    names_free(&names);
+    return bytes_text(&text);
 }
 
 bool

@@ -4,8 +4,7 @@
 /*
  * scene - a backend at an empty place, and short functions for the requests of tests.
  *
- * Each function waits for the end of its request and checks that the request ends exactly once. The
- * scene keeps the last report.
+ * The scene keeps the last report.
  */
 
 #include "backends/backend.h"
@@ -51,22 +50,29 @@ keeps_mode(const struct scene *scene)
     return scene->kind->traits & KEEPS_MODE && !scene->entry.has_no_mode;
 }
 
+static inline struct blocking
+scene_place(const struct scene *scene)
+{
+    return (struct blocking){ scene->kind, scene->backend, NULL };
+}
+
 void scene_begin(struct scene *, const struct subject *);
 void scene_end(struct scene *);
 struct backend *scene_open(struct scene *, bool is_reader); /* another handle */
 
-/* A change in progress, and its result. */
+/* A change in progress, and its result. A PUT ends with its last byte, or with a failure. */
 struct act {
-    struct change change;
+    struct upload upload;
     struct scene *scene;
     int endings;
     enum outcome outcome;
     struct report report;
-    size_t consumed;
 };
 
 void act_begin(struct act *, struct scene *, struct change);
 void act_write(struct act *, const void *bytes, size_t length);
+void act_finish(struct act *);
+void act_cancel(struct act *);
 enum outcome act_wait(struct act *);
 
 enum outcome change(struct scene *, struct change); /* not PUT */

@@ -157,7 +157,7 @@ condition_wake(struct condition *condition)
             thread->until_ms = 0;
 }
 
-/* The tests call turn() without poll(). */
+/* The tests call pool_turn() without poll(). */
 struct wakeup *
 wakeup_new(void)
 {

@@ -1,6 +1,7 @@
 #include "tests/sim/checks/cache.h"
 
 #include "backends/backend.h"
+#include "backends/shorthand.h"
 #include "tests/sim/world.h"
 
 #include <string.h>

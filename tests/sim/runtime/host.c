@@ -4,14 +4,16 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "tests/sim/bucket/driven.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/mail.h"
+#include "tests/sim/runtime/threads.h"
+#include "tests/sim/runtime/waits.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <strings.h>
@@ -31,7 +33,8 @@ struct host {
     uint64_t turns_ms, turns_in_ms; /* the number of turns in that millisecond */
     uint64_t busy_until_ns;         /* the actor waits for its disk */
     bool is_stopping, has_ended;
-    struct sim_driven driven;
+    struct pool *pool;
+    struct sim_wait pool_wait; /* for the next turn of the pool */
     struct sim_thread *thread; /* lets a turn wait in the middle */
     bool is_in_turn;
     unsigned site; /* 0: the server */
@@ -99,10 +102,10 @@ host_wake_at(struct host *host, uint64_t ms)
         host->wake_ms = ms;
 }
 
-void
-host_drive(struct host *host, const struct backend_kind *kind, struct backend *const *backend)
+struct pool *
+host_pool(struct host *host)
 {
-    host->driven = (struct sim_driven){ .kind = kind, .backend = backend };
+    return host->pool;
 }
 
 bool
@@ -190,6 +193,7 @@ finish(struct host *host)
         if (host->kind->settled)
             host->kind->settled(host->self);
     host->kind->close(host->self);
+    pool_free(&host->pool);
     if (host->clients) {
         sim_mailbox_close(host->clients);
         door = NULL;
@@ -215,12 +219,14 @@ spin_check(struct host *host)
 static void
 work(struct host *host)
 {
-    uint64_t heard = sim_driven_turn(&host->driven);
+    uint64_t heard = 0;
     bool was_woken = false;
 
     heard += drain(host, host->mailbox, random_between(args->random, 1, args->batch_max));
     if (host->clients)
         heard += drain(host, host->clients, random_between(args->random, 1, args->batch_max));
+    if (sim_wait_due_ns(&host->pool_wait) <= sim_now_ns())
+        heard += pool_turn(host->pool);
     if (host->wake_ms <= clock_ms()) {
         host->wake_ms = NEVER;
         was_woken = true;
@@ -258,13 +264,23 @@ static void
 begin_turn(struct host *host)
 {
     host->is_in_turn = true;
-    if (!args->may_wait) {
+    if (!args->may_wait && !host->is_stopping) { /* the last turn waits for the pool */
         turn(host);
         return;
     }
     if (!host->thread)
         host->thread = sim_thread_own(take_turns, host, host->site);
     sim_thread_go(host->thread);
+}
+
+static void
+watch_pool(struct host *host)
+{
+    const uint64_t due_ms = pool_due_ms(host->pool);
+
+    host->pool_wait.times[0] = sim_wakeup_time(pool_fd(host->pool));
+    host->pool_wait.time_count = host->pool_wait.times[0] != NULL;
+    host->pool_wait.until_ns = due_ms == NO_DEADLINE ? NEVER : due_ms * 1000000;
 }
 
 static void
@@ -280,7 +296,7 @@ take_turn(struct host *host)
     clock->ahead_ns = 0;
     clock->now_ns += TURN_NS;
     if (!host->is_in_turn && !host->has_ended)
-        sim_driven_watch(&host->driven);
+        watch_pool(host);
 }
 
 /* ---- scheduling ------------------------------------------------------------------------------ */
@@ -294,7 +310,7 @@ earliest(uint64_t a, uint64_t b)
 static uint64_t
 wanted_ns(const struct host *host)
 {
-    uint64_t at_ns = earliest(sim_mail_due_ns(host->mailbox), sim_driven_due_ns(&host->driven));
+    uint64_t at_ns = earliest(sim_mail_due_ns(host->mailbox), sim_wait_due_ns(&host->pool_wait));
 
     if (host->has_ended)
         return NEVER;
@@ -385,6 +401,7 @@ actor_start(const struct actor_kind *kind, const char *name, const void *given,
     enum outcome outcome = REFUSED;
 
     host->kind = kind;
+    host->pool = pool_new();
     host->site = sim_site();
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
@@ -397,11 +414,12 @@ actor_start(const struct actor_kind *kind, const char *name, const void *given,
     if (outcome != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         sim_mailbox_close(host->mailbox);
+        pool_free(&host->pool);
         free(host->self);
         free(actor);
         return NULL;
     }
-    sim_driven_watch(&host->driven);
+    watch_pool(host);
     LL_APPEND(actors, actor);
     return actor;
 }

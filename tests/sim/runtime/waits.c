@@ -20,13 +20,13 @@ struct thread {
     uint64_t ended_ns;
 };
 
-struct waiter {
-    struct waiter *next;
+struct sleeper {
+    struct sleeper *next;
     uint64_t woken_ns;
 };
 
 struct condition {
-    struct waiter *waiters;
+    struct sleeper *waiters;
 };
 
 /* Never freed: the last sim_wait of an actor may still refer to a wakeup. */
@@ -102,7 +102,7 @@ condition_free(struct condition **condition)
 void
 condition_wait(struct condition *condition, struct mutex *mutex, uint64_t until_ms)
 {
-    struct waiter *waiter = memory_new(sizeof *waiter);
+    struct sleeper *waiter = memory_new(sizeof *waiter);
 
     waiter->woken_ns = UINT64_MAX;
     LL_PREPEND(condition->waiters, waiter);
@@ -116,7 +116,7 @@ condition_wait(struct condition *condition, struct mutex *mutex, uint64_t until_
 void
 condition_wake(struct condition *condition)
 {
-    for (struct waiter *waiter = condition->waiters; waiter; waiter = waiter->next)
+    for (struct sleeper *waiter = condition->waiters; waiter; waiter = waiter->next)
         happen(&waiter->woken_ns);
 }
 

@@ -58,6 +58,22 @@ def side_by_side(place):
         same(place.knarr("read", ROOT + "0"), "yz")
 
 
+def one_request(place):
+    """After a restart, only the catalog knows the directory."""
+    with Ceph() as service, Proxy(service) as proxy:
+        place.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        place.start()
+        place.write(ROOT + "deep/below/first", "x")
+        place.stop()
+        place.start()
+        for name in ("second", "third"):
+            proxy.count()
+            place.write(ROOT + "deep/below/" + name, "x")
+            asked = [(line.split()[0], line.rsplit("/", 1)[1], times) for line, times in proxy.count().items()
+                     if ".knarr" not in line and "uploads" not in line]
+            same(asked, [("PUT", name, 1)])
+
+
 def imported_twice(place):
     """The list of a bucket has neither the times nor the modes."""
     with Ceph() as service:
@@ -244,6 +260,7 @@ stories = [*redirect.stories, *maps.stories, *migrate.stories, ("what a backup h
 
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),
+          ("a new small file is one request", one_request),
           ("a second import sends nothing, and times and modes come back", imported_twice),
           ("a listing sends no request to the bucket", listed_from_rows),
           ("a directory that the service does not list holds up nothing else", beside_a_closed_one),

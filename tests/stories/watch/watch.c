@@ -8,6 +8,7 @@
  */
 
 #include "backends/backend.h"
+#include "backends/shorthand.h"
 #include "base/memory.h"
 #include "tests/history/snapshot.h"
 
@@ -17,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE_NAMES = 256, LINE_BYTES = 8192 };
+enum { LINE_BYTES = 8192 };
 
 struct walk {
     const struct backend_kind *kind;
@@ -26,71 +27,47 @@ struct walk {
 };
 
 struct page {
-    struct listing listing; /* must be first */
     const struct walk *walk;
-    char last[256];
+    const char *path;
 };
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    (void) reading;
-    (void) report;
-    assert(outcome == DONE);
-}
 
 static void
 hash_file(const struct walk *self, struct found *file)
 {
-    struct reading reading = { .path = file->path, .length = file->size, .ended = on_read };
+    struct reading reading = { .path = file->path, .length = file->size };
+    struct report report;
 
     reading.into = memory_new(file->size + 1);
-    self->kind->read(self->backend, &reading);
+    backend_read(self->kind, self->backend, &reading, &report);
     assert(reading.got == file->size);
     hash_print(reading.into, reading.got, file->hash);
     free(reading.into);
 }
 
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
 {
-    struct page *page = (struct page *) listing;
-    const bool is_top = strcmp(listing->path, "/") == 0;
+    struct page *page = context;
+    const bool is_top = strcmp(page->path, "/") == 0;
     struct found found = { .is_directory = entry->is_directory, .hash = "-" };
 
-    snprintf(page->last, sizeof page->last, "%s", name);
     if (strncmp(name, INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1) == 0)
-        return;
-    found.path = memory_print("%s/%s", is_top ? "" : listing->path, name);
+        return true;
+    found.path = memory_print("%s/%s", is_top ? "" : page->path, name);
     found.mode = entry->mode;
     found.size = entry->is_directory ? 0 : entry->size;
     snapshot_add(page->walk->snapshot, &found);
-}
-
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    (void) listing;
-    (void) report;
-    assert(outcome == DONE);
+    return true;
 }
 
 static void
 walk_directory(const struct walk *self, const char *path)
 {
-    struct page page = { .walk = self };
+    struct report report;
+    const enum outcome outcome = backend_each(self->kind, self->backend, path, on_found,
+        &(struct page){ self, path }, &report);
 
-    do {
-        char *after = memory_copy(page.last, strlen(page.last));
-
-        page.listing = (struct listing){ .path = path,
-            .after = after,
-            .limit = PAGE_NAMES,
-            .found = on_found,
-            .ended = on_listed };
-        self->kind->list(self->backend, &page.listing);
-        free(after);
-    } while (page.listing.has_more);
+    assert(outcome == DONE);
 }
 
 /* Each directory appends its entries to the snapshot, so the loop also visits these entries. */

@@ -1,0 +1,193 @@
+/* The rules of backend.h that are the same for all kinds. */
+#include "backends/backend.h"
+
+#include "backends/request.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+/* Also after a call: an interrupted request must not look like a fault of the place. */
+static enum outcome
+unless_cancelled(struct blocking place, enum outcome outcome, struct report *report)
+{
+    return fiber_is_cancelled(place.fiber) ? report_cancelled(report) : outcome;
+}
+
+/* ---- changes -------------------------------------------------------------------------------- */
+
+static bool
+goes_on(struct upload *self)
+{
+    self->outcome = unless_cancelled(self->place, self->outcome, &self->report);
+    return self->outcome == DONE;
+}
+
+static void
+refuse_size(struct upload *self, const char *how)
+{
+    self->outcome = report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "%s bytes came for %s than were announced", how, path_excerpt(self->change.path).text);
+}
+
+void
+upload_start(struct upload *self, struct blocking place)
+{
+    self->place = place;
+    if (goes_on(self))
+        self->outcome = place.kind->begin(place.backend, self, &self->report);
+}
+
+bool
+upload_write(struct upload *self, struct view bytes)
+{
+    if (goes_on(self) && bytes.length > self->change.size - self->written)
+        refuse_size(self, "more");
+    if (goes_on(self) && bytes.length > 0) {
+        self->outcome = self->place.kind->write(self->place.backend, self, bytes, &self->report);
+        self->written += bytes.length;
+    }
+    return goes_on(self) && self->written < self->change.size;
+}
+
+enum outcome
+upload_end(struct upload *self, enum outcome source, struct report *report)
+{
+    if (goes_on(self) && self->change.size != SIZE_UNKNOWN && self->written < self->change.size)
+        refuse_size(self, "fewer");
+    if (source == DONE && goes_on(self))
+        self->outcome = self->place.kind->finish(self->place.backend, self, &self->report);
+    if (self->draft)
+        self->place.kind->drop(self->place.backend, self->draft);
+    self->draft = NULL;
+    if (source != DONE || goes_on(self))
+        return source;
+    *report = self->report;
+    return self->outcome;
+}
+
+static enum outcome
+put(struct blocking place, const struct change *change, const void *content, struct report *report)
+{
+    struct upload upload = { .change = *change };
+
+    upload_start(&upload, place);
+    upload_write(&upload, (struct view){ content, (size_t) change->size });
+    return upload_end(&upload, DONE, report);
+}
+
+/* A kind may try several ways. The caller's report changes only after a failure. */
+static enum outcome
+conclude(struct blocking place, enum outcome outcome, const struct report *why,
+    struct report *report)
+{
+    if (outcome != DONE)
+        *report = *why;
+    return unless_cancelled(place, outcome, report);
+}
+
+enum outcome
+blocking_change(struct blocking place, const struct change *change, const void *content,
+    struct report *report)
+{
+    struct report why = { .cause = CAUSE_NONE };
+
+    if (fiber_is_cancelled(place.fiber))
+        return report_cancelled(report);
+    if (change->kind == PUT)
+        return put(place, change, content, report);
+    return conclude(place, place.kind->change(place.backend, place.fiber, change, &why), &why,
+        report);
+}
+
+enum outcome
+blocking_flush(struct blocking place, struct report *report)
+{
+    if (fiber_is_cancelled(place.fiber) || !place.kind->flush)
+        return unless_cancelled(place, DONE, report);
+    return unless_cancelled(place, place.kind->flush(place.backend, place.fiber, report), report);
+}
+
+/* ---- reads ---------------------------------------------------------------------------------- */
+
+enum outcome
+blocking_lookup(struct blocking place, struct lookup *lookup, struct report *report)
+{
+    struct report why = { .cause = CAUSE_NONE };
+
+    if (lookup->attributes) {
+        lookup->attributes->length = 0;
+        lookup->attributes->are_unsupported = false;
+    }
+    if (fiber_is_cancelled(place.fiber))
+        return report_cancelled(report);
+    return conclude(place, place.kind->lookup(place.backend, place.fiber, lookup, &why), &why,
+        report);
+}
+
+enum outcome
+blocking_read(struct blocking place, struct reading *reading, struct report *report)
+{
+    struct report why = { .cause = CAUSE_NONE };
+
+    reading->got = reading->stored_size = 0;
+    if (fiber_is_cancelled(place.fiber))
+        return report_cancelled(report);
+    return conclude(place, place.kind->read(place.backend, place.fiber, reading, &why), &why,
+        report);
+}
+
+void
+names_add(struct names *names, const char *name, const struct entry *entry)
+{
+    if (names->count == names->room) {
+        names->room = names->room ? 2 * names->room : 16;
+        names->at = memory_resize(names->at, names->room * sizeof *names->at);
+    }
+    names->at[names->count++] = (struct name){ *entry, view_dup(view_of(name)) };
+}
+
+static void
+empty_page(struct names *names)
+{
+    while (names->count > 0)
+        free(names->at[--names->count].name);
+    names->has_more = false;
+}
+
+void
+names_free(struct names *names)
+{
+    empty_page(names);
+    bytes_free(&names->rest);
+    free(names->at);
+    free(names->last);
+    *names = (struct names){ 0 };
+}
+
+enum outcome
+blocking_list(struct blocking place, const struct listing *listing, struct names *names,
+    struct report *report)
+{
+    struct report why = { .cause = CAUSE_NONE };
+    struct listing next = *listing;
+    enum outcome outcome = RETRY;
+
+    if (listing->after || !names->last) {
+        char *after = view_dup(view_of(listing->after ? listing->after : ""));
+
+        names_free(names);
+        names->last = after;
+    }
+    next.after = NULL;
+    empty_page(names);
+    if (!fiber_is_cancelled(place.fiber))
+        outcome = place.kind->list(place.backend, place.fiber, &next, names, &why);
+    outcome = conclude(place, outcome, &why, report);
+    if (outcome != DONE)
+        names_free(names);
+    if (names->count > 0) {
+        free(names->last);
+        names->last = view_dup(view_of(names->at[names->count - 1].name));
+    }
+    return outcome;
+}

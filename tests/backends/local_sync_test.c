@@ -1,0 +1,113 @@
+/* Flushes and durable changes in jobs. */
+#include "base/fault/fault.h"
+#include "tests/backends/support/folder.h"
+#include "tests/backends/support/scene.h"
+#include "tests/check.h"
+
+static struct pool *pool;
+static struct fibers jobs = { .limit = 8 };
+static struct scene scene;
+static unsigned successes;
+
+static void
+add_pool(struct backend_args *args)
+{
+    args->pool = pool = pool_new();
+}
+
+static void
+begin(const char *faults)
+{
+    static const struct subject subject = { .kind = "local",
+        .place_new = folder_new_quick,
+        .place_remove = folder_remove,
+        .complete = add_pool };
+
+    scene_begin(&scene, &subject);
+    fault_plan(faults);
+}
+
+static void
+end(void)
+{
+    fibers_cancel(&jobs);
+    fault_plan(NULL);
+    scene_end(&scene);
+    pool_free(&pool);
+}
+
+/* Without a change: a flush. */
+static enum outcome
+job(struct fiber *fiber, void *owner, void *change, struct report *report)
+{
+    const struct blocking place = { scene.kind, scene.backend, fiber };
+
+    (void) owner;
+    successes += (change ? blocking_change(place, change, "", report)
+                         : blocking_flush(place, report)) == DONE;
+    return DONE;
+}
+
+/* Start one more job. Returns the number of successes among all running jobs. */
+static unsigned
+run(struct change *change)
+{
+    successes = 0;
+    fiber_start(&jobs, job, NULL, change);
+    while (jobs.running)
+        pool_serve(pool);
+    return successes;
+}
+
+static struct change stage = { .kind = PUT, .path = "/d/f", .mode = 0600, .is_durable = true };
+
+static void
+a_change_during_a_flush_needs_the_next_flush(void)
+{
+    begin("");
+    fiber_start(&jobs, job, NULL, NULL);
+    check(put(&scene, "/a", "x") == DONE && jobs.running);
+    check(run(NULL) == 2 && fault_count("syncfs") == 2);
+    check(run(NULL) == 1 && fault_count("syncfs") == 2);
+    end();
+}
+
+static void
+a_second_flush_fails_with_the_first(void)
+{
+    begin("call=syncfs when=1 do=EIO");
+    fiber_start(&jobs, job, NULL, NULL);
+    check(run(NULL) == 0);
+    end();
+}
+
+static void
+a_durable_change_syncs_its_file_and_new_directories(void)
+{
+    begin("");
+    check(run(&stage) == 1 && fault_count("sync") == 3);
+    check(run(&(struct change){ .kind = LINK, .path = "/d/f", .to = "/d/g", .is_durable = true }) ==
+        1);
+    check(fault_count("sync") == 3 + 2 && drop_tree(&scene, "/d") == DONE);
+    check(run(&stage) == 1 && fault_count("sync") == 3 + 2 + 3 && fault_count("syncfs") == 0);
+    end();
+}
+
+static void
+no_sync_is_believed_after_a_failed_sync(void)
+{
+    begin("call=sync when=2 do=EIO");
+    check(run(&stage) == 0 && run(&stage) == 0 && run(NULL) == 0);
+    end();
+}
+
+static const struct test tests[] = {
+    { "a change during a flush needs the next flush",
+        a_change_during_a_flush_needs_the_next_flush },
+    { "a second flush fails with the first", a_second_flush_fails_with_the_first },
+    { "a durable change syncs its file and new directories",
+        a_durable_change_syncs_its_file_and_new_directories },
+    { "no sync is believed after a failed sync", no_sync_is_believed_after_a_failed_sync },
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,103 @@
+/* Helper threads and timers for jobs. */
+#include "base/system/pool.h"
+
+#include "base/clock.h"
+#include "tests/check.h"
+
+#include <semaphore.h>
+
+enum { JOBS = 8 };
+
+static struct pool *pool;
+static struct fibers jobs = { .limit = JOBS };
+static sem_t has_begun, may_return[JOBS];
+static _Atomic unsigned returned;
+
+static void
+block(void *semaphore)
+{
+    sem_post(&has_begun);
+    sem_wait(semaphore);
+    returned++;
+}
+
+static void
+release(void *semaphore)
+{
+    sem_post(semaphore);
+}
+
+static enum outcome
+call_job(struct fiber *fiber, void *owner, void *semaphore, struct report *report)
+{
+    (void) owner, (void) report;
+    check(pool_call(pool, fiber, block, release, semaphore));
+    return DONE;
+}
+
+static void
+begin_calls(void)
+{
+    pool = pool_new();
+    returned = 0;
+    sem_init(&has_begun, 0, 0);
+    for (unsigned i = 0; i < JOBS; i++) {
+        sem_init(&may_return[i], 0, 0);
+        fiber_start(&jobs, call_job, NULL, &may_return[i]);
+        sem_wait(&has_begun);
+    }
+}
+
+static void
+calls_run_side_by_side(void)
+{
+    begin_calls();
+    for (unsigned i = JOBS; i-- > 0;) {
+        release(&may_return[i]);
+        pool_serve(pool);
+        check(jobs.running_count == i);
+    }
+    fibers_cancel(&jobs);
+    pool_free(&pool);
+}
+
+static void
+a_cancel_interrupts_calls_and_waits_for_them(void)
+{
+    begin_calls();
+    fibers_cancel(&jobs);
+    check(returned == JOBS && !pool_turn(pool));
+    pool_free(&pool);
+}
+
+static void
+sleep_with_lock(struct fiber *fiber, size_t index, void *lock)
+{
+    struct waiter waiter = { .pool = pool, .fiber = fiber };
+
+    check(pool_lock(lock, &waiter) && returned == index);
+    check(pool_wait(&waiter, clock_ms() + 1));
+    returned++;
+    pool_unlock(lock, &waiter);
+}
+
+static void
+a_thread_that_waits_continues_the_jobs(void)
+{
+    struct waiter *lock = NULL;
+
+    pool = pool_new();
+    returned = 0;
+    check(pool_for_each(pool, NULL, JOBS, JOBS / 2, sleep_with_lock, &lock));
+    check(returned == JOBS && !lock);
+    pool_free(&pool);
+}
+
+static const struct test tests[] = {
+    { "calls run side by side", calls_run_side_by_side },
+    { "a cancel interrupts calls and waits for them",
+        a_cancel_interrupts_calls_and_waits_for_them },
+    { "a thread that waits continues the jobs", a_thread_that_waits_continues_the_jobs },
+};
+
+TEST_MAIN(tests)
