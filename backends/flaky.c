@@ -273,6 +273,8 @@ flaky_finish(struct backend *self, struct upload *upload, struct report *report)
 
     if (upload->change.size == SIZE_UNKNOWN)
         outcome = fail_if(order_for(self, "finish", upload->change.path), FAIL, report);
+    if (outcome == DONE && upload->change.is_durable)
+        outcome = fail_if(order_for(self, "flush", NULL), FAIL, report);
     outcome = upload_end(&upload->draft->inner, outcome, report);
     return outcome == DONE ? fail_if(upload->draft->order, LOSE, report) : outcome;
 }
