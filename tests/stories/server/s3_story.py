@@ -724,7 +724,7 @@ def requests_for_none(place, service):
         place.start()
         for name in ("made", "seen"):  # so the directory is known
             place.write(ROOT + name, "before", "--wait")
-        same(asked(place, proxy, "write @a.tmp --content x"), "HEAD, LIST, PUT")
+        same(asked(place, proxy, "write @a.tmp --content x"), "PUT")
 
 
 def in_its_place(place, service):
