@@ -39,7 +39,7 @@
 #include <stdint.h>
 
 #define BACKEND_TEMPORARY ".knarr~"     /* begins the backend's own names, which listings skip */
-#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/staging.c */
+#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/primary/staging.c */
 #define SIZE_UNKNOWN UINT64_MAX
 
 /* An open handle, and the job that waits for the handle. */

@@ -23,8 +23,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { BACKUPS_MAX = 64 }; /* a set of backups is a 64-bit mask */
-
 struct conf_problem {
     unsigned line; /* from 1; 0: the whole file */
     char *path;    /* "storage.agfs.backups.items[1].name"; "" for the file */
@@ -81,6 +79,7 @@ struct conf_targets {
 struct conf_settings {
 #define SETTING(type, name, initial, least, most, unit, doc) type name;
 #include "conf/settings.def"
+#include "base/limits.h"
 };
 
 /* encryption.vault: HashiCorp Vault keeps the encrypted root key, and the key to decrypt it. */

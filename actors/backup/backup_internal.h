@@ -17,9 +17,9 @@
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
-#include "actors/place/judge.h"
-#include "actors/place/prefixes.h"
-#include "actors/place/proof.h"
+#include "backends/place/judge.h"
+#include "backends/place/prefixes.h"
+#include "backends/place/proof.h"
 #include "base/memory.h"
 #include "base/path_locks.h"
 #include "base/rate.h"

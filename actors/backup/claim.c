@@ -1,5 +1,5 @@
 /*
- * claim - checks that the place belongs to this backup (actors/place/judge.h).
+ * claim - checks that the place belongs to this backup (backends/place/judge.h).
  *
  * Every opening repeats the check. A foreign place is neither read nor written. The marker of an
  * open place is read once a minute, and soon after a change. The marker then gets the numbers by

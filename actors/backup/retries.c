@@ -13,7 +13,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "actors/place/aside.h"
+#include "backends/place/aside.h"
 #include "base/clock.h"
 
 #include <assert.h>

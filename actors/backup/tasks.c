@@ -9,8 +9,8 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "actors/place/aside.h"
-#include "actors/place/walk.h"
+#include "backends/place/aside.h"
+#include "backends/place/walk.h"
 #include "backends/request.h"
 #include "base/clock.h"
 

@@ -11,12 +11,12 @@
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  *
- * PRUNE also removes the files that a repair has set aside (actors/place/aside.h), on the primary, too.
+ * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the primary, too.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "actors/place/aside.h"
+#include "backends/place/aside.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"

@@ -98,12 +98,18 @@ bool journal_is_pending(struct catalog *, const char *backup, const char *path,
 uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
-/* Have the next start scan the primary (actors/journal/rows/scan.c). The caller commits. */
+/* Have the next start scan the primary (actors/journal/recovery/scan.c). The caller commits. */
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_RENEWS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
 /* True after a clean stop that left no work on the primary's files for the next start. */
 bool journal_is_at_rest(struct catalog *);
+
+/*
+ * After a backup is renamed, the next start rewrites all maps. The catalog's next commit saves this
+ * request.
+ */
+void redirectmaps_are_old(struct catalog *);
 
 /* False if the catalog may lack a redirected file (takeover.c). */
 bool takeover_is_complete(struct catalog *);

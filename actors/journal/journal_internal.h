@@ -4,34 +4,27 @@
 /*
  * The journal's state, shared by
  *
- *     journal.c        the actor: group commit, sending
- *     group.c          records that are made durable together
- *     changes.c        from a COMMIT to its record, and the primary's answer
- *     primary.h        the work on the primary: apply.c, staging.c, mend.c
- *     checkpoint.c     releasing old records
- *     rollback.c       older copies of places
- *     recovery_open.c  opening the journal's state at a start
- *     recovery.c       recovery: the cases and their actions
- *     rows.c           the row of each path follows the changes
- *     scan.c           rows for the files that a start finds
- *     settle.c         hashes and states that rows still lack
- *     survey.c         answers to operators
- *     feed/            the backups: their rows, their cursors, and waiting clients
- *     redirected.c     redirected files: their rows in the catalog
- *     offload.c        redirected files: moving content from the primary, and back
- *     garbage.c        redirected files: garbage content on backups
- *     maps.c           redirected files: the maps for OpenViking
- *     extras.c         files that only a backup has
- *     migrate.c        migration of files to match the current policies
- *     reload.c         the change to the next configuration
- *     limits.c         the pause and the rate of a backup
- *     records.c        the records of files, for a repair
+ *     journal.c     the actor
+ *     changes.c     from a COMMIT to its record, and the answer
+ *     group.c       records that are made durable together
+ *     primary/      the work on the primary's files
+ *     rows.c        the row of each path follows the changes
+ *     settle.c      hashes and states that rows still lack
+ *     checkpoint.c  releasing old records
+ *     rollback.c    older copies of places
+ *     recovery/     a start: repeated changes, the scan, the takeover
+ *     feed/         the backups: their rows, their cursors, and waiting clients
+ *     redirect/     content that leaves the primary or returns; migrations
+ *     reload.c      the change to the next configuration
+ *     survey.c      answers to operators
+ *     extras.c      files that only a backup has
+ *     records.c     the records of files, for a repair
  */
 
 #include "actors/catalog/catalog.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
-#include "actors/journal/primary.h"
+#include "actors/journal/primary/primary.h"
 #include "actors/policy/plan.h"
 #include "actors/runtime/durations.h"
 #include "base/rate.h"

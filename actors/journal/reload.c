@@ -18,7 +18,7 @@
  * supervisor starts the new actor later; until then, messages wait in its mailbox.
  */
 
-#include "actors/journal/recovery_internal.h"
+#include "actors/journal/recovery/recovery_internal.h"
 
 #include "actors/policy/plan.h"
 #include "base/clock.h"

@@ -1,10 +1,10 @@
 /*
  * rollback - notices that an older copy has replaced the files of the primary, or `.knarr`.
  *
- * Lives in the markers tell two runs of the server apart (actors/place/marker.h).  Within a run,
+ * Lives in the markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
  * only the highest change tells.  Each checkpoint writes that number to
  * /.knarr-place-seq and to the catalog. A lower number in the file stops the start
- * (actors/place/judge.c).
+ * (backends/place/judge.c).
  *
  * The primary's number is durable in the journal before the file gets the number, and durable in
  * the file before the catalog gets the number.  So no crash looks like a rollback.  A number above
@@ -15,7 +15,7 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/place/place.h"
+#include "backends/place/place.h"
 #include "base/log.h"
 #include "base/memory.h"
 

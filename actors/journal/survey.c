@@ -4,7 +4,7 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/place/place.h"
+#include "backends/place/place.h"
 #include "actors/policy/plan.h"
 #include "base/clock.h"
 #include "base/memory.h"

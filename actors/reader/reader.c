@@ -478,7 +478,7 @@ static const struct handler handlers[] = {
     { INSPECT, on_inspect },
     { LOCATED, on_source },
     { HASHING, on_source },
-    { KEPT_RESPONSE, on_source },
+    { BACKUP_RESPONSE, on_source },
     { RECONFIGURE, on_reconfigure },
 };
 

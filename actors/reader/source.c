@@ -70,14 +70,14 @@ sources_hear(struct sources *self, struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
 
-    if (m->tag == KEPT_RESPONSE && self->slow == 1 + m->kept_response.backup)
+    if (m->tag == BACKUP_RESPONSE && self->slow == 1 + m->backup_response.backup)
         self->slow = 0;
     for (struct question *question = self->questions; question; question = question->next) {
         if (m->tag == HASHING) {
             if (question->backup == 1 + m->hashing.backup)
                 question->due_ms = clock_ms() + LAST_PATIENCE_MS;
         } else if (!question->answer &&
-            question->ticket == (m->tag == LOCATED ? m->located.ticket : m->kept_response.ticket)) {
+            question->ticket == (m->tag == LOCATED ? m->located.ticket : m->backup_response.request)) {
             question->answer = envelope_make(m, envelope_body(envelope));
             end_question(question);
         }
@@ -151,9 +151,8 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
     if (reading->shows_damage)
         body_clear(&paths);
     host_post(job->all->host, "prover",
-        &(struct message){ .tag = READ_KEPT,
-            .read_kept = { .backup = backup,
-                .ticket = ++job->all->next_ticket,
+        &(struct message){ .tag = READ_BACKUP,
+            .read_backup = { .backup = backup, .for_reader = true, .request = ++job->all->next_ticket,
                 .content_id = job->file.content_id,
                 .path = view_of(reading->path),
                 .offset = reading->offset,
@@ -170,7 +169,7 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
  * hides the size. A mend sets the primary's bytes aside, so this guess loses nothing.
  */
 static bool
-is_same(const struct job *job, const struct message_kept_response *m)
+is_same(const struct job *job, const struct message_backup_response *m)
 {
     const struct entry *entry = &job->reading->entry;
     struct entry copy = *entry;
@@ -188,7 +187,7 @@ is_same(const struct job *job, const struct message_kept_response *m)
 static enum outcome
 take_answer(struct job *job, struct envelope *answer, struct report *why)
 {
-    const struct message_kept_response *m = &envelope_message(answer)->kept_response;
+    const struct message_backup_response *m = &envelope_message(answer)->backup_response;
     const struct view bytes = body_view(envelope_body(answer));
     struct reading *reading = job->reading;
 

@@ -14,11 +14,11 @@
  * A change reaches the primary before its row. So a difference counts only if the difference is
  * still there after a LOCATE, which the journal answers behind the changes in progress.
  *
- *     LOCATE ──▶ the journal ──LOCATED──▶ READ_KEPT to each backup in turn ──▶ KEPT_RESPONSE
+ *     LOCATE ──▶ the journal ──LOCATED──▶ READ_BACKUP to each backup in turn ──▶ BACKUP_RESPONSE
  */
 
 #include "actors/catalog/files.h"
-#include "actors/place/proved.h"
+#include "backends/place/proved.h"
 #include "actors/runtime/actor.h"
 
 /* The reader's view of the files. Set the first four fields, and call sources_renew(). */
@@ -58,7 +58,7 @@ source_primary(const struct sources *self, struct fiber *fiber)
 /* May clients and backups see the path? REFUSED for an illegal or internal path. */
 enum outcome readable_path(struct view path, struct report *);
 
-void sources_hear(struct sources *, struct envelope *); /* LOCATED, KEPT_RESPONSE or HASHING */
+void sources_hear(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
 /* At a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
 void sources_renew(struct sources *);
 void sources_woken(struct sources *); /* for timeouts */

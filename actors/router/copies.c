@@ -16,8 +16,8 @@
 
 #include "actors/router/router_internal.h"
 
-#include "actors/place/proved.h"
-#include "actors/prover/proxy.h"
+#include "backends/place/proved.h"
+#include "actors/reader/prover/proxy.h"
 #include "backends/backend.h"
 #include "base/clock.h"
 
@@ -265,27 +265,6 @@ copies_list(struct request *r, const struct message_list_copy *m)
                 .limit = m->limit,
                 .detailed = m->detailed },
         });
-}
-
-void
-on_browsed(void *arg, struct envelope *envelope)
-{
-    const struct message_browsed *m = &envelope_message(envelope)->browsed;
-    struct request *r = request_find(arg, m->request);
-    struct report report = { .cause = m->cause };
-
-    if (!r)
-        return;
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (m->outcome != DONE)
-        request_failed(r, m->outcome, &report);
-    else
-        request_end(r,
-            &(struct message){
-                .tag = PAGE,
-                .page = { .id = r->id, .count = m->count, .more = m->more, .next = m->next },
-            },
-            envelope_body(envelope));
 }
 
 static void

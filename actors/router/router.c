@@ -352,7 +352,6 @@ static const struct handler handlers[] = {
     { READ_RESPONSE, on_read_response },
     { ROUTED, on_routed },
     { BACKUP_RESPONSE, on_backup_response },
-    { BROWSED, on_browsed },
     { OFFLOAD, on_offload },
     { RECALLED, on_recalled },
     { RECONFIGURE, on_next_conf },

@@ -368,7 +368,6 @@ void on_ping(void *, struct envelope *);
 void on_read(void *, struct envelope *);
 void on_read_copy(void *, struct envelope *);
 void on_list_copy(void *, struct envelope *);
-void on_browsed(void *, struct envelope *);
 void on_stat(void *, struct envelope *);
 void on_list(void *, struct envelope *);
 void on_glob(void *, struct envelope *);

@@ -19,7 +19,7 @@
  * The attributes of a file are encrypted like a small file, and are always presented as plain. A
  * change may bring attributes in either form.
  *
- * The markers of a place (actors/place/place.h) are never encrypted.
+ * The markers of a place (backends/place/place.h) are never encrypted.
  */
 
 #include "backends/backend.h"

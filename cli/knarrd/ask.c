@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/system/program.h"
-#include "cli/knarrd/places/child.h"
+#include "actors/server/places/child.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,13 +1,13 @@
 #include "cli/knarrd/export.h"
 
 #include "actors/journal/journal.h"
-#include "actors/openviking/redirectmap.h"
-#include "actors/openviking/state.h"
-#include "actors/prover/proxy.h"
+#include "backends/openviking/redirectmap.h"
+#include "backends/openviking/state.h"
+#include "actors/reader/prover/proxy.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include <inttypes.h>
@@ -230,7 +230,7 @@ run(struct exporting *self, struct report *report)
     if (outcome == DONE)
         outcome = restore_open_workspace(&self->places, report);
     if (outcome == DONE)
-        outcome = restore_check_ended(self->places.workspace.directory, report);
+        outcome = workspace_check_restored(self->places.workspace.directory, report);
     if (outcome == DONE)
         outcome = restore_open_catalog(&self->places, report);
     if (outcome == DONE)

@@ -12,10 +12,10 @@
  *     OpenViking can read every file (export_files.c)
  *
  * The server moves and converts files (`knarr plan --apply`).  The export never opens a backup.
- * After an export, the next start takes the files over again (actors/journal/takeover.c).
+ * After an export, the next start takes the files over again (actors/journal/recovery/takeover.c).
  */
 
-#include "actors/openviking/metafile.h"
+#include "backends/openviking/metafile.h"
 #include "conf/conf.h"
 
 enum outcome export_workspace(const struct conf *, struct report *);

@@ -23,16 +23,17 @@
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/init.h"
-#include "cli/knarrd/keys/keyring.h"
-#include "cli/knarrd/places/identity.h"
-#include "cli/knarrd/places/primary.h"
-#include "cli/knarrd/places/workers.h"
-#include "cli/knarrd/places/workspace.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
+#include "actors/server/places/workers.h"
+#include "actors/server/places/workspace.h"
 #include "cli/knarrd/plan.h"
 #include "cli/knarrd/restore/restore.h"
-#include "cli/knarrd/server/serve.h"
+#include "actors/server/serve.h"
 #include "cli/knarrd/verify.h"
 #include "conf/text/guess.h"
+#include "cli/knarrd/audit.h"
 
 #include <limits.h>
 #include <popt.h>

@@ -1,9 +1,9 @@
 #include "cli/knarrd/plan.h"
 
-#include "actors/place/walk.h"
+#include "backends/place/walk.h"
 #include "actors/policy/plan.h"
 #include "base/memory.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/places/identity.h"
 
 #include <inttypes.h>
 #include <jansson.h>

@@ -4,9 +4,9 @@
 
 #include "cli/knarrd/verify.h"
 
-#include "actors/place/walk.h"
+#include "backends/place/walk.h"
 #include "actors/policy/plan.h"
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "backends/backend.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
@@ -16,9 +16,9 @@
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/ask.h"
-#include "cli/knarrd/places/child.h"
-#include "cli/knarrd/places/identity.h"
-#include "cli/knarrd/places/workers.h"
+#include "actors/server/places/child.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/workers.h"
 #include "cli/knarrd/restore/foreign.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Each row of the tables in docs/OPERATIONS.md, chapter "Places". */
 
-#include "actors/place/judge.h"
+#include "backends/place/judge.h"
 
 #include "tests/check.h"
 

@@ -1,6 +1,6 @@
 /* The text of a marker, which may come from any disk. */
 
-#include "actors/place/marker.h"
+#include "backends/place/marker.h"
 
 #include "base/memory.h"
 #include "tests/check.h"

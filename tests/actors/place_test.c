@@ -1,6 +1,6 @@
 /* The marker of a place, and the error if the marker cannot be written. */
 
-#include "actors/place/place.h"
+#include "backends/place/place.h"
 
 #include "base/fault/fault.h"
 #include "tests/check.h"

@@ -1,6 +1,6 @@
-#include "actors/place/proved.h"
+#include "backends/place/proved.h"
 
-#include "actors/place/proof.h"
+#include "backends/place/proof.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -2,7 +2,7 @@
  * Test every state of a place after a power cut, for all workloads of two changes and some
  * workloads of three. The power is cut before each sync and after each change, with every subset of
  * the unsynced changes on the disk. Then a start replays the journal like
- * actors/journal/recovery.c, and the place must look as without the cut. The recovery is also cut
+ * actors/journal/recovery/recovery.c, and the place must look as without the cut. The recovery is also cut
  * once.
  *
  * KNARR_TEST_STEPS=3 runs all workloads of three changes.

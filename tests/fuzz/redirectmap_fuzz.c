@@ -3,7 +3,7 @@
  * can be written and read again.
  */
 
-#include "actors/openviking/redirectmap.h"
+#include "backends/openviking/redirectmap.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 

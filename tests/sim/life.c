@@ -7,7 +7,7 @@
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "cli/knarrd/server/serve.h"
+#include "actors/server/serve.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/checks/last_copy.h"
 #include "tests/sim/checks/leak.h"

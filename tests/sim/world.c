@@ -1,6 +1,6 @@
 #include "tests/sim/world.h"
 
-#include "actors/place/aside.h"
+#include "backends/place/aside.h"
 #include "base/memory.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/look.h"

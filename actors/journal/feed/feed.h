@@ -81,7 +81,7 @@ struct feed {
     uint64_t heard_ms, probe_ms;
     bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
     struct report down;                   /* an empty text: the backup has reported no fault */
-    uint64_t limits[LIMIT_NUMBERS], rate; /* control/limits.c; the rate of the last TUNE */
+    uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     struct backlog backlog;
     struct {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;

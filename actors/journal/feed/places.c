@@ -13,10 +13,10 @@
  * Each disk has its own row in the table of backups, so its failed paths and its redirected content
  * stay with the disk. The disk in use has the name of the backup.
  */
-#include "actors/journal/recovery_internal.h"
+#include "actors/journal/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
-#include "actors/place/judge.h"
+#include "backends/place/judge.h"
 #include "base/clock.h"
 #include "base/log.h"
 

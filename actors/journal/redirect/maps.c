@@ -1,5 +1,5 @@
 /*
- * maps - the .redirect.json of each directory on the primary (actors/openviking/redirectmap.h).
+ * maps - the .redirect.json of each directory on the primary (backends/openviking/redirectmap.h).
  *
  * Each checkpoint writes the maps of the directories in which a released file came or went since the
  * last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
@@ -16,7 +16,7 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/openviking/redirectmap.h"
+#include "backends/openviking/redirectmap.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

@@ -3,8 +3,8 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
-#include "cli/knarrd/keys/keyring.h"
-#include "cli/knarrd/places/child.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/child.h"
 
 #include <fcntl.h>
 

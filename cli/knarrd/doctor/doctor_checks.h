@@ -10,7 +10,7 @@
 
 #include "actors/catalog/catalog.h"
 #include "base/outcome.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/places/identity.h"
 #include "conf/conf.h"
 
 #include <jansson.h>

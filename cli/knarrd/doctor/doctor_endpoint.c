@@ -7,7 +7,7 @@
 
 #include "base/disk.h"
 #include "base/system/listener.h"
-#include "cli/knarrd/places/child.h"
+#include "actors/server/places/child.h"
 
 #include <czmq.h>
 

@@ -4,12 +4,12 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
-#include "cli/knarrd/places/child.h"
-#include "cli/knarrd/places/identity.h"
-#include "cli/knarrd/places/workers.h"
+#include "actors/server/places/child.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/workers.h"
 
 #include <inttypes.h>
 #include <stdio.h>

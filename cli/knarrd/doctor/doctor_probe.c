@@ -9,7 +9,7 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/place/place.h"
+#include "backends/place/place.h"
 #include "backends/shorthand.h"
 
 #include <stdio.h>

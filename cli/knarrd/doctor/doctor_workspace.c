@@ -9,7 +9,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
-#include "cli/knarrd/server/server.h"
+#include "actors/server/server.h"
 #include "conf/roster.h"
 
 #include <errno.h>

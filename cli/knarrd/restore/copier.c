@@ -1,6 +1,6 @@
 #include "cli/knarrd/restore/copier.h"
 
-#include "actors/place/walk.h"
+#include "backends/place/walk.h"
 #include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/memory.h"

@@ -8,7 +8,7 @@
  * `resources`.  A directory that fails to list counts as an account.
  */
 
-#include "actors/place/walk.h"
+#include "backends/place/walk.h"
 
 /* For the current entry of a walk.  The kind must end requests at once. */
 bool foreign_is(const struct backend_kind *, struct backend *, const struct walk *);

@@ -1,14 +1,14 @@
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include "actors/journal/journal.h"
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/keys/keyring.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/identity.h"
 
 #include <inttypes.h>
 #include <signal.h>

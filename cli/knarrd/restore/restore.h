@@ -37,7 +37,4 @@ struct restore_options {
 
 enum outcome restore(struct conf *, const struct restore_options *, struct report *);
 
-/* REFUSED while the primary has only a part of a backup; `directory` is {workspace}/.knarr. */
-enum outcome restore_check_ended(const char *directory, struct report *);
-
 #endif

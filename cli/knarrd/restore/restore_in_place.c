@@ -9,7 +9,7 @@
  * Afterwards, the workspace has one backup less.
  */
 
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/restore/restore_internal.h"

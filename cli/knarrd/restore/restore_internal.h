@@ -2,9 +2,9 @@
 #define CLI_KNARRD_RESTORE_RESTORE_INTERNAL_H
 
 #include "actors/catalog/catalog.h"
-#include "actors/place/judge.h"
+#include "backends/place/judge.h"
 #include "cli/knarr/output/progress.h"
-#include "cli/knarrd/places/workers.h"
+#include "actors/server/places/workers.h"
 #include "cli/knarrd/restore/copier.h"
 #include "cli/knarrd/restore/restore.h"
 
@@ -84,7 +84,6 @@ enum outcome restore_expect(struct restore *, struct report *);
  */
 enum outcome restore_begin(const struct restore *, struct report *);
 enum outcome restore_end(const struct restore *, struct report *);
-void restore_read_unfinished(const char *directory, char name[NAME_BYTES_MAX + 1]);
 
 /* restore_others.c.  These functions print a warning for each backup that fails, and go on. */
 struct restore_source restore_source_of(const struct conf_backend *, const struct marker *);

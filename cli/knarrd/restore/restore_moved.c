@@ -8,7 +8,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "backends/request.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"

@@ -28,7 +28,7 @@
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include <inttypes.h>

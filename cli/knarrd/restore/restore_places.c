@@ -7,12 +7,12 @@
 
 #include "actors/backup/intake.h"
 #include "actors/journal/journal.h"
-#include "actors/prover/proxy.h"
+#include "actors/reader/prover/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "cli/knarrd/places/identity.h"
-#include "cli/knarrd/places/patience.h"
-#include "cli/knarrd/places/primary.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/patience.h"
+#include "actors/server/places/primary.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -112,7 +112,7 @@ restore_check_primary(const struct restore *self, bool *is_begun, struct report 
     struct place place;
     const enum outcome outcome = restore_look_at_primary(self, &place, report);
 
-    restore_read_unfinished(self->workspace.directory, name);
+    workspace_read_restoring(self->workspace.directory, name);
     *is_begun = strcmp(name, self->backup->name) == 0;
     if (outcome == DONE && place.is_empty && !place.marker.id[0] && restore_adds_only(self) &&
         !self->options->uri)

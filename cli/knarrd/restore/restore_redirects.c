@@ -3,16 +3,17 @@
  * the files.
  */
 
-#include "actors/openviking/metafile.h"
-#include "actors/openviking/redirectmap.h"
-#include "actors/place/walk.h"
+#include "backends/openviking/metafile.h"
+#include "backends/openviking/redirectmap.h"
+#include "backends/place/walk.h"
 #include "actors/policy/plan.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
-#include "cli/knarrd/places/identity.h"
+#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"
 #include "cli/knarrd/restore/restore_internal.h"
 #include "conf/policy.h"
+#include "actors/journal/journal.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -15,25 +15,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RESTORING "restoring"
-
-void
-restore_read_unfinished(const char *directory, char name[NAME_BYTES_MAX + 1])
-{
-    workspace_read_text(directory, RESTORING, name, NAME_BYTES_MAX + 1);
-}
-
-enum outcome
-restore_check_ended(const char *directory, struct report *report)
-{
-    char name[NAME_BYTES_MAX + 1];
-
-    restore_read_unfinished(directory, name);
-    if (!name[0])
-        return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG,
-        "the primary has only a part of backup '%s': go on with `knarr restore %s`", name, name);
-}
 
 static enum outcome
 sync_directory(const char *directory, struct report *report)

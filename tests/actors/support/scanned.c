@@ -1,6 +1,6 @@
 #include "tests/actors/support/scanned.h"
 
-#include "actors/place/walk.h"
+#include "backends/place/walk.h"
 #include "tests/check.h"
 
 void

@@ -1,9 +1,9 @@
 /*
- * Replaces the processes that inspect places (cli/knarrd/places/child.c). A world has one process,
+ * Replaces the processes that inspect places (actors/server/places/child.c). A world has one process,
  * so the work runs immediately.
  */
 
-#include "cli/knarrd/places/child.h"
+#include "actors/server/places/child.h"
 
 #include "base/memory.h"
 

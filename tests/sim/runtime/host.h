@@ -5,7 +5,7 @@
  * host - the simulated loop for actors. All actors run on one thread, and a seed chooses the order.
  *
  * The host implements actors/runtime/actor.h, actors/runtime/inbox.c and actors/runtime/mailbox.h
- * without threads and sockets. The supervisor (cli/knarrd/server/serve.c) is the main flow of the
+ * without threads and sockets. The supervisor (actors/server/serve.c) is the main flow of the
  * program. While the supervisor waits, the actors take turns:
  *
  *     supervisor ──inbox_wait──▶ pick a random actor with mail or a due timer

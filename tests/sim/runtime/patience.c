@@ -1,8 +1,8 @@
 /*
- * Replaces the thread that inspects a place (cli/knarrd/places/patience.c).
+ * Replaces the thread that inspects a place (actors/server/places/patience.c).
  */
 
-#include "cli/knarrd/places/patience.h"
+#include "actors/server/places/patience.h"
 
 #include "base/memory.h"
 #include "tests/sim/runtime/clock.h"

@@ -1,0 +1,253 @@
+#include "actors/journal/journal_internal.h"
+#include "backends/place/aside.h"
+#include "backends/place/place.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { JOBS_MAX = 256, LONG_JOBS_MAX = 64 };
+
+uint64_t
+primary_number(struct journal *self)
+{
+    return OWN_NUMBER | self->primary.next_number++;
+}
+
+bool
+primary_is_atomic(const struct journal *self)
+{
+    return self->primary.kind->traits & RENAMES_WHOLE;
+}
+
+/* ---- the order of steps --------------------------------------------------------------------- */
+
+static bool
+is_immediate(const struct step *step)
+{
+    return step->op && (step->journal->primary.kind->traits & IS_NEAR);
+}
+
+static struct step **
+list_of(const struct step *step)
+{
+    return step->is_long ? &step->journal->primary.long_steps : &step->journal->primary.steps;
+}
+
+static void
+make_due(struct step *step)
+{
+    step->state = STEP_BEGINS;
+    DL_APPEND2(step->journal->primary.due, step, due_prev, due_next);
+}
+
+static void
+on_granted(struct path_lock *lock)
+{
+    make_due((struct step *) lock);
+}
+
+static void
+admit_oldest(struct primary *self)
+{
+    if (self->steps && !self->steps->path && self->steps->state == STEP_WAITS)
+        make_due(self->steps);
+}
+
+void
+primary_start(struct journal *self, struct step given)
+{
+    const size_t path_bytes = given.path ? strlen(given.path) + 1 : 0;
+    struct step *step =
+        memory_new(sizeof *step + path_bytes + (given.to ? strlen(given.to) + 1 : 0));
+
+    *step = given;
+    step->journal = self;
+    step->path = given.path ? strcpy((char *) (step + 1), given.path) : NULL;
+    step->to = given.to ? strcpy((char *) (step + 1) + path_bytes, given.to) : NULL;
+    step->lock.granted = on_granted;
+    DL_APPEND(*list_of(step), step);
+    if (!step->path)
+        admit_oldest(&self->primary);
+    else if (is_immediate(step))
+        make_due(step);
+    else
+        path_lock_request(self->primary.locks, &step->lock, step->path, step->to);
+}
+
+static void
+step_free(struct step *step)
+{
+    DL_DELETE(*list_of(step), step);
+    if (step->path && !is_immediate(step))
+        path_lock_release(step->journal->primary.locks, &step->lock);
+    free(step->text);
+    free(step);
+}
+
+/* The end of a step comes before the next begin, so the rows follow the primary closely. */
+static enum outcome
+run_step(struct fiber *fiber, void *journal, void *arg, struct report *unused)
+{
+    struct journal *self = journal;
+    struct step *step = arg;
+
+    (void) unused;
+    step->place = (struct blocking){ self->primary.kind, self->primary.backend, fiber };
+    if (step->run && !fiber_is_cancelled(fiber))
+        step->outcome = step->run(self, step);
+    if (step->outcome == DONE)
+        step->report = (struct report){ CAUSE_NONE, "" };
+    step->state = STEP_HAS_RUN;
+    DL_PREPEND2(self->primary.due, step, due_prev, due_next);
+    return DONE;
+}
+
+static void
+advance(struct journal *self, struct step *step)
+{
+    struct primary *primary = &self->primary;
+
+    DL_DELETE2(primary->due, step, due_prev, due_next);
+    if (step->state == STEP_HAS_RUN) {
+        if (step->ended)
+            step->ended(self, step);
+        step_free(step);
+        admit_oldest(primary);
+    } else if (is_immediate(step)) {
+        run_step(NULL, self, step, NULL);
+    } else {
+        fiber_start(step->is_long ? &primary->long_jobs : &primary->jobs, run_step, NULL, step);
+    }
+}
+
+void
+primary_work(struct journal *self)
+{
+    struct primary *primary = &self->primary;
+
+    while (primary->due)
+        advance(self, primary->due);
+}
+
+bool
+primary_resume(struct journal *self)
+{
+    struct primary *primary = &self->primary;
+    bool has_more = fibers_resume(&primary->jobs);
+
+    has_more |= fibers_resume(&primary->long_jobs);
+    has_more |= fibers_resume(&primary->stage_jobs);
+    return has_more || primary->due;
+}
+
+/* ---- common steps --------------------------------------------------------------------------- */
+
+enum outcome
+step_look(struct step *step, const char *path)
+{
+    struct lookup lookup = { .path = path };
+    const enum outcome outcome = blocking_lookup(step->place, &lookup, &step->report);
+
+    step->entry = lookup.entry;
+    return outcome;
+}
+
+enum outcome
+step_check_parents(struct step *step, const char *absent)
+{
+    char path[PATH_BYTES_MAX + 1];
+    enum outcome outcome;
+
+    strcpy(path, absent);
+    do {
+        path[path_parent(view_of(path)).length] = '\0';
+        outcome = step_look(step, path);
+    } while (is_absent(outcome, &step->report) && path[1]);
+    if (outcome == DONE && !step->entry.is_directory)
+        return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the file %.400s is in the way on the primary; move it away", path);
+    return outcome;
+}
+
+enum outcome
+step_change(struct step *step, struct change change, const void *content)
+{
+    struct prefixes *prefixes = &step->journal->primary.prefixes;
+
+    if (change.kind == RENAME)
+        prefixes_forget(prefixes, NULL); /* may move a directory */
+    else if (change.whole == 0)
+        prefixes_forget(prefixes, change.to ? change.to : change.path);
+    change.seq = step->op ? step->op->seq : primary_number(step->journal);
+    return blocking_change(step->place, &change, content, &step->report);
+}
+
+enum outcome
+step_remove(struct journal *self, struct step *step)
+{
+    (void) self;
+    return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->path }, NULL);
+}
+
+void
+primary_remove(struct journal *self, const char *path)
+{
+    primary_start(self, (struct step){ .run = step_remove, .path = path });
+}
+
+enum outcome
+step_flush(struct journal *self, struct step *step)
+{
+    const enum outcome outcome = blocking_flush(step->place, &step->report);
+
+    if (outcome != DONE)
+        journal_touch(self);
+    return outcome;
+}
+
+void
+primary_flush(struct journal *self, void (*ended)(struct journal *, struct step *))
+{
+    primary_start(self, (struct step){ .run = step_flush, .ended = ended });
+}
+
+/* ---- the handle ----------------------------------------------------------------------------- */
+
+enum outcome
+primary_open(struct journal *self, struct report *report)
+{
+    struct primary *primary = &self->primary;
+    struct backend_args args = primary->args;
+    enum outcome outcome;
+
+    args.pool = host_pool(self->host);
+    outcome = primary->kind->open(&primary->backend, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    primary->locks = path_locks_new();
+    primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
+    primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };
+    primary->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
+    if (primary->kind->traits & KEEPS_OVER_RESTART)
+        primary_start(self, (struct step){ .run = step_list_asides, .path = ASIDE_DIRECTORY });
+    return DONE;
+}
+
+void
+primary_close(struct journal *self)
+{
+    struct primary *primary = &self->primary;
+
+    fibers_cancel(&primary->stage_jobs);
+    fibers_cancel(&primary->long_jobs);
+    fibers_cancel(&primary->jobs);
+    primary->kind->close(&primary->backend);
+    while (primary->steps || primary->long_steps) {
+        primary->due = NULL;
+        step_free(primary->steps ? primary->steps : primary->long_steps);
+    }
+    path_locks_free(&primary->locks);
+    prefixes_forget(&primary->prefixes, NULL);
+}

@@ -1,0 +1,424 @@
+/*
+ * recovery - at a start, replay the records in the journal.
+ *
+ * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
+ * change.
+ *
+ *     record                                 on the primary
+ *     -----------------------------------    ---------------------------------------------------
+ *     PROMISE up to the checkpoint           nothing
+ *     PROMISE with an ABORT                  nothing; its rows are doubted
+ *     PROMISE before the last RENAME of a    nothing: flushed before the RENAME was recorded
+ *       directory
+ *     that RENAME                            repeat if the directory still has its old name
+ *     PUT                                    write its bytes or its stage again; nothing if a
+ *                                              restore has lost the stage
+ *     a change before a PUT whose stage      after a restore: nothing, if the PUT's path has a file
+ *       is lost
+ *     PUT of a tail                          write the tail again, unless a later record takes the
+ *                                              file from the path
+ *     RENAME of a file                       write its bytes or its stage to the new name, and
+ *                                              remove the old name
+ *     any other PROMISE                      repeat
+ *
+ * Each change after the checkpoint gets its rows again, at new positions. So every backup looks at
+ * these paths again, and the log needs no record about a backup.
+ *
+ * Recovery ends with a flush of all repeated changes and a checkpoint. After a crash during
+ * recovery, the next start simply recovers again.
+ */
+
+#include "actors/journal/recovery/recovery_internal.h"
+
+#include "backends/shorthand.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <utlist.h>
+
+struct again {         /* a change found in the journal */
+    UT_hash_handle hh; /* by seq */
+    uint64_t seq;
+    struct op *op;
+    bool is_aborted;
+    bool is_void; /* must not be repeated on the primary */
+};
+
+/* ---- reading -------------------------------------------------------------------- */
+
+static struct op *
+op_of_promise(const struct journal *self, const struct message_promise *m, uint64_t seq,
+    struct view body)
+{
+    struct op *op = memory_new(sizeof *op);
+    struct attributes hash;
+
+    op->seq = seq;
+    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
+    op->is_tail = m->kind & IS_TAIL;
+    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
+    op->path = view_dup(m->path);
+    op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
+    op->stage = m->stage.length > 0 ? view_dup(m->stage) : NULL;
+    op->size = m->size;
+    op->mode = (uint32_t) m->mode;
+    op->mtime_ns = m->mtime_ns;
+    op->inode = m->inode;
+    op->content_id = m->content_id;
+    catalog_decrypt(self->catalog, m->hash, &hash);
+    content_hash_from(op->hash, attributes_view(&hash));
+    op->was_ns = m->was_ns;
+    op_set_attributes(op, m->attributes);
+    body_copy(&op->body, body);
+    return op;
+}
+
+static struct again *
+find(struct redo *redo, uint64_t seq)
+{
+    struct again *again;
+
+    HASH_FIND(hh, redo->found, &seq, sizeof seq, again);
+    return again;
+}
+
+static void
+again_free(struct again *again)
+{
+    op_free(&again->op);
+    free(again);
+}
+
+static void
+forget(struct redo *redo, struct again *again)
+{
+    HASH_DEL(redo->found, again);
+    again_free(again);
+}
+
+static enum outcome
+read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
+    struct view body, struct report *report)
+{
+    struct redo *redo = self->redo;
+    struct again *again;
+
+    if ((m->promise.kind & ~KIND_FLAGS) > RELEASE || path_flaw(m->promise.path) ||
+        (m->promise.to.length > 0 && path_flaw(m->promise.to)))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
+            record->segment);
+    if (record->seq <= self->checkpoint_seq)
+        return DONE;
+    again = memory_new(sizeof *again);
+    again->op = op_of_promise(self, &m->promise, record->seq, body);
+    again->seq = record->seq;
+    HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
+    self->offload.are_used |= again->op->kind == RELEASE;
+    return DONE;
+}
+
+enum outcome
+recovery_read(void *context, const struct wal_record *record, struct report *report)
+{
+    struct journal *self = context;
+    struct view data = record->data;
+    struct message message;
+    struct again *again;
+
+    if (!message_next(&data, &message))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "journal: record %" PRIu64 " in segment %" PRIx64
+            " is of a kind this version does not know",
+            record->seq, record->segment);
+    switch ((enum record_type) record->type) {
+    case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
+    case RECORD_ABORT:
+        again = find(self->redo, message.abort.seq);
+        if (again)
+            again->is_aborted = true;
+        return DONE;
+    }
+    return DONE;
+}
+
+/* ---- the rows ---------------------------------------------------------------------- */
+
+/* A repeated removal of a directory also removes a map that the checkpoint has written. */
+static void
+note_all_again(struct journal *self)
+{
+    for (struct again *again = self->redo->found; again; again = again->hh.next) {
+        const struct op *op = again->op;
+
+        if (again->is_aborted) {
+            rows_doubt(self, op);
+        } else if (!rows_have(self, op)) {
+            rows_note(self, op);
+            redirected_note(self, op);
+        }
+        if (op->content_id != 0)
+            map_changes(self, op->to ? op->to : op->path);
+    }
+}
+
+/* ---- the primary -------------------------------------------------------------------- */
+
+static enum outcome
+look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
+{
+    return backend_look(self->primary.kind, self->primary.backend, path, entry, report);
+}
+
+/* A missing file is no error if a later record may have removed the file. */
+static void
+on_repeated(struct journal *self, struct step *step)
+{
+    const struct op *op = step->op;
+    const bool may_find_nothing = op && (op->kind == CHMOD || op->kind == RENAME || op->is_tail);
+    struct report report;
+
+    self->redo->redone++;
+    if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
+        return;
+    report_set(&report, step->outcome, step->report.cause,
+        "cannot apply change %" PRIu64 " to the primary again, so nothing is served "
+        "(nothing is lost: mend this and start again): %.380s",
+        op ? op->seq : self->redo->begin_seq - 1, step->report.text);
+    journal_break(self, &report);
+}
+
+/* Recovery begins with the last RENAME of a directory: all earlier changes were flushed. */
+static enum outcome
+find_begin(struct journal *self, struct report *report)
+{
+    struct redo *redo = self->redo;
+    struct again *rename = NULL;
+    enum outcome outcome;
+    struct entry old;
+    bool is_unmoved;
+
+    for (struct again *again = redo->found; again; again = again->hh.next)
+        if (again->op->kind == RENAME && again->op->inode != 0 && !again->is_aborted)
+            rename = again;
+    if (!rename)
+        return DONE;
+    outcome = look_at_primary(self, rename->op->path, &old, report);
+    is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
+    redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    /* In a bucket, the last object with the old name may remain and would appear in listings. */
+    if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
+        primary_start(self,
+            (struct step){ .run = step_remove, .ended = on_repeated, .path = rename->op->path });
+    return outcome == RETRY ? outcome : DONE;
+}
+
+/* The record has the content, wherever the file is now. */
+static enum outcome
+rename_file_again(struct journal *self, struct step *step)
+{
+    struct op *rename = step->op, put = *rename;
+    enum outcome outcome = step_remove(self, step);
+
+    put.kind = PUT;
+    put.path = put.to;
+    put.to = NULL;
+    step->op = &put;
+    if (outcome == DONE)
+        outcome = op_apply(self, step);
+    step->op = rename;
+    return outcome;
+}
+
+static void
+apply_again(struct journal *self, struct op *op)
+{
+    const bool renames_file = op->kind == RENAME && op->inode == 0 && op->content_id == 0;
+
+    if (op->stage)
+        journal_keep_stage(self, op->seq, op->stage);
+    if (self->redo->is_restored)
+        op->was_ns = 0; /* the restored file may have older content than the attributes describe */
+    if (op->kind == REMOVE)
+        op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
+    primary_start(self,
+        (struct step){ .run = renames_file ? rename_file_again : op_apply,
+            .ended = on_repeated,
+            .path = op->path,
+            .to = op->to,
+            .op = op });
+}
+
+/* The paths that later records have replaced, moved or removed. */
+struct taken {
+    UT_hash_handle hh;
+};
+
+static void
+take(struct taken **all, const char *path)
+{
+    struct taken *taken = memory_new(sizeof *taken);
+
+    HASH_ADD_KEYPTR(hh, *all, path, strlen(path), taken);
+}
+
+static bool
+is_taken(struct taken *all, struct view path)
+{
+    struct taken *taken = NULL;
+
+    for (; path.length > 1 && !taken; path = path_parent(path))
+        HASH_FIND(hh, all, path.at, path.length, taken);
+    return taken != NULL;
+}
+
+/*
+ * The path may have the later file already, and that file may be a stage, too. A RENAME loses no
+ * append: the record or its durable stage has the whole content.
+ */
+static void
+find_void_appends(struct redo *redo)
+{
+    struct again *again = redo->found, *last = NULL;
+    struct taken *all = NULL, *taken, *next;
+
+    for (; again; again = again->hh.next)
+        last = again;
+    for (again = last; again; again = again->hh.prev) {
+        const struct op *op = again->op;
+
+        if (op->is_tail)
+            again->is_void = is_taken(all, view_of(op->path));
+        if (op->is_tail || again->is_aborted || op->kind == CHMOD || op->kind == MKDIR)
+            continue;
+        if (!is_taken(all, view_of(op->path)))
+            take(&all, op->path);
+        if (op->to && !is_taken(all, view_of(op->to)))
+            take(&all, op->to);
+    }
+    HASH_ITER(hh, all, taken, next)
+    {
+        HASH_DEL(all, taken);
+        free(taken);
+    }
+}
+
+/*
+ * A restore has no stages.  The restored file at the path of a stage may be that very version, so
+ * no earlier record may replace or remove the file.
+ */
+static void
+find_void_after_restore(struct journal *self)
+{
+    for (struct again *lost = self->redo->found; lost; lost = lost->hh.next) {
+        const char *path = lost->op->to ? lost->op->to : lost->op->path;
+        struct report untold;
+        struct entry entry;
+
+        if (!lost->op->stage || lost->is_aborted)
+            continue;
+        lost->is_void = true;
+        if (look_at_primary(self, path, &entry, &untold) == REFUSED)
+            continue;
+        for (struct again *again = lost->hh.prev; again; again = again->hh.prev)
+            again->is_void |= again->op->kind != MKDIR && again->op->kind != CHMOD &&
+                (path_overlaps(view_of(again->op->path), view_of(path)) ||
+                    (again->op->to && path_overlaps(view_of(again->op->to), view_of(path))));
+    }
+}
+
+static void
+end_redo(struct journal *self, struct step *step)
+{
+    struct report report;
+    enum outcome outcome;
+
+    (void) step;
+    if (self->is_broken)
+        return;
+    outcome = scan_primary(self, &report);
+
+    for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
+        outcome = feed_load(self, b, &report);
+    if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
+        checkpoint_begin(self);
+    else
+        journal_break(self, &report);
+}
+
+static void
+apply_all_again(struct journal *self)
+{
+    struct redo *redo = self->redo;
+    struct again *again;
+
+    find_void_appends(redo);
+    if (redo->is_restored)
+        find_void_after_restore(self);
+    for (again = redo->found; again; again = again->hh.next)
+        if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
+            apply_again(self, again->op);
+    primary_start(self, (struct step){ .ended = end_redo });
+}
+
+enum outcome
+recovery_begin(struct journal *self, struct report *report)
+{
+    enum outcome outcome = find_begin(self, report);
+
+    if (outcome != DONE)
+        return outcome;
+    note_all_again(self);
+    apply_all_again(self);
+    return DONE;
+}
+
+static void
+send_serving(struct journal *self, struct step *step)
+{
+    uint64_t pending = 0;
+
+    (void) step;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        pending += feed_backlog(self, b)->rows;
+        feed_assign(self, b);
+    }
+    self->recovery_ns = clock_ns() - self->recovery_began_ns;
+    host_post(self->host, "supervisor",
+        &(struct message){
+            .tag = SERVING,
+            .serving = { .seq = self->next_seq - 1,
+                .redone = self->redo->redone,
+                .pending = pending },
+        },
+        NULL);
+    recovery_close(self);
+}
+
+/*
+ * A stage without a record was never committed, or is published and durable. Remove these stages
+ * before serving clients.
+ */
+void
+recovery_checkpointed(struct journal *self)
+{
+    primary_start(self,
+        (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
+}
+
+void
+recovery_close(struct journal *self)
+{
+    struct again *again, *next;
+
+    if (!self->redo)
+        return;
+    HASH_ITER(hh, self->redo->found, again, next)
+    {
+        forget(self->redo, again);
+    }
+    free(self->redo);
+    self->redo = NULL;
+}

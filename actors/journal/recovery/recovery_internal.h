@@ -1,0 +1,49 @@
+#ifndef ACTORS_JOURNAL_RECOVERY_RECOVERY_INTERNAL_H
+#define ACTORS_JOURNAL_RECOVERY_RECOVERY_INTERNAL_H
+
+/*
+ * The state of a recovery, shared by
+ *
+ *     recovery_open.c  opens the catalog and the journal
+ *     recovery.c       replays the journal
+ *     takeover.c       takes over files that the catalog does not know
+ *     takeover_map.c   takes over OpenViking's redirected files
+ */
+
+#include "actors/journal/journal_internal.h"
+#include "backends/openviking/metafile.h"
+
+struct again;
+
+struct redo {
+    struct again *found; /* PROMISE records, in seq order */
+    uint64_t begin_seq;  /* the first change to repeat on the primary */
+    uint64_t redone;
+    bool forgot;       /* the catalog is new, but the journal is not */
+    bool is_restored;  /* the primary is a copy of a backup: stages are gone */
+    uint64_t last_seq; /* in the journal; the catalog may be older */
+};
+
+/* A wal_open visitor that keeps a record. The context is the journal. */
+enum outcome recovery_read(void *context, const struct wal_record *, struct report *);
+/* After all records are read: repeat the changes in the rows and on the primary. */
+enum outcome recovery_begin(struct journal *, struct report *);
+
+/* After the repeated changes: scan the primary, if a scan is expected. */
+enum outcome scan_primary(struct journal *, struct report *);
+
+/* The backups must have ids.  `since` as in journal_args. */
+enum outcome take_over(struct journal *, const struct metafile_home *primary, uint64_t since,
+    struct report *);
+/*
+ * Take over the maps, directory by directory, also for directories without a map.
+ * is_foreign: OpenViking may have written the maps.
+ */
+struct maps;
+struct maps *maps_take_over_begin(struct journal *, const struct metafile_home *primary,
+    bool is_foreign);
+enum { HAS_MAP = 1, HAS_LOST = 2 }; /* the directory has MAP_NAME, LOST_MAP_NAME */
+void maps_take_over(struct maps *, const char *directory, unsigned found);
+bool maps_take_over_end(struct maps **); /* false: the next start must try again */
+
+#endif

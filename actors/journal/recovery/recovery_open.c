@@ -1,0 +1,244 @@
+/*
+ * Before recovery, a start opens the journal's directory, and takes a new epoch.
+ * Then the start opens the journal. Opening the journal
+ * reads the records.
+ */
+
+#include "actors/journal/recovery/recovery_internal.h"
+
+#include "backends/place/place.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <xxhash.h>
+
+#define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
+
+#define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
+#define BOOT "boot"         /* of the machine, at the last start */
+#define STOPPED "stopped"   /* the epoch of the last clean stop */
+
+enum outcome
+journal_expect_restored(struct catalog *catalog, struct report *report)
+{
+    enum outcome outcome = catalog_set_number(catalog, RESTORED, 1, report);
+
+    if (outcome == DONE)
+        outcome = catalog_set_number(catalog, PRIMARY_SEQ, 0, report);
+    if (outcome == DONE)
+        outcome = journal_expect_scan(catalog, SCAN_REPLACES, report);
+    return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
+                           : outcome;
+}
+
+/* The cursors may have moved since the last checkpoint. */
+void
+recovery_note_stop(struct journal *self)
+{
+    struct report report;
+
+    feeds_save(self);
+    if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
+        catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
+        journal_break(self, &report);
+}
+
+bool
+journal_is_at_rest(struct catalog *catalog)
+{
+    const uint64_t epoch = catalog_number(catalog, "epoch");
+
+    return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
+        catalog_number(catalog, RESTORED) == 0 && !migrate_is_wished(catalog) &&
+        maps_are_current(catalog);
+}
+
+/*
+ * Every start has a new, higher number: the epoch. The epoch is saved before its first use. The
+ * catalog stores the epoch, and the journal does, too, in case the catalog was set aside.
+ */
+static enum outcome
+begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
+{
+    struct wal_found found = { 0 };
+    enum outcome outcome = wal_check(self->directory_fd, &found, report);
+
+    if (outcome != DONE)
+        return outcome;
+    *epoch = catalog_number(self->catalog, "epoch");
+    self->redo->forgot = *epoch == 0 && found.last_epoch > 0;
+    *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
+    self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
+    self->redo->last_seq = found.last_seq;
+    outcome = catalog_set_number(self->catalog, "epoch", *epoch, report);
+    if (outcome == DONE)
+        outcome = catalog_checkpoint(self->catalog, self->checkpoint_seq, report);
+    return outcome;
+}
+
+static enum outcome
+open_directory(struct journal *self, const char *directory, struct report *report)
+{
+    char *path = memory_print("%s/journal", directory);
+    enum outcome outcome = DONE;
+    int parent;
+
+    if (disk->mkdirat(AT_FDCWD, path, 0700) == 0) {
+        parent = disk->openat(AT_FDCWD, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+        if (parent < 0 || disk->sync(parent) != 0)
+            outcome = report_errno(report, errno, "cannot sync %s", directory);
+        if (parent >= 0)
+            disk->close(parent);
+    } else if (errno != EEXIST) {
+        outcome = report_errno_at(report, errno, path, "cannot make %s", path);
+    }
+    if (outcome == DONE) {
+        self->directory_fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+        if (self->directory_fd < 0)
+            outcome = report_errno_at(report, errno, path, "cannot open %s", path);
+    }
+    free(path);
+    return outcome;
+}
+
+/*
+ * After encryption is turned on, the journal's files still contain older plain data and must not be
+ * reused. This applies to two starts: the first start may be interrupted after it is counted, while
+ * the files still exist.
+ */
+static bool
+must_forget(struct journal *self)
+{
+    enum { ENOUGH = 2 };
+    const uint64_t starts =
+        self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, ENCRYPTED);
+    const bool is_encrypting_now = is_encrypting(&self->primary.args.encrypted);
+    struct report report;
+
+    catalog_set_number(self->catalog, ENCRYPTED,
+        !is_encrypting_now    ? 0
+            : starts < ENOUGH ? starts + 1
+                              : starts,
+        &report);
+    return is_encrypting_now && starts < ENOUGH;
+}
+
+static enum outcome
+read_journal(struct journal *self, uint64_t epoch, struct report *report)
+{
+    struct wal_found found;
+    enum outcome outcome = wal_open(&self->wal,
+        &(struct wal_args){
+            .directory = self->directory_fd,
+            .segment_bytes = self->conf->settings.journal_segment_bytes,
+            .epoch = (uint32_t) epoch,
+            .is_careless = self->conf->durability == DURABILITY_PROCESS,
+            .is_forgetful = must_forget(self),
+        },
+        recovery_read, self, &found, report);
+
+    if (outcome != DONE)
+        return outcome;
+    self->durable_seq =
+        found.last_seq > self->checkpoint_seq ? found.last_seq : self->checkpoint_seq;
+    self->next_seq = self->durable_seq + 1;
+    LOG(INFO, "journal_read",
+        "records=%" PRIu64 " last_seq=%" PRIu64 " checkpoint=%" PRIu64 " torn_bytes=%" PRIu64,
+        found.records, self->next_seq - 1, self->checkpoint_seq, found.torn_bytes);
+    return DONE;
+}
+
+static enum outcome
+open_primary(struct journal *self, const struct journal_args *args, struct report *report)
+{
+    struct metafile_home primary = { .backend = NULL };
+    enum outcome outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
+
+    if (outcome == DONE)
+        outcome = take_over(self, &primary, args->since, report);
+    metafile_close(&primary);
+    return outcome;
+}
+
+static enum outcome
+open_backups(struct journal *self, const struct journal_args *args, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
+        outcome = feed_name(self, b, report);
+    if (outcome == DONE && args->takes_over)
+        outcome = open_primary(self, args, report);
+    return outcome;
+}
+
+static bool
+has_rebooted(struct catalog *catalog)
+{
+    const int fd =
+        disk->openat(AT_FDCWD, "/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC, 0);
+    const uint64_t last = catalog_number(catalog, BOOT);
+    char id[64];
+    const ssize_t length = fd < 0 ? -1 : disk->pread(fd, id, sizeof id, 0);
+    const uint64_t boot = length > 0 ? XXH3_64bits(id, (size_t) length) : 0;
+
+    if (fd >= 0)
+        disk->close(fd);
+    catalog_note_number(catalog, BOOT, boot);
+    return boot == 0 || boot != last;
+}
+
+/* With durability "process", a power cut may leave changes on the primary that the log has lost. */
+static enum outcome
+open_rows(struct journal *self, struct report *report)
+{
+    const struct encrypted_args *encrypted = &self->primary.args.encrypted;
+    const bool may_be_cut = self->primary.args.skips_syncs && has_rebooted(self->catalog);
+    const bool has_crashed =
+        catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
+    const enum outcome outcome =
+        catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
+
+    if (outcome != DONE || !has_crashed || !self->primary.args.skips_syncs)
+        return outcome;
+    return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
+}
+
+enum outcome
+recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
+{
+    enum outcome outcome;
+    uint64_t epoch;
+
+    self->recovery_began_ns = clock_ns();
+    self->directory_fd = -1;
+    self->redo = memory_new(sizeof *self->redo);
+    outcome = open_directory(self, args->directory, report);
+    if (outcome == DONE)
+        outcome = open_rows(self, report);
+    if (outcome == DONE)
+        outcome = begin_epoch(self, &epoch, report);
+    if (outcome != DONE)
+        return outcome;
+    self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
+    self->epoch = epoch;
+    self->primary.next_number = epoch << 32;
+    scan_open(self);
+    outcome = open_backups(self, args, report);
+    if (outcome == DONE)
+        outcome = read_journal(self, epoch, report);
+    if (self->next_seq <= args->since)
+        self->next_seq = args->since + 1;
+    redirected_open(self);
+    maps_open(self);
+    migrate_open(self);
+    if (outcome == DONE) /* committed with the checkpoint at the end */
+        outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
+    return outcome == DONE ? recovery_begin(self, report) : outcome;
+}

@@ -1,0 +1,516 @@
+/*
+ * Import .redirect.json (a "map") at the start. A map lists the files of one directory that are
+ * stored on backups (the "targets") instead of the primary.
+ *
+ *     in the map    the target's file at that path      result
+ *     ----------    --------------------------------    -------------------------------------
+ *     yes           matches the catalog                 the catalog stays as it is
+ *     yes           newer than the primary's file,      released; the targets keep the content
+ *                     or differs from the catalog         under a separate name
+ *     yes           older than the primary's file       the file is on the primary
+ *     yes           no target is reachable, and the     undecided: the map stays unchanged,
+ *                     catalog has no row                  and the next start asks again
+ *     yes           missing, and neither the primary    lost: the entry moves to a second
+ *                     nor the catalog has the file        map, and each start asks again
+ *     no            any                                 not released
+ *
+ * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
+ * The exceptions are files that have appeared on the primary.
+ *
+ * OpenViking ignores `local_dir`, and keeps such a backup in WORKSPACE/_backups/NAME.  If the newest
+ * content is there, the file is copied to the primary.  That directory is only read.
+ *
+ * A map has no sizes, times or attributes. These values come from the first target that answers.
+ */
+
+#include "actors/journal/recovery/recovery_internal.h"
+
+#include "backends/openviking/redirectmap.h"
+#include "backends/place/aside.h"
+#include "backends/place/marker.h"
+#include "backends/shorthand.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { MAP_BYTES_MAX = 64 << 20, COPY_BYTES = 1 << 20 };
+
+struct maps {
+    struct journal *journal;
+    const struct metafile_home *primary;
+    struct backend *backups[BACKUPS_MAX]; /* opened on first use */
+    bool is_down[BACKUPS_MAX];
+    struct backend *formers[BACKUPS_MAX]; /* WORKSPACE/_backups/NAME, or NULL */
+    bool is_behind;                       /* the catalog is behind the journal */
+    bool is_foreign;
+    uint64_t taken_over, unread, lost;
+};
+
+static void
+open_former(struct maps *self, unsigned b)
+{
+    const struct journal_backup *backup = &self->journal->backups[b];
+    char *place = places_default_backup(self->journal->conf->workspace, backup->name);
+    struct backend_args args = backup->args;
+    struct report untold;
+
+    args.is_reader = true;
+    args.place = place;
+    if (self->journal->conf->backups[b].has_former_place && strcmp(place, backup->args.place) != 0)
+        backup->kind->open(&self->formers[b], &args, &untold);
+    free(place);
+}
+
+struct maps *
+maps_take_over_begin(struct journal *journal, const struct metafile_home *primary, bool is_foreign)
+{
+    struct maps *self = memory_new(sizeof *self);
+
+    self->journal = journal;
+    self->primary = primary;
+    self->is_behind = journal->redo->last_seq > journal->checkpoint_seq;
+    self->is_foreign = is_foreign;
+    for (unsigned b = 0; b < journal->backup_count && is_foreign; b++)
+        open_former(self, b);
+    return self;
+}
+
+/* ---- lookups ---------------------------------------------------------------------------- */
+
+struct looking {
+    struct entry entry;
+    struct attributes attributes;
+    enum outcome outcome;
+    bool is_missing;
+    unsigned backup; /* that was asked */
+};
+
+static struct looking
+look(const struct backend_kind *kind, struct backend *backend, const char *path)
+{
+    struct looking looking = { .is_missing = false };
+    struct report report;
+
+    looking.outcome =
+        backend_describe(kind, backend, path, &looking.entry, &looking.attributes, &report);
+    if (looking.outcome != DONE)
+        looking.is_missing = cause_is_absent(report.cause);
+    if (looking.outcome == DONE && looking.entry.is_directory) {
+        looking.outcome = REFUSED;
+        looking.is_missing = true;
+    }
+    return looking;
+}
+
+/* An empty mount point says nothing about the files of a backup. */
+static bool
+open_backup(const struct journal_backup *backup, struct backend **backend)
+{
+    const struct backend_kind *kind = backup->kind;
+    struct backend_args args = backup->args;
+    struct report report;
+    struct entry marker;
+
+    args.is_reader = true;
+    return kind->open(backend, &args, &report) == DONE &&
+        (!backup->is_marked ||
+            backend_look(kind, *backend, PLACE_MARKER, &marker, &report) == DONE);
+}
+
+/* If the catalog lists the path as pending, the backup's file does not count. */
+static struct looking
+look_at_backup(struct maps *self, unsigned b, const char *path)
+{
+    const struct journal_backup *backup = &self->journal->backups[b];
+    const struct backend_kind *kind = backup->kind;
+    struct catalog_row row;
+
+    if (!self->backups[b] && !self->is_down[b])
+        self->is_down[b] = !open_backup(backup, &self->backups[b]);
+    if (self->is_down[b])
+        return (struct looking){ .outcome = RETRY };
+    if (journal_is_pending(self->journal->catalog, backup->name, path, &row))
+        return (struct looking){ .outcome = REFUSED, .is_missing = true };
+    return look(kind, self->backups[b], path);
+}
+
+/* A client's file wins, even if the file has an older time. */
+static struct looking
+look_at_former(struct maps *self, unsigned b, const char *path)
+{
+    struct catalog_row version;
+
+    if (!self->formers[b] ||
+        (catalog_row_get(self->journal->catalog, path, &version) && version.seq > 0))
+        return (struct looking){ .outcome = REFUSED, .is_missing = true };
+    return look(self->journal->backups[b].kind, self->formers[b], path);
+}
+
+/* Find the latest version: a target may have missed the last write. RETRY: not found, and a target is unreachable. */
+static struct looking
+look_at_targets(struct maps *self, const json_t *targets, const char *path,
+    struct looking (*look_at)(struct maps *, unsigned b, const char *path))
+{
+    struct looking best = { .outcome = REFUSED, .is_missing = true };
+    const json_t *target;
+    size_t i;
+
+    json_array_foreach(targets, i, target)
+    {
+        for (unsigned b = 0; b < self->journal->backup_count; b++) {
+            struct looking found;
+
+            if (strcmp(json_string_value(target), self->journal->backups[b].name) != 0)
+                continue;
+            found = look_at(self, b, path);
+            found.backup = b;
+            if (best.outcome != DONE ? found.outcome == DONE || !found.is_missing
+                                     : found.outcome == DONE &&
+                        mtime_is_before(best.entry.mtime_ns, found.entry.mtime_ns))
+                best = found;
+        }
+    }
+    return best;
+}
+
+/* ---- one file ----------------------------------------------------------------------------- */
+
+static void
+take_over_released(struct maps *self, const char *path, const struct looking *found)
+{
+    const struct entry *entry = &found->entry;
+    const struct catalog_redirected redirected = {
+        .path = path,
+        .content_id = content_id_generate(self->journal),
+        .size = entry->size,
+        .mtime_ns = entry->mtime_ns,
+        .mode = entry->mode,
+        .is_released = true,
+        .is_open = true,
+    };
+    struct report report;
+
+    self->taken_over++;
+    catalog_redirected_put(self->journal->catalog, &redirected,
+        &report); /* a failure breaks the catalog */
+    scan_note_released(self->journal, &redirected, attributes_view(&found->attributes));
+}
+
+static enum outcome
+copy_content(const struct backend_kind *kind, struct backend *from, const char *path,
+    struct metafile_draft *draft, struct report *report)
+{
+    struct reading reading = { .path = path, .into = memory_new(COPY_BYTES), .length = COPY_BYTES };
+    enum outcome outcome;
+
+    do {
+        reading.offset += reading.got;
+        outcome = backend_read(kind, from, &reading, report);
+        if (outcome == DONE)
+            outcome = metafile_append(draft, (struct view){ reading.into, reading.got }, report);
+    } while (outcome == DONE && reading.got > 0);
+    free(reading.into);
+    return outcome;
+}
+
+static bool
+copy_to_primary(struct maps *self, unsigned b, const char *path)
+{
+    const struct journal_backup *backup = &self->journal->backups[b];
+    char *directory = view_dup(path_parent(view_of(path)));
+    const struct metafile file = { self->primary, directory, path_name(view_of(path)).at };
+    struct metafile_draft draft;
+    struct report report;
+    enum outcome outcome = metafile_begin(&file, &draft, &report);
+
+    if (outcome == DONE)
+        outcome = copy_content(backup->kind, self->formers[b], path, &draft, &report);
+    if (outcome == DONE)
+        outcome = metafile_finish(&file, &draft, &report);
+    metafile_drop(&draft);
+    free(directory);
+    if (outcome != DONE) {
+        LOG(WARN, "redirect_not_copied", "path=%s from=_backups/%s reason=%s", log_quote(path),
+            backup->name, log_quote(report.text));
+        return false;
+    }
+    LOG(INFO, "redirect_copied", "path=%s from=_backups/%s", log_quote(path), backup->name);
+    rows_doubt_path(self->journal, path);
+    catalog_redirected_forget(self->journal->catalog, path);
+    return true;
+}
+
+/* Only its time says that the primary's file is outdated, so the bytes stay. False: failed. */
+static bool
+set_aside(struct maps *self, const char *path, const struct looking *here)
+{
+    const struct backend_kind *kind = self->journal->primary.kind;
+    const struct change directory = { .kind = MKDIR, .path = ASIDE_DIRECTORY, .mode = ASIDE_MODE };
+    struct change link = { .kind = LINK, .path = path, .mode = here->entry.mode };
+    struct backend *primary = self->journal->primary.backend;
+    struct report untold;
+    bool is_kept;
+    char *name;
+
+    if (here->outcome != DONE)
+        return true;
+    link.to = name = aside_name(path, here->entry.version);
+    is_kept = backend_do(kind, primary, &directory, NULL, &untold) == DONE &&
+        backend_do(kind, primary, &link, NULL, &untold) == DONE &&
+        backend_flush(kind, primary, &untold) == DONE;
+    if (is_kept)
+        catalog_aside_put(self->journal->catalog, 0, name, here->entry.size);
+    free(name);
+    return is_kept;
+}
+
+static bool
+is_newer(const struct looking *one, const struct looking *other)
+{
+    return one->outcome == DONE &&
+        (other->outcome != DONE || mtime_is_before(other->entry.mtime_ns, one->entry.mtime_ns));
+}
+
+enum whereabouts { ON_TARGET, ON_PRIMARY, NOWHERE, UNDECIDED };
+
+static enum whereabouts
+take_over_entry(struct maps *self, const char *path, const json_t *targets)
+{
+    const struct looking there = look_at_targets(self, targets, path, look_at_backup);
+    const struct looking former = look_at_targets(self, targets, path, look_at_former);
+    const struct looking here = look(self->primary->kind, self->primary->backend, path);
+    struct catalog_redirected known;
+    const bool is_known =
+        catalog_redirected_get(self->journal->catalog, path, &known) && known.is_released;
+
+    if (here.outcome != DONE && !here.is_missing)
+        return is_known ? ON_TARGET : UNDECIDED;
+    if (is_newer(&former, &there) && is_newer(&former, &here) &&
+        (!is_known || mtime_is_before(known.mtime_ns, former.entry.mtime_ns)))
+        return set_aside(self, path, &here) && copy_to_primary(self, former.backup, path)
+            ? ON_PRIMARY
+            : UNDECIDED;
+    if (is_known && there.outcome == DONE && known.size == there.entry.size &&
+        known.mtime_ns == there.entry.mtime_ns)
+        return ON_TARGET;
+    if (is_newer(&there, &here)) {
+        if (!set_aside(self, path, &here))
+            return UNDECIDED;
+        take_over_released(self, path, &there);
+        return ON_TARGET;
+    }
+    if (is_known)
+        return ON_TARGET;
+    if (there.outcome != DONE && !there.is_missing)
+        return UNDECIDED;
+    return here.outcome == DONE ? ON_PRIMARY : NOWHERE;
+}
+
+/* ---- one directory ------------------------------------------------------------------------ */
+
+struct missing {
+    const json_t *entries;
+    json_t *names; /* of released files that are not in the map */
+};
+
+static void
+find_missing(void *context, const struct catalog_redirected *redirected)
+{
+    struct missing *missing = context;
+    const char *name = path_name(view_of(redirected->path)).at;
+    json_t *text = json_string(name); /* NULL: the name cannot appear in a map */
+
+    if (text && !json_object_get(missing->entries, name))
+        json_array_append(missing->names, text);
+    json_decref(text);
+}
+
+/* A row that no client has written goes, too. A tombstone with seq 0 removes no copy. */
+static void
+forget(struct catalog *catalog, const char *path)
+{
+    struct catalog_row row;
+
+    catalog_redirected_forget(catalog, path);
+    if (catalog_row_get(catalog, path, &row) && row.seq == 0)
+        catalog_row_put(catalog, &(struct catalog_row){ .path = path, .kind = REMOVE });
+}
+
+/* Forget released files that the map lacks. If `is_partial`, only if the primary has the file. */
+static void
+forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
+{
+    const struct metafile_home *primary = self->primary;
+    struct missing missing = { entries, json_array() };
+    const json_t *name;
+    size_t i;
+
+    catalog_redirected_in(self->journal->catalog, directory, find_missing, &missing);
+    json_array_foreach(missing.names, i, name)
+    {
+        char *path = memory_print("%s/%s", directory[1] ? directory : "", json_string_value(name));
+
+        if (!is_partial || look(primary->kind, primary->backend, path).outcome == DONE)
+            forget(self->journal->catalog, path);
+        free(path);
+    }
+    json_decref(missing.names);
+}
+
+static void
+leave_for_later(struct maps *self, const char *directory, const char *why)
+{
+    self->unread++;
+    self->journal->has_unknown_maps = true;
+    map_freeze(self->journal, directory);
+    LOG(WARN, "redirects_unknown", "directory=%s reason=%s", log_quote(directory), log_quote(why));
+}
+
+/* Only the map knows a file that is not in the catalog. But an outdated map is not trusted. */
+static bool
+is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
+{
+    struct catalog_redirected redirected;
+
+    return state != MAP_IS_OLD &&
+        (!self->is_behind || !catalog_redirected_get(self->journal->catalog, path, &redirected));
+}
+
+/* Adds the entries without content to `lost`. */
+static void
+take_over_entries(struct maps *self, const char *directory, json_t *entries, json_t *lost)
+{
+    const enum map_state state = map_state(self->journal, directory);
+    /* Otherwise, a client of knarr may have removed a file that the map still names. */
+    const bool is_trusted = self->is_foreign || (state == MAP_IS_CURRENT && !self->is_behind);
+    const char *name;
+    json_t *targets;
+    bool is_whole = true;
+
+    forget_missing(self, directory, entries, self->is_behind || state != MAP_IS_CURRENT);
+    json_object_foreach(entries, name, targets)
+    {
+        char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
+        const enum whereabouts found =
+            is_to_be_asked(self, state, path) ? take_over_entry(self, path, targets) : ON_TARGET;
+
+        if (is_trusted && (found == NOWHERE || found == UNDECIDED))
+            json_object_set(lost, name, targets);
+        if (found == ON_PRIMARY || found == NOWHERE)
+            map_write_later(self->journal, directory);
+        is_whole = is_whole && found != UNDECIDED;
+        free(path);
+    }
+    if (!is_whole)
+        leave_for_later(self, directory,
+            "no target that can be reached has them; start again when it is there");
+}
+
+/* NULL: the map cannot be read. */
+static json_t *
+read_map(const struct metafile *map, bool is_there, struct report *report)
+{
+    json_t *entries = NULL;
+    size_t length = 0;
+    char *text = NULL;
+
+    if (!is_there || metafile_read(map, MAP_BYTES_MAX, &text, &length, report) == DONE)
+        entries = redirectmap_read((struct view){ text, length }, map->directory, report);
+    if (!entries)
+        metafile_give_up(map, report->cause, report->text);
+    free(text);
+    return entries;
+}
+
+/* ---- entries without content ---------------------------------------------------------------- */
+
+/* Removes the entries whose content is back, and reports the others. */
+static void
+look_for_lost(struct maps *self, const char *directory, json_t *lost)
+{
+    const char *name;
+    json_t *targets;
+    void *next;
+
+    json_object_foreach_safe(lost, next, name, targets)
+    {
+        char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
+        char *names = json_dumps(targets, JSON_COMPACT);
+        const enum whereabouts found = take_over_entry(self, path, targets);
+
+        if (found == ON_TARGET)
+            map_write_later(self->journal, directory);
+        if (found == ON_TARGET || found == ON_PRIMARY)
+            json_object_del(lost, name);
+        else
+            LOG(ERROR, "redirect_lost", "path=%s targets=%s reason=%s", log_quote(path),
+                log_quote(names),
+                log_quote("no reachable target has the content of this redirected file. Configure "
+                          "and mount the target, and start again"));
+        free(names);
+        free(path);
+    }
+    self->lost += json_object_size(lost);
+}
+
+/* An entry leaves the second map only after the catalog has the file. */
+static enum outcome
+save_lost(struct maps *self, const struct metafile *file, json_t *lost, struct report *report)
+{
+    char *text = redirectmap_print(json_incref(lost));
+    enum outcome outcome =
+        catalog_checkpoint(self->journal->catalog, self->journal->checkpoint_seq, report);
+
+    if (outcome == DONE)
+        outcome = text ? metafile_put(file, view_of(text), report) : metafile_remove(file, report);
+    free(text);
+    return outcome;
+}
+
+void
+maps_take_over(struct maps *self, const char *directory, unsigned found)
+{
+    const struct metafile map = { self->primary, directory, MAP_NAME };
+    const struct metafile lost_map = { self->primary, directory, LOST_MAP_NAME };
+    struct report report = { CAUSE_NONE, "" };
+    json_t *lost = read_map(&lost_map, found & HAS_LOST, &report);
+    json_t *entries = lost ? read_map(&map, found & HAS_MAP, &report) : NULL;
+
+    if (entries)
+        take_over_entries(self, directory, entries, lost);
+    if (!entries && (!lost || report.cause != CAUSE_DAMAGED))
+        leave_for_later(self, directory, report.text);
+    else if ((found & HAS_MAP) && json_object_size(entries) == 0)
+        map_write_later(self->journal, directory);
+    if (json_object_size(lost) > 0) {
+        look_for_lost(self, directory, lost);
+        if (save_lost(self, &lost_map, lost, &report) != DONE)
+            leave_for_later(self, directory, report.text);
+    }
+    json_decref(entries);
+    json_decref(lost);
+}
+
+/* True if no work is left for the next start. */
+bool
+maps_take_over_end(struct maps **maps)
+{
+    struct maps *self = *maps;
+    bool is_whole = self->unread == 0 && self->lost == 0;
+
+    LOG(INFO, "redirects_adopted",
+        "files=%" PRIu64 " lost=%" PRIu64 " unknown_directories=%" PRIu64, self->taken_over,
+        self->lost, self->unread);
+    for (unsigned b = 0; b < self->journal->backup_count; b++) {
+        if (self->backups[b])
+            self->journal->backups[b].kind->close(&self->backups[b]);
+        if (self->formers[b])
+            self->journal->backups[b].kind->close(&self->formers[b]);
+    }
+    free(self);
+    *maps = NULL;
+    return is_whole;
+}

@@ -1,0 +1,137 @@
+#include "actors/server/findings.h"
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/keyring.h"
+
+#include <string.h>
+
+static void
+add(struct findings *findings, const struct message_finding *finding)
+{
+    struct message message = { .tag = FINDING, .finding = *finding };
+
+    if (findings->room - findings->used < HEADER_BYTES_MAX) {
+        findings->room = findings->used + 4 * HEADER_BYTES_MAX;
+        findings->at = memory_resize(findings->at, findings->room);
+    }
+    findings->used +=
+        message_pack(&message, findings->at + findings->used, findings->room - findings->used);
+    findings->count++;
+}
+
+static void
+add_problems(struct findings *findings, const struct conf_problems *problems)
+{
+    for (size_t i = 0; i < problems->count; i++) {
+        const struct conf_problem *problem = &problems->at[i];
+        bool is_warning = strncmp(problem->text, "warning: ", 9) == 0;
+        char *line = conf_problem_line(problem, problems->file);
+
+        add(findings,
+            &(struct message_finding){
+                .what = view_of(is_warning ? "warning" : "problem"),
+                .path = view_of(problem->path),
+                .text = view_of(line),
+            });
+        free(line);
+    }
+}
+
+static void
+add_changes(struct findings *findings, const struct conf_changes *changes)
+{
+    bool needs_restart = conf_changes_need_restart(changes);
+
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct conf_change *change = &changes->at[i];
+
+        if (change->needs_restart == needs_restart)
+            add(findings,
+                &(struct message_finding){
+                    .what = view_of(needs_restart ? "restart" : "changed"),
+                    .path = view_of(change->path),
+                    .from = view_of(change->from),
+                    .to = view_of(change->to),
+                });
+    }
+}
+
+struct conf *
+findings_read(struct findings *findings, const struct conf *old, const char *named)
+{
+    struct conf_problems problems = { 0 };
+    struct conf_changes changes;
+    struct conf *next = NULL;
+    enum outcome outcome = conf_load(&next, named, &problems);
+    struct report report;
+
+    add_problems(findings, &problems);
+    conf_problems_free(&problems);
+    if (outcome != DONE)
+        return NULL;
+    if (keyring_fetch(next, &report) != DONE) {
+        add(findings,
+            &(struct message_finding){
+                .what = view_of("problem"),
+                .path = view_of("encryption.vault"),
+                .text = view_of(report.text),
+            });
+        conf_free(&next);
+        return NULL;
+    }
+    conf_compare(old, next, &changes);
+    add_changes(findings, &changes);
+    if (conf_changes_need_restart(&changes))
+        conf_free(&next);
+    conf_changes_free(&changes);
+    return next;
+}
+
+static void
+log_finding(const struct message_finding *m)
+{
+    char *text = view_dup(m->text), *from = view_dup(m->from), *to = view_dup(m->to);
+
+    if (m->text.length > 0)
+        LOG(WARN, "reload", "%.*s=%s", VIEW(m->what), log_quote(text));
+    else
+        LOG(INFO, "reload", "%.*s=%.*s from=%s to=%s", VIEW(m->what), VIEW(m->path),
+            log_quote(from), log_quote(to));
+    free(text);
+    free(from);
+    free(to);
+}
+
+void
+findings_send(const struct findings *findings, struct inbox *inbox, uint64_t request,
+    const struct report *refused)
+{
+    struct view all = { findings->at, findings->used };
+    struct message message;
+    struct body body;
+
+    body_copy(&body, all);
+    if (refused)
+        LOG(WARN, "reload_refused", "reason=%s", log_quote(refused->text));
+    while (!refused && message_next(&all, &message))
+        log_finding(&message.finding);
+    if (request > 0)
+        inbox_post(inbox, "router",
+            &(struct message){
+                .tag = SURVEYED,
+                .surveyed = { .request = request,
+                    .outcome = refused ? REFUSED : DONE,
+                    .cause = refused ? refused->cause : CAUSE_NONE,
+                    .reason = view_of(refused ? refused->text : ""),
+                    .count = findings->count },
+            },
+            &body);
+    body_clear(&body);
+}
+
+void
+findings_fini(struct findings *findings)
+{
+    free(findings->at);
+}

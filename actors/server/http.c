@@ -1,0 +1,223 @@
+#include "actors/server/http.h"
+
+#include "base/bucket/credentials.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/system/listener.h"
+#include "base/system/program.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    GATEWAY_SOCKET = 3,
+    SOON_MS = 1000,        /* after a shorter life, the next gateway will probably fail, too */
+    DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
+    DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
+    LOOK_MS = 10,
+};
+
+void
+http_init(struct http all[GATEWAYS])
+{
+    all[HTTP_API] = (struct http){ .listener = -1 };
+    all[HTTP_S3] = (struct http){ .listener = -1, .is_s3 = true };
+}
+
+static void
+log_failure(struct http *self, const char *reason)
+{
+    if (!self->is_told)
+        LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
+    self->is_told = true;
+}
+
+/* ---- the socket ---------------------------------------------------------------------------- */
+
+static void
+close_listener(struct http *self)
+{
+    if (self->listener >= 0)
+        close(self->listener);
+    self->listener = -1;
+    free(self->host);
+    self->host = NULL;
+}
+
+/* Listens at the configured address, unless the listener already does. */
+static bool
+listen_as(struct http *self, const struct conf *conf)
+{
+    const char *host = self->is_s3 ? conf->s3.host : conf->http.host;
+    const uint64_t port = self->is_s3 ? conf->s3.port : conf->http.port;
+    struct report report;
+
+    if (self->listener >= 0 && self->port == port && strcmp(self->host, host) == 0)
+        return true;
+    close_listener(self);
+    self->listener = listener_open(host, (unsigned) port, &report);
+    if (self->listener < 0) {
+        log_failure(self, report.text);
+        return false;
+    }
+    self->host = memory_print("%s", host);
+    self->port = port;
+    return true;
+}
+
+/* ---- the process --------------------------------------------------------------------------- */
+
+/* The server blocks signals, but the gateway needs them. */
+static int
+spawn(struct http *self, const char *program, char *const arguments[])
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    sigset_t none;
+    int error;
+
+    sigemptyset(&none);
+    posix_spawnattr_init(&how);
+    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&how, &none);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, self->listener, GATEWAY_SOCKET);
+    posix_spawn_file_actions_addclosefrom_np(&files, GATEWAY_SOCKET + 1);
+    error = posix_spawn(&self->gateway, program, &files, &how, arguments, environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&how);
+    return error;
+}
+
+static void
+start(struct http *self, const struct conf *conf)
+{
+    char *program = program_beside("knarr-gateway"),
+         *socket = memory_print("--socket=%d", GATEWAY_SOCKET);
+    char *server = memory_print("--server=%d", (int) getpid());
+    char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server,
+        self->is_s3 ? "--s3" : NULL, NULL };
+    const int error = spawn(self, program, arguments);
+
+    if (error != 0) {
+        char *reason = memory_print("%s: %s", program, strerror(error));
+
+        self->gateway = 0;
+        log_failure(self, reason);
+        free(reason);
+    }
+    free(server);
+    free(socket);
+    free(program);
+}
+
+static int
+keep(struct http *self, const struct conf *conf)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
+        close_listener(self);
+        return -1;
+    }
+    if (!self->is_s3 && secret_is_unset(conf->http.root_key)) {
+        log_failure(self, "server.root_api_key names a variable that is not set for the server");
+        close_listener(self);
+        return -1;
+    }
+    if (self->gateway > 0)
+        return -1;
+    if (now_ms < self->again_ms)
+        return (int) (self->again_ms - now_ms);
+    self->began_ms = now_ms;
+    if (listen_as(self, conf))
+        start(self, conf);
+    if (self->gateway > 0)
+        return -1;
+    self->again_ms = now_ms + DELAY_MOST_MS;
+    return DELAY_MOST_MS;
+}
+
+int
+http_keep(struct http all[GATEWAYS], const struct conf *conf)
+{
+    const int api_ms = keep(&all[HTTP_API], conf), s3_ms = keep(&all[HTTP_S3], conf);
+
+    return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
+}
+
+void
+http_replace(struct http all[GATEWAYS])
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        if (self->gateway > 0)
+            kill(self->gateway, SIGHUP);
+        self->gateway = 0;
+        self->again_ms = 0;
+        self->is_told = false;
+    }
+}
+
+/* ---- the end ------------------------------------------------------------------------------- */
+
+/* 0, unless the gateway had a short life. */
+static uint64_t
+next_delay(const struct http *self)
+{
+    if (clock_ms() - self->began_ms >= SOON_MS)
+        return 0;
+    if (self->delay_ms == 0)
+        return DELAY_LEAST_MS;
+    return self->delay_ms * 2 < DELAY_MOST_MS ? self->delay_ms * 2 : DELAY_MOST_MS;
+}
+
+static void
+note_end(struct http *self, int status)
+{
+    self->gateway = 0;
+    self->delay_ms = next_delay(self);
+    self->again_ms = clock_ms() + self->delay_ms;
+    if (self->delay_ms < DELAY_MOST_MS)
+        LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
+            WIFSIGNALED(status) ? "signal" : "status",
+            WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), (int) self->delay_ms);
+}
+
+void
+http_reap(struct http all[GATEWAYS], pid_t ended, int status)
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++)
+        if (ended == self->gateway)
+            note_end(self, status);
+}
+
+void
+http_leave(struct http all[GATEWAYS])
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++)
+        if (self->gateway > 0)
+            kill(self->gateway, SIGTERM);
+}
+
+void
+http_stop(struct http all[GATEWAYS], uint64_t by_ms)
+{
+    const struct timespec pause = { 0, LOOK_MS * 1000000 };
+
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        while (self->gateway > 0 && waitpid(self->gateway, NULL, WNOHANG) == 0) {
+            if (clock_ms() >= by_ms)
+                kill(self->gateway, SIGKILL);
+            nanosleep(&pause, NULL);
+        }
+        self->gateway = 0;
+        close_listener(self);
+    }
+}

@@ -1,0 +1,212 @@
+#include "actors/server/keyring.h"
+
+#include "actors/reader/prover/proxy.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/patience.h"
+#include "actors/server/places/workers.h"
+
+#include <stdio.h>
+
+enum { BACKUP_PATIENCE_MS = 3000 };
+
+/* ---- a key file ------------------------------------------------------------------------------ */
+
+static enum outcome
+file_read(const struct conf *conf, struct keys **keys, struct report *report)
+{
+    return keys_read(conf->key_file, keys, report);
+}
+
+static enum outcome
+file_make(const struct conf *conf, struct report *report)
+{
+    return keys_make(conf->key_file, report);
+}
+
+static enum outcome
+file_rotate(const struct conf *conf, struct report *report)
+{
+    return keys_rotate(conf->key_file, report);
+}
+
+static char *
+file_name(const struct conf *conf)
+{
+    return memory_print("the key file %.200s", conf->key_file);
+}
+
+static const struct keeper keeper_file = {
+    .read = file_read,
+    .make = file_make,
+    .rotate = file_rotate,
+    .name = file_name,
+};
+
+const struct keeper *
+keeper_of(const struct conf *conf)
+{
+    return conf->key_provider == KEY_VAULT ? &keeper_vault : &keeper_file;
+}
+
+/* ---- keys of any keeper ---------------------------------------------------------------------- */
+
+static enum outcome
+find_shape(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
+    struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome = kind->open(&backend, args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = place_find_shape(kind, backend, args, place, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* `is_encrypted`: the place has encrypted files, or its guard says so. */
+static enum outcome
+look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int patience_ms,
+    bool *is_encrypted, struct report *report)
+{
+    const struct backend_kind *kind = place_kind(backend->kind);
+    struct backend_args args;
+    struct place place;
+    enum outcome outcome;
+
+    backend_args_of(conf, backend, &args);
+    args.is_reader = true;
+    outcome = patient_look(kind, &args, NULL, patience_ms, &place, report);
+    if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
+        (args.is_primary || place.shape == SHAPE_UNKNOWN))
+        outcome = find_shape(kind, &args, &place, report);
+    *is_encrypted = place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED;
+    return outcome;
+}
+
+static enum outcome
+refuse_new_key(const struct conf *conf, const struct conf_backend *backend, struct report *report)
+{
+    char *name = keeper_of(conf)->name(conf);
+
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s is missing, and what is stored at %.150s is encrypted. A new key opens none of these "
+        "files. Bring back your copy of the key, or move the encrypted files away to begin anew",
+        name, backend->place);
+    free(name);
+    return REFUSED;
+}
+
+/*
+ * Encrypted files need the key that encrypted them.  A new key would only hide the loss.  A backup
+ * that does not answer stops nothing.
+ */
+static enum outcome
+make_first(const struct conf *conf, bool reaches_workers, struct report *report)
+{
+    for (size_t i = 0; i <= conf->backup_count; i++) {
+        const struct conf_backend *backend = place_at(conf, i);
+        bool is_encrypted;
+        enum outcome outcome;
+
+        if (!reaches_workers && place_kind(backend->kind) == &proxy_kind)
+            continue;
+        outcome = look_for_encryption(conf, backend,
+            i == 0 ? PRIMARY_PATIENCE_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
+        if (is_encrypted)
+            return refuse_new_key(conf, backend, report);
+        if (outcome != DONE && i == 0)
+            return outcome;
+    }
+    return keeper_of(conf)->make(conf, report);
+}
+
+static enum outcome
+make_by_command(const struct conf *conf, struct report *report)
+{
+    struct keys *keys = NULL;
+    struct visit visit;
+    enum outcome outcome = keeper_of(conf)->read(conf, &keys, report);
+
+    keys_free(&keys);
+    if (outcome == DONE || report->cause != CAUSE_NOT_FOUND)
+        return keeper_of(conf)->make(conf, report); /* names the obstacle */
+    outcome = visit_open(&visit, conf, report);
+    outcome = make_first(conf, outcome == DONE, report);
+    visit_close(&visit);
+    return outcome;
+}
+
+enum outcome
+keyring_init(const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = make_by_command(conf, report);
+    char *name = keeper_of(conf)->name(conf);
+
+    if (outcome == DONE)
+        printf("There is a root key in %s. Keep a copy of it where you keep no data: without it, "
+               "nothing that is encrypted can be read again.\n",
+            name);
+    free(name);
+    return outcome;
+}
+
+enum outcome
+keyring_rotate(const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = keeper_of(conf)->rotate(conf, report);
+    char *name = keeper_of(conf)->name(conf);
+
+    if (outcome == DONE)
+        printf(
+            "There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
+            "Restart the server, and say `knarr plan --apply --wait`: then no file needs the old "
+            "one any more, as `knarr key audit` tells.\n",
+            name);
+    free(name);
+    return outcome;
+}
+
+static enum outcome
+read_keys(struct conf *conf, struct report *report)
+{
+    enum outcome outcome = keeper_of(conf)->read(conf, &conf->keys, report);
+
+    if (outcome == DONE)
+        conf->key_id = keys_id(conf->keys, 0);
+    return outcome;
+}
+
+enum outcome
+keyring_fetch(struct conf *conf, struct report *report)
+{
+    enum outcome outcome;
+
+    if (conf->keys || conf->key_provider != KEY_VAULT ||
+        !(conf->encrypts || (conf->allows_plain && conf->vault.address && conf->vault.token)))
+        return DONE;
+    outcome = read_keys(conf, report);
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+enum outcome
+keyring_open(struct conf *conf, struct report *report)
+{
+    enum outcome outcome;
+    char *name;
+
+    if (!conf->encrypts || conf->keys)
+        return DONE;
+    outcome = make_first(conf, false, report);
+    if (outcome == DONE)
+        outcome = read_keys(conf, report);
+    if (outcome != DONE)
+        return outcome;
+    name = keeper_of(conf)->name(conf);
+    LOG(WARN, "key_made", "in=%s advice=%s", log_quote(name),
+        log_quote("keep a copy where you keep no data: without it nothing can be read again"));
+    free(name);
+    return DONE;
+}

@@ -1,0 +1,264 @@
+#include "actors/server/places/bucket_lease.h"
+
+#include "actors/reader/prover/proxy.h"
+#include "backends/shorthand.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LEASE "/" INTERNAL_PREFIX "-lease"
+
+enum {
+    RENEW_MS = 5000,
+    AGAIN_MS = 1000, /* after a failed renewal */
+    SILENT_MS = 15000,
+    TRIES = 3,
+    BOOT_BYTES = 37,
+    TEXT_BYTES = MARKER_USER_BYTES + 128,
+};
+
+struct bucket_lease {
+    const struct backend_kind *kind;
+    struct backend *backend;
+    char *place;
+    char workspace[TEXT_BYTES]; /* the beginning of every lease of this workspace */
+    char run[TEXT_BYTES];       /* the beginning of every lease of this run */
+    uint64_t count;
+    bool is_held;
+
+    char seen[TEXT_BYTES]; /* the last lease of another workspace */
+    uint64_t seen_ms;
+};
+
+/* ---- the object -------------------------------------------------------------------------- */
+
+static bool
+begins(const char *text, const char *with)
+{
+    return strncmp(text, with, strlen(with)) == 0;
+}
+
+/* No object: an empty text. */
+static enum outcome
+read_lease(struct bucket_lease *self, char text[TEXT_BYTES], struct report *report)
+{
+    struct reading reading = { .path = LEASE, .into = text, .length = TEXT_BYTES - 1 };
+    const enum outcome outcome = backend_read(self->kind, self->backend, &reading, report);
+
+    text[outcome == DONE ? reading.got : 0] = '\0';
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+static enum outcome
+write_lease(struct bucket_lease *self, struct report *report)
+{
+    char text[TEXT_BYTES + 32];
+    const struct change change = { .kind = PUT,
+        .path = LEASE,
+        .seq = 1,
+        .size = (uint64_t) snprintf(text, sizeof text, "%s%" PRIu64 "\n", self->run, ++self->count),
+        .mode = 0600,
+        .is_conditional = true };
+
+    return backend_do(self->kind, self->backend, &change, text, report);
+}
+
+static enum outcome
+remove_lease(struct bucket_lease *self, struct report *report)
+{
+    return backend_do(self->kind, self->backend,
+        &(struct change){ .kind = REMOVE, .path = LEASE, .seq = 1 }, NULL, report);
+}
+
+static enum outcome
+report_to_user(const struct bucket_lease *self, const char *text, enum outcome outcome,
+    const char *more, struct report *report)
+{
+    return report_set(report, outcome, CAUSE_CONFLICT, "another server (%.*s) uses %.200s%s",
+        (int) strcspn(text, "\n"), text, self->place, more);
+}
+
+/* ---- a start ----------------------------------------------------------------------------- */
+
+static enum outcome
+lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *report)
+{
+    struct bucket_lease *self = memory_new(sizeof *self);
+    char user[MARKER_USER_BYTES], boot[BOOT_BYTES];
+    struct stat workspace = { .st_ino = 0 };
+    struct backend_args args;
+    uint64_t run;
+
+    if (RAND_bytes((unsigned char *) &run, sizeof run) != 1)
+        memory_exhausted();
+    primary_print_user(conf, user);
+    workspace_read_text("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
+    disk->statat(AT_FDCWD, conf->workspace, &workspace);
+    snprintf(self->workspace, sizeof self->workspace, "%s\n%s %" PRIu64 "\n", user, boot,
+        (uint64_t) workspace.st_ino);
+    snprintf(self->run, sizeof self->run, "%.*s%016" PRIx64 "\n", TEXT_BYTES - 32, self->workspace,
+        run);
+    self->place = memory_copy(conf->primary.place, strlen(conf->primary.place));
+    self->kind = place_kind(conf->primary.kind);
+    backend_args_of(conf, &conf->primary, &args);
+    args.is_primary = false; /* do not wait for late requests: the next renewal comes soon */
+    *lease = self;
+    return self->kind->open(&self->backend, &args, report);
+}
+
+/* DONE: the other server is dead.  REFUSED: the other server runs. */
+static enum outcome
+watch_other(struct bucket_lease *self, const char *text, struct report *report)
+{
+    const bool is_first = !self->seen[0];
+
+    if (strcmp(self->seen, text) != 0) {
+        snprintf(self->seen, sizeof self->seen, "%s", text);
+        self->seen_ms = clock_ms();
+        if (!is_first)
+            return report_to_user(self, text, REFUSED, "", report);
+    }
+    if (clock_ms() < self->seen_ms + SILENT_MS)
+        return report_to_user(self, text, RETRY, ", or ended without a stop; it has 15 s to answer",
+            report);
+    return DONE;
+}
+
+enum outcome
+bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct report *report)
+{
+    char text[TEXT_BYTES];
+    struct bucket_lease *self;
+    enum outcome outcome = DONE;
+
+    if (strcmp(conf->primary.kind, "s3") != 0)
+        return DONE;
+    if (!*lease)
+        outcome = lease_new(lease, conf, report);
+    self = *lease;
+    if (outcome == DONE)
+        outcome = read_lease(self, text, report);
+    if (outcome == DONE && text[0] && !begins(text, self->workspace))
+        outcome = watch_other(self, text, report);
+    if (outcome == DONE && text[0])
+        outcome = remove_lease(self, report);
+    if (outcome == DONE)
+        outcome = write_lease(self, report);
+    self->is_held = outcome == DONE;
+    return outcome;
+}
+
+static void
+give_up(struct bucket_lease *self)
+{
+    struct report untold;
+
+    if (self->is_held)
+        remove_lease(self, &untold);
+    self->is_held = false;
+}
+
+void
+bucket_lease_free(struct bucket_lease **lease)
+{
+    struct bucket_lease *self = *lease;
+
+    *lease = NULL;
+    if (!self)
+        return;
+    give_up(self);
+    self->kind->close(&self->backend);
+    free(self->place);
+    free(self);
+}
+
+/* ---- while the server runs --------------------------------------------------------------- */
+
+/* REFUSED: another server has the lease. */
+static enum outcome
+renew(struct bucket_lease *self, struct report *report)
+{
+    char text[TEXT_BYTES];
+    enum outcome outcome = RETRY;
+
+    for (int tries = 0; outcome == RETRY && tries < TRIES; tries++) {
+        outcome = read_lease(self, text, report);
+        if (outcome != DONE)
+            return RETRY;
+        if (text[0] && !begins(text, self->run))
+            return report_to_user(self, text, REFUSED, "", report);
+        outcome = write_lease(self, report);
+    }
+    return outcome == DONE ? DONE : RETRY;
+}
+
+struct renewer {
+    struct host *host;
+    struct bucket_lease *lease;
+};
+
+/* Reads the lease again: if two servers wrote a lease at the same time, the second lease counts. */
+static enum outcome
+renewer_open(void *arg, struct host *host, const void *lease, struct report *report)
+{
+    struct renewer *self = arg;
+
+    self->host = host;
+    self->lease = (struct bucket_lease *) (uintptr_t) lease;
+    if (renew(self->lease, report) == REFUSED) {
+        self->lease->is_held = false;
+        return REFUSED;
+    }
+    host_wake_at(host, clock_ms() + RENEW_MS);
+    return DONE;
+}
+
+/*
+ * After the loss of the lease, the server ends without another write, as in a power cut.  The
+ * journal has every acknowledged change.
+ */
+static void
+renewer_woken(void *arg)
+{
+    const uint64_t now_ms = clock_ms();
+    struct renewer *self = arg;
+    struct report report;
+    const enum outcome outcome = renew(self->lease, &report);
+
+    if (outcome == REFUSED) {
+        LOG(ERROR, "lease_lost", "reason=%s", log_quote(report.text));
+        fprintf(stderr, "knarrd: %s\n", report.text);
+        fflush(NULL);
+        _exit(EXIT_FAILURE);
+    }
+    if (outcome != DONE)
+        LOG(WARN, "lease_not_renewed", "reason=%s", log_quote(report.text));
+    host_wake_at(self->host, now_ms + (outcome == DONE ? RENEW_MS : AGAIN_MS));
+}
+
+static void
+renewer_close(void *arg)
+{
+    const struct renewer *self = arg;
+
+    if (self->lease)
+        give_up(self->lease);
+}
+
+const struct actor_kind bucket_lease_actor = {
+    .name = "lease",
+    .size = sizeof(struct renewer),
+    .open = renewer_open,
+    .close = renewer_close,
+    .woken = renewer_woken,
+};

@@ -1,0 +1,43 @@
+#ifndef ACTORS_SERVER_PLACES_BUCKET_LEASE_H
+#define ACTORS_SERVER_PLACES_BUCKET_LEASE_H
+
+/*
+ * bucket_lease - allows only one server at a time to use a primary in a bucket.
+ *
+ * A directory has a lock.  A bucket has the object /.knarr-lease.  Its text changes with every
+ * renewal:
+ *
+ *     HOST:WORKSPACE      for people
+ *     BOOT INODE          of the machine, and of the workspace
+ *     RUN                 a random number for the run of the server
+ *     COUNT               of renewals
+ *
+ *     start ──▶ read ──▶ no lease, or of this workspace ──▶ write ──▶ every 5 s: read, write
+ *                 └────▶ of another workspace: wait                        │
+ *                          ├── no change for 15 s ──▶ write                └── of another server:
+ *                          └── a change: the other server runs, refuse         end at once
+ *
+ * Every write names the version that it replaces.  If two servers write at the same time, one write
+ * fails.  Some services ignore the condition; there, the next read finds the other server.
+ *
+ * The lease stops no requests.  A server that was frozen for 15 s may still change files until it
+ * reads the lease.
+ */
+
+#include "actors/runtime/actor.h"
+#include "conf/conf.h"
+
+struct bucket_lease;
+
+/*
+ * DONE also if the primary is not in a bucket.  RETRY: call again after some seconds, with the same
+ * lease.  REFUSED: another server uses the primary.
+ */
+enum outcome bucket_lease_take(struct bucket_lease **, const struct conf *, struct report *);
+/* Removes the lease, so another server can start at once. */
+void bucket_lease_free(struct bucket_lease **);
+
+/* Renews the lease in `args`, and ends the program if another server has the lease. */
+extern const struct actor_kind bucket_lease_actor;
+
+#endif

@@ -1,0 +1,182 @@
+#include "actors/server/places/child.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+enum { BEAT_MS = 1000, PIECE_BYTES = 4096 };
+
+/* ---- the child -------------------------------------------------------------------------- */
+
+/*
+ * A child that hangs must not hold the lock of the workspace, nor a pipe of the shell that reads
+ * the output of this command.
+ */
+static void
+keep_only(int output)
+{
+    const int nothing = open("/dev/null", O_RDWR);
+
+    dup2(nothing, STDIN_FILENO);
+    dup2(output, STDOUT_FILENO);
+    dup2(nothing, STDERR_FILENO);
+    close_range(STDERR_FILENO + 1, ~0U, 0);
+}
+
+static _Noreturn void
+child_main(int output, bool (*work)(void *), void *context)
+{
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    keep_only(output);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    printf("%c\n", work(context) ? CHILD_SAID_YES : CHILD_SAID_NO);
+    _exit(EXIT_SUCCESS);
+}
+
+void
+child_beat(void)
+{
+    static uint64_t next_ms;
+
+    if (clock_ms() < next_ms)
+        return;
+    next_ms = clock_ms() + BEAT_MS;
+    putchar('\n');
+}
+
+/* ---- the parent --------------------------------------------------------------------------- */
+
+void *
+child_share(size_t bytes)
+{
+    void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+    if (memory == MAP_FAILED)
+        memory_exhausted();
+    return memory;
+}
+
+void
+child_start(struct child *self, bool (*work)(void *), void *context)
+{
+    int ends[2];
+
+    fflush(NULL); /* else the child prints the buffer again */
+    if (pipe2(ends, O_CLOEXEC) != 0 || (self->pid = fork()) < 0) {
+        perror("knarrd: no process can be started");
+        exit(EXIT_FAILURE);
+    }
+    if (self->pid == 0)
+        child_main(ends[1], work, context);
+    close(ends[1]);
+    self->output = ends[0];
+    self->until_ms = clock_ms() + (uint64_t) self->patience_ms;
+    self->heard = NULL;
+    self->length = 0;
+    self->end = CHILD_CRASHED; /* until the answer comes */
+}
+
+/*
+ * An empty line is a beat.  The last line is the answer, as a control character: a process that
+ * hangs while it exits has no exit status.
+ */
+static void
+read_lines(struct child *self, void (*on_line)(void *, const char *), void *context)
+{
+    char *line = self->heard, *end;
+
+    while ((end = memchr(line, '\n', self->length - (size_t) (line - self->heard)))) {
+        *end = '\0';
+        if (*line > 0 && *line < ' ')
+            self->end = (enum child_end) * line;
+        else if (*line)
+            on_line(context, line);
+        else if (self->on_beat)
+            self->on_beat();
+        line = end + 1;
+    }
+    self->length -= (size_t) (line - self->heard);
+    memmove(self->heard, line, self->length);
+}
+
+static void
+stop_hearing(struct child *self)
+{
+    close(self->output);
+    self->output = -1;
+    free(self->heard);
+    self->heard = NULL;
+}
+
+static void
+child_receive(struct child *self, void (*on_line)(void *, const char *), void *context)
+{
+    ssize_t got;
+
+    self->heard = memory_resize(self->heard, self->length + PIECE_BYTES);
+    got = read(self->output, self->heard + self->length, PIECE_BYTES);
+    if (got > 0) {
+        self->length += (size_t) got;
+        if (self->is_long)
+            self->until_ms = clock_ms() + (uint64_t) self->patience_ms;
+        read_lines(self, on_line, context);
+    } else if (got == 0) {
+        stop_hearing(self);
+    }
+}
+
+/* Without waitpid(): a process that hangs in the kernel does not end. */
+static void
+leave(struct child *self)
+{
+    kill(self->pid, SIGKILL);
+    stop_hearing(self);
+    self->end = CHILD_LEFT;
+}
+
+/* Time until the next child runs out of patience; -1: all children have ended. */
+static int
+patience_left(const struct child *at, size_t count)
+{
+    const uint64_t now_ms = clock_ms();
+    int left_ms = -1;
+
+    for (size_t i = 0; i < count; i++) {
+        const int ms = at[i].until_ms > now_ms ? (int) (at[i].until_ms - now_ms) : 0;
+
+        if (at[i].output >= 0 && (left_ms < 0 || ms < left_ms))
+            left_ms = ms;
+    }
+    return left_ms;
+}
+
+void
+children_receive(struct child *at, size_t count, void (*on_line)(void *, const char *),
+    void *context)
+{
+    struct pollfd *outputs = memory_new((count + 1) * sizeof *outputs);
+    int left_ms;
+
+    while ((left_ms = patience_left(at, count)) >= 0) {
+        for (size_t i = 0; i < count; i++)
+            outputs[i] = (struct pollfd){ .fd = at[i].output, .events = POLLIN };
+        if (poll(outputs, count, left_ms) < 0)
+            continue;
+        for (size_t i = 0; i < count; i++)
+            if (outputs[i].revents)
+                child_receive(&at[i], on_line, context);
+            else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms)
+                leave(&at[i]);
+    }
+    free(outputs);
+}

@@ -1,0 +1,54 @@
+#ifndef ACTORS_SERVER_PLACES_CHILD_H
+#define ACTORS_SERVER_PLACES_CHILD_H
+
+/*
+ * child - a look at a place, in a process of its own.
+ *
+ *     parent ──child_start──▶ child: opens the place, prints lines
+ *        ▲                      │
+ *        └───children_receive───┘ a pipe
+ *
+ * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal
+ * ends the process.  So a command opens places in child processes only.  A child that takes too
+ * long is killed and left behind, and Ctrl-C ends the command at once.
+ *
+ * The parent must have no threads, and so no ZeroMQ sockets: a fork copies locks, but not the
+ * threads that hold them.
+ */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+enum child_end { CHILD_CRASHED, CHILD_SAID_YES, CHILD_SAID_NO, CHILD_LEFT };
+
+struct child {
+    const void *about; /* the parent's */
+    int patience_ms;
+    bool is_long;          /* the patience limits the time between two lines, not the whole time */
+    void (*on_beat)(void); /* called in the parent; or NULL */
+
+    enum child_end end; /* after children_receive */
+
+    /* Private. */
+    pid_t pid;
+    int output;
+    uint64_t until_ms;
+    char *heard;
+    size_t length;
+};
+
+/* Shared memory, filled with zeros, for the results of children.  Never freed. */
+void *child_share(size_t bytes);
+
+/* `work` prints lines of text to stdout, and returns the answer. */
+void child_start(struct child *, bool (*work)(void *context), void *context);
+/* Passes on each line.  Returns when each child has ended or was left behind. */
+void children_receive(struct child *, size_t count,
+    void (*on_line)(void *context, const char *line), void *context);
+
+/* Says that a long child still makes progress. */
+void child_beat(void);
+
+#endif

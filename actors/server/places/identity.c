@@ -1,0 +1,330 @@
+#include "actors/server/places/identity.h"
+
+#include "actors/journal/journal.h"
+#include "backends/openviking/redirectmap.h"
+#include "actors/reader/prover/proxy.h"
+#include "backends/encrypted/encrypted.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/places/patience.h"
+#include "actors/server/places/primary.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+const struct backend_kind *
+backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
+{
+    const struct backend_kind *kind = place_kind(backend->kind);
+
+    return conf->keys ? encrypted_kind(kind) : kind;
+}
+
+bool
+place_is_kept(const struct conf_backend *backend)
+{
+    return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
+}
+
+bool
+backup_gets_all_files(const struct conf_backend *backup)
+{
+    return backup->receives && backup->has_history && !backup->excludes;
+}
+
+const struct conf_backend *
+place_at(const struct conf *conf, size_t number)
+{
+    return number == 0 ? &conf->primary : &conf->backups[number - 1];
+}
+
+enum outcome
+place_open_reader(const struct conf *conf, const struct conf_backend *place,
+    const struct backend_kind *kind, struct backend **backend, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, place, &args);
+    args.is_reader = true;
+    return kind->open(backend, &args, report);
+}
+
+enum outcome
+place_look_at(const struct conf *conf, const struct conf_backend *backend,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, backend, &args);
+    return patient_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
+}
+
+static struct encrypted_args
+encrypted_args_of(const struct conf *conf, const struct conf_backend *backend)
+{
+    return (struct encrypted_args){
+        .kind = place_kind(backend->kind),
+        .keys = conf->keys,
+        .is_plain = !backend->is_encrypted,
+        .allows_other = conf->allows_plain,
+        .segments_from = conf->encrypts_whole ? UINT64_MAX : conf->segments_from,
+    };
+}
+
+void
+backend_args_of(const struct conf *conf, const struct conf_backend *backend,
+    struct backend_args *args)
+{
+    *args = (struct backend_args){
+        .name = backend->name,
+        .place = backend->place,
+        .max_bytes = backend->max_bytes,
+        .bucket = backend->bucket,
+        .skips_syncs = conf->durability == DURABILITY_PROCESS,
+        .is_primary = backend == &conf->primary,
+        .keeps_flushed = backend != &conf->primary, /* the journal has the primary's new data */
+        .encrypted = encrypted_args_of(conf, backend),
+    };
+}
+
+void
+places_read(const struct conf *conf, struct catalog *catalog, struct known_places *places)
+{
+    places->count = (unsigned) conf->backup_count;
+    for (unsigned b = 0; b < places->count; b++) {
+        struct known_place *place = &places->backups[b];
+        struct catalog_backup row = { .place_id = "" };
+
+        catalog_backup_find(catalog, conf->backups[b].name, &row);
+        snprintf(place->name, sizeof place->name, "%s", conf->backups[b].name);
+        memcpy(place->id, row.place_id, sizeof place->id);
+        place->may_be_marked = primary_has_older_backup(catalog, place->name);
+    }
+}
+
+enum outcome
+places_know(const struct conf *conf, const char *directory, struct known_places *places,
+    struct report *report)
+{
+    struct catalog *catalog;
+    const enum outcome outcome = catalog_open(&catalog, directory, report);
+
+    if (outcome != DONE)
+        return outcome;
+    primary_drop_unused_life(catalog, &places->primary);
+    places_read(conf, catalog, places);
+    catalog_close(&catalog);
+    return DONE;
+}
+
+static const struct conf_backend *
+find_backup(const struct conf *conf, const char *name, struct report *report)
+{
+    for (size_t i = 0; i < conf->backup_count; i++)
+        if (strcmp(conf->backups[i].name, name) == 0)
+            return &conf->backups[i];
+    report_set(report, REFUSED, CAUSE_NOT_FOUND, "the configuration has no backup '%s'", name);
+    return NULL;
+}
+
+enum outcome
+identity_rename(const struct conf *conf, const char *directory, const char *from, const char *to,
+    struct report *report)
+{
+    struct catalog *catalog;
+    struct catalog_backup row, other;
+    enum outcome outcome = REFUSED;
+
+    if (find_backup(conf, to, report))
+        outcome = catalog_open(&catalog, directory, report);
+    if (outcome != DONE)
+        return outcome;
+    if (!catalog_backup_find(catalog, from, &row))
+        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "no backup was ever called '%s' here", from);
+    else if (catalog_backup_find(catalog, to, &other))
+        outcome =
+            report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "there is a backup '%s' already", to);
+    if (outcome == DONE) {
+        snprintf(row.name, sizeof row.name, "%s", to);
+        redirectmaps_are_old(catalog);
+        outcome = catalog_backup_update(catalog, &row, report);
+    }
+    catalog_close(&catalog);
+    return outcome;
+}
+
+/* Redirected files that only one backup has. */
+struct sole {
+    uint32_t id, *others;
+    size_t other_count;
+    uint64_t count, last;
+    char path[200]; /* an example */
+};
+
+static void
+take_other(void *context, const struct catalog_backup *row)
+{
+    struct sole *sole = context;
+
+    if (row->retired || row->id == sole->id)
+        return;
+    sole->others = memory_resize(sole->others, (sole->other_count + 1) * sizeof *sole->others);
+    sole->others[sole->other_count++] = row->id;
+}
+
+static void
+count_sole(void *context, const struct catalog_redirected *redirected)
+{
+    struct sole *sole = context;
+    bool is_kept = false;
+
+    sole->last = redirected->content_id;
+    for (size_t i = 0; i < sole->other_count; i++)
+        is_kept |= catalog_is_keeper(redirected->keepers, sole->others[i]);
+    if (!redirected->is_released || is_kept || !catalog_is_keeper(redirected->keepers, sole->id))
+        return;
+    if (sole->count++ == 0)
+        snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
+}
+
+static enum outcome
+check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+{
+    struct sole sole = { .id = row->id };
+
+    catalog_backups(catalog, take_other, &sole);
+    while (catalog_redirected_files(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
+        ;
+    free(sole.others);
+    if (sole.count == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "redirected files are where '%s' was, and nowhere else: %" PRIu64
+        ", such as %s. Bring that "
+        "place back, or give them up with --force",
+        row->name, sole.count, log_quote(sole.path));
+}
+
+/* Refuses the place of another backup, and of the primary. */
+static enum outcome
+check_free(const struct known_places *places, const struct conf_backend *backend,
+    const struct marker *found, struct report *report)
+{
+    const bool is_ours =
+        found->workspace[0] && strcmp(found->workspace, places->primary.workspace) == 0;
+    const char *owner = NULL;
+
+    if (found->id[0] && strcmp(found->id, places->primary.id) == 0)
+        owner = "primary";
+    for (unsigned b = 0; b < places->count && found->id[0]; b++)
+        if (strcmp(places->backups[b].name, backend->name) != 0 &&
+            (strcmp(places->backups[b].id, found->id) == 0 ||
+                (is_ours && strcmp(places->backups[b].name, found->name) == 0)))
+            owner = places->backups[b].name;
+    if (!owner)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is the place of '%s'", backend->place,
+        owner);
+}
+
+static bool
+has_place(const struct known_places *places, const char *name, const char *id)
+{
+    for (unsigned b = 0; b < places->count && id[0]; b++)
+        if (strcmp(places->backups[b].name, name) == 0)
+            return strcmp(places->backups[b].id, id) == 0;
+    return false;
+}
+
+/* True if this run of the server has marked the place for the backup. */
+static bool
+is_in_use(const struct acceptance *self, const struct marker *primary, const struct marker *found)
+{
+    const struct life *ours = marker_last_life(primary), *last = marker_last_life(found);
+
+    return self->is_served && ours && last && ours->id == last->id &&
+        strcmp(found->name, self->name) == 0;
+}
+
+/* A known place keeps its id, so the catalog's data about the place stay valid. */
+enum outcome
+acceptance_mark(struct acceptance *self, const struct conf *conf, const struct known_places *places,
+    struct report *report)
+{
+    const struct conf_backend *backend = find_backup(conf, self->name, report);
+    struct marker wanted = places->primary;
+    struct place place;
+    enum outcome outcome =
+        backend ? place_look_at(conf, backend, NULL, PATIENCE_MS, &place, report) : REFUSED;
+
+    if (outcome == DONE)
+        outcome = check_free(places, backend, &place.marker, report);
+    if (outcome != DONE)
+        return outcome;
+    if (is_in_use(self, &places->primary, &place.marker)) { /* the backup has the lock there */
+        memcpy(self->place_id, place.marker.id, sizeof self->place_id);
+        return DONE;
+    }
+    memcpy(wanted.name, self->name, sizeof wanted.name);
+    if (has_place(places, self->name, place.marker.id))
+        memcpy(wanted.id, place.marker.id, sizeof wanted.id);
+    else
+        outcome = marker_make_id(wanted.id, report);
+    if (outcome == DONE)
+        outcome = place_look_at(conf, backend, &wanted, SCAN_PATIENCE_MS, &place, report);
+    memcpy(self->place_id, wanted.id, sizeof self->place_id);
+    return outcome;
+}
+
+/*
+ * The backup is marked as retired.  A start or a reload finds it in the configuration, uses it
+ * again, and compares all files.
+ */
+enum outcome
+acceptance_note(const struct acceptance *self, struct catalog *catalog, struct report *report)
+{
+    struct catalog_backup row = { 0 }, accepted = { .retired = true };
+    const bool is_known = catalog_backup_find(catalog, self->name, &row);
+    enum outcome outcome = journal_note_accepted(catalog, self->name, report);
+
+    if (outcome != DONE)
+        return outcome;
+    if (is_known && strcmp(row.place_id, self->place_id) == 0) {
+        row.retired = true;
+        return catalog_backup_update(catalog, &row, report);
+    }
+    if (is_known && !self->is_forced)
+        outcome = check_sole(catalog, &row, report);
+    if (outcome == DONE && is_known)
+        outcome = journal_retire_disk(catalog, &row, report);
+    memcpy(accepted.name, self->name, sizeof accepted.name);
+    memcpy(accepted.place_id, self->place_id, sizeof accepted.place_id);
+    return outcome == DONE ? catalog_backup_add(catalog, &accepted, report) : outcome;
+}
+
+enum outcome
+identity_accept(const struct conf *conf, const char *directory, const char *name, bool is_forced,
+    struct report *report)
+{
+    struct known_places *places = memory_new(sizeof *places);
+    struct acceptance acceptance = { .is_forced = is_forced };
+    struct catalog *catalog = NULL;
+    struct place primary;
+    enum outcome outcome = place_look_at(conf, &conf->primary, NULL, PATIENCE_MS, &primary, report);
+
+    snprintf(acceptance.name, sizeof acceptance.name, "%s", name);
+    places->primary = primary.marker;
+    if (outcome == DONE)
+        outcome = places_know(conf, directory, places, report);
+    if (outcome == DONE)
+        outcome = acceptance_mark(&acceptance, conf, places, report);
+    if (outcome == DONE)
+        outcome = catalog_open(&catalog, directory, report);
+    if (outcome == DONE)
+        outcome = acceptance_note(&acceptance, catalog, report);
+    catalog_close(&catalog);
+    free(places);
+    return outcome;
+}

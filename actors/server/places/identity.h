@@ -1,0 +1,71 @@
+#ifndef ACTORS_SERVER_PLACES_IDENTITY_H
+#define ACTORS_SERVER_PLACES_IDENTITY_H
+
+/*
+ * identity - the known place of every backup, and the operator's commands for places.
+ *
+ * The catalog knows a place by the id in its marker.  Only `accept` without a server reads a
+ * backup's place here.  The rules for places are in backends/place/judge.h.
+ */
+
+#include "actors/catalog/catalog.h"
+#include "backends/place/judge.h"
+#include "conf/conf.h"
+
+/* The kind of a place with files, encrypted if configured, and the arguments for open(). */
+const struct backend_kind *backend_kind_of(const struct conf *, const struct conf_backend *);
+void backend_args_of(const struct conf *, const struct conf_backend *, struct backend_args *);
+
+/* False if the files are only in the memory of the server. */
+bool place_is_kept(const struct conf_backend *);
+
+/* False if the configuration keeps files from the backup, apart from redirected files. */
+bool backup_gets_all_files(const struct conf_backend *);
+
+/* Place 0 is the primary, and the backups follow. */
+const struct conf_backend *place_at(const struct conf *, size_t number);
+
+/* Opens a configured place for lookups, reads and listings. */
+enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
+    const struct backend_kind *, struct backend **, struct report *);
+
+/* patient_look() at a configured place. */
+enum outcome place_look_at(const struct conf *, const struct conf_backend *,
+    const struct marker *wanted, int patience_ms, struct place *, struct report *);
+
+/*
+ * Adds the names and ids of the backups.  The caller has set the primary's marker; a life that no
+ * run used is removed from the marker.
+ */
+enum outcome places_know(const struct conf *, const char *directory, struct known_places *,
+    struct report *);
+
+void places_read(const struct conf *, struct catalog *,
+    struct known_places *); /* only the backups */
+
+/* The operator's command, while no server uses the workspace. */
+enum outcome identity_rename(const struct conf *, const char *directory, const char *from,
+    const char *to, struct report *);
+
+/*
+ * Lets a backup use the current content of its place.  The server then compares the whole backup
+ * with the primary, and deletes no file.
+ *
+ *     acceptance_mark   writes the marker at the place
+ *     acceptance_note   updates and commits the catalog
+ */
+struct acceptance {
+    char name[MARKER_NAME_BYTES];
+    char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
+    bool is_forced;                /* even if redirected files are lost with the old place */
+    bool is_served;                /* a server runs */
+};
+
+enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,
+    struct report *);
+enum outcome acceptance_note(const struct acceptance *, struct catalog *, struct report *);
+/* Both steps, without a server. */
+enum outcome identity_accept(const struct conf *, const char *directory, const char *name,
+    bool is_forced, struct report *);
+
+#endif

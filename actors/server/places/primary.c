@@ -1,0 +1,454 @@
+#include "actors/server/places/primary.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/wal/wal.h"
+#include "actors/server/places/advice.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/patience.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Numbers in the catalog.  The name of the first number includes the id of the primary's place. */
+#define PRIMARY "primary/"
+#define LIFE "life"
+#define NEXT_LIFE "life/next"
+
+enum { ASK_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
+
+struct beginning {
+    const struct conf *conf;
+    struct workspace *workspace;
+    struct known_primary known;
+    struct place place;
+};
+
+/* ---- the state in the workspace ------------------------------------------------------------- */
+
+static void
+take_id(void *context, const char *id)
+{
+    snprintf(context, PLACE_ID_BYTES, "%s", id);
+}
+
+static bool
+was_cut_short(const struct known_primary *known)
+{
+    return known->life != 0 && known->next_life != known->life;
+}
+
+static void
+read_lives(struct catalog *catalog, struct known_primary *known)
+{
+    known->life = catalog_number(catalog, LIFE);
+    known->next_life = catalog_number(catalog, NEXT_LIFE);
+}
+
+void
+primary_drop_unused_life(struct catalog *catalog, struct marker *marker)
+{
+    const struct life *last = marker_last_life(marker);
+    struct known_primary known;
+
+    read_lives(catalog, &known);
+    if (was_cut_short(&known) && last && last->id == known.next_life)
+        marker->life_count--;
+}
+
+static enum outcome
+read_catalog(struct beginning *self, struct report *report)
+{
+    struct known_primary *known = &self->known;
+    struct catalog *catalog;
+    enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
+
+    if (outcome != DONE)
+        return outcome;
+    known->is_known = catalog_number(catalog, "epoch") > 0;
+    catalog_numbers(catalog, PRIMARY, take_id, known->id);
+    read_lives(catalog, known);
+    primary_drop_unused_life(catalog, &self->place.marker);
+    known->last_seq = catalog_checkpoint_seq(catalog);
+    known->least_seq = catalog_number(catalog, PRIMARY_SEQ);
+    catalog_close(&catalog);
+    return DONE;
+}
+
+static enum outcome
+read_journal(struct beginning *self, int workspace, struct report *report)
+{
+    const int directory = disk->openat(workspace, "journal", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct wal_found found = { 0 };
+    enum outcome outcome;
+
+    if (directory < 0)
+        return DONE;
+    outcome = wal_check(directory, &found, report);
+    disk->close(directory);
+    if (found.last_seq > self->known.last_seq)
+        self->known.last_seq = found.last_seq;
+    return outcome;
+}
+
+/* Creates no files, because the disk may not be mounted. */
+static enum outcome
+know(struct beginning *self, struct report *report)
+{
+    const int workspace =
+        disk->openat(AT_FDCWD, self->workspace->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct stat found;
+    enum outcome outcome = DONE;
+
+    if (workspace < 0)
+        return report_errno(report, errno, "cannot open %s", self->workspace->directory);
+    self->known = (struct known_primary){ .is_known = false };
+    if (disk->statat(workspace, "catalog.db", &found) == 0)
+        outcome = read_catalog(self, report);
+    if (outcome == DONE)
+        outcome = read_journal(self, workspace, report);
+    disk->close(workspace);
+    return outcome;
+}
+
+enum outcome
+primary_know(const struct conf *conf, struct workspace *workspace, struct known_primary *known,
+    struct report *report)
+{
+    struct beginning self = { .conf = conf, .workspace = workspace };
+    const enum outcome outcome = know(&self, report);
+
+    *known = self.known;
+    return outcome;
+}
+
+/* ---- places -------------------------------------------------------------------------------- */
+
+/* If the primary is empty and a backup has files, a disk may not be mounted. */
+static enum outcome
+ask_backups(const struct conf *conf, struct report *report)
+{
+    struct advice advice;
+
+    advice_find(conf, &advice);
+    if (advice.witness)
+        return judge_beginning(conf->primary.place, advice.witness, &advice.marker, advice.files,
+            advice.best, report);
+    LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
+    return DONE;
+}
+
+/* Only a start that stops asks the backups: the reason then names the best backup. */
+static enum outcome
+stop_with_advice(struct beginning *self, struct report *report)
+{
+    struct advice advice;
+
+    advice_find(self->conf, &advice);
+    self->known.backup = advice.best;
+    judge_primary(&self->known, self->conf->primary.place, &self->place, report);
+    return REFUSED;
+}
+
+/* The marker names the other server's workspace, and the workspace has the pid. */
+static enum outcome
+report_to_user(const struct conf *conf, struct report *report)
+{
+    char host[MARKER_USER_BYTES] = "", pid[16] = "";
+    struct place place;
+    char *colon;
+
+    if (place_look_at(conf, &conf->primary, NULL, ASK_MS, &place, report) == DONE)
+        memcpy(host, place.marker.used_by, sizeof host);
+    colon = strchr(host, ':');
+    if (colon) {
+        *colon = '\0';
+        workspace_read_text(colon + 1, ".knarr/lock", pid, sizeof pid);
+    }
+    return report_set(report, REFUSED, CAUSE_CONFLICT, "another server (pid %s on %s) uses %.200s",
+        *pid ? pid : "unknown", host[0] ? host : "this machine", conf->primary.place);
+}
+
+/* Two workspaces may use the same primary.  Some file systems have no locks. */
+static enum outcome
+lock_primary(const struct conf *conf, struct workspace *workspace, struct report *report)
+{
+    if (strcmp(conf->primary.kind, "local") != 0 || workspace->primary >= 0)
+        return DONE;
+    workspace->primary =
+        disk->openat(AT_FDCWD, conf->primary.place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (workspace->primary < 0 || disk->lock(workspace->primary, LOCK_EX) == 0 ||
+        errno != EWOULDBLOCK)
+        return DONE;
+    return report_to_user(conf, report);
+}
+
+/* ---- the life of this run ---------------------------------------------------------------- */
+
+void
+primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
+{
+    char host[HOST_BYTES] = "";
+
+    gethostname(host, sizeof host - 1);
+    snprintf(used_by, MARKER_USER_BYTES, "%s:%s", host, conf->workspace);
+    for (char *at = used_by; *at; at++)
+        if (*at == '\n')
+            *at = '?';
+}
+
+/* If the last numbers are lost, continues in a range that was never used. */
+static uint64_t
+last_change(const struct beginning *self)
+{
+    const struct life *last = marker_last_life(&self->place.marker);
+    const uint64_t since = last ? last->since : 0;
+
+    if (!last || (self->known.last_seq > 0 && self->known.last_seq >= since))
+        return self->known.last_seq;
+    return ((since >> 32) + 1) << 32;
+}
+
+static enum outcome
+new_marker(const struct beginning *self, struct marker *marker, struct report *report)
+{
+    struct life life = { .since = last_change(self) };
+    enum outcome outcome = DONE;
+
+    *marker = self->place.marker;
+    if (!marker->workspace[0])
+        outcome = marker_make_id(marker->workspace, report);
+    if (outcome == DONE && RAND_bytes((unsigned char *) &life.id, sizeof life.id) != 1)
+        outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "there is no randomness to be had");
+    life.id = (life.id >> 1) | 1; /* the catalog stores 63 bits */
+    marker->seq = life.since;
+    marker->used_s = clock_wall_ns() / 1000000000;
+    primary_print_user(self->conf, marker->used_by);
+    marker_add_life(marker, life);
+    return outcome;
+}
+
+static enum outcome
+note(struct catalog *catalog, const char *name, uint64_t number, struct report *report)
+{
+    const enum outcome outcome = catalog_set_number(catalog, name, number, report);
+
+    return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
+                           : outcome;
+}
+
+static enum outcome
+note_primary(struct catalog *catalog, const struct marker *marker, struct report *report)
+{
+    char name[sizeof PRIMARY + PLACE_ID_BYTES];
+    const enum outcome outcome =
+        catalog_set_number(catalog, LIFE, marker_last_life(marker)->id, report);
+
+    snprintf(name, sizeof name, PRIMARY "%s", marker->id);
+    return outcome == DONE ? note(catalog, name, 1, report) : outcome;
+}
+
+static enum outcome
+write_marker(struct beginning *self, const struct marker *marker, struct report *report)
+{
+    struct place place;
+    const enum outcome outcome =
+        place_look_at(self->conf, &self->conf->primary, marker, SCAN_PATIENCE_MS, &place, report);
+
+    if (outcome == DONE)
+        self->place = place;
+    return outcome;
+}
+
+/*
+ * The catalog stores two lives, and the marker must end with one of them.  So the marker loses an
+ * unused life before the catalog gets a new life.
+ */
+static enum outcome
+add_life(struct beginning *self, struct catalog *catalog, const struct marker *marker,
+    struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    if (was_cut_short(&self->known))
+        outcome = write_marker(self, &self->place.marker, report);
+    if (outcome == DONE)
+        outcome = note(catalog, NEXT_LIFE, marker_last_life(marker)->id, report);
+    return outcome == DONE ? write_marker(self, marker, report) : outcome;
+}
+
+/*
+ * Backups get only lives that are durable in the primary's marker.  If the marker cannot be
+ * written, for example on a full disk, the server continues in the life of the last run.
+ */
+static enum outcome
+write_life(struct beginning *self, struct catalog *catalog, struct marker *marker,
+    struct report *report)
+{
+    const bool is_durable = marker_find_life(&self->place.marker, self->known.life) != NULL;
+    const enum outcome outcome = add_life(self, catalog, marker, report);
+
+    if (outcome != DONE && is_durable) {
+        LOG(WARN, "marker_not_written", "reason=%s", log_quote(report->text));
+        marker->life_count--;
+        return DONE;
+    }
+    if (outcome != DONE)
+        return outcome;
+    *marker = self->place.marker; /* with the id of a new place */
+    return note_primary(catalog, marker, report);
+}
+
+static void
+older_name(const char *backup, char name[OLDER_NAME_BYTES])
+{
+    snprintf(name, OLDER_NAME_BYTES, "unplaced/%s", backup);
+}
+
+bool
+primary_has_older_backup(struct catalog *catalog, const char *backup)
+{
+    char name[OLDER_NAME_BYTES];
+
+    older_name(backup, name);
+    return catalog_number(catalog, name) > 0;
+}
+
+/*
+ * A new catalog for marked files does not know the backups.  An empty place may be a mount point.
+ */
+static enum outcome
+note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
+{
+    const bool is_lost = !self->known.is_known && self->known.next_life == 0 &&
+        self->place.marker.id[0] && !self->place.is_empty;
+    char name[OLDER_NAME_BYTES];
+    enum outcome outcome = DONE;
+
+    for (size_t b = 0; is_lost && b < self->conf->backup_count && outcome == DONE; b++) {
+        older_name(self->conf->backups[b].name, name);
+        outcome = catalog_set_number(catalog, name, 1, report);
+    }
+    return outcome;
+}
+
+static enum outcome
+begin_life(struct beginning *self, struct marker *marker, struct report *report)
+{
+    struct catalog *catalog;
+    struct backend_args args;
+    enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
+
+    if (outcome == DONE)
+        outcome = note_older_backups(self, catalog, report);
+    if (outcome == DONE)
+        outcome = new_marker(self, marker, report);
+    if (outcome == DONE)
+        outcome = write_life(self, catalog, marker, report);
+    catalog_close(&catalog);
+    backend_args_of(self->conf, &self->conf->primary, &args);
+    return outcome == DONE ? place_check_shape(&self->place, &args, report) : outcome;
+}
+
+/* ---- the whole start --------------------------------------------------------------------- */
+
+static enum outcome
+set_aside(struct beginning *self, struct report *report)
+{
+    char name[32];
+    const enum outcome outcome =
+        workspace_set_aside(self->workspace, self->conf, name, sizeof name, report);
+
+    if (outcome == DONE)
+        LOG(WARN, "set_aside", "reason=%s as=%s",
+            log_quote(".knarr is older than the files and was set aside"), name);
+    return outcome == DONE ? know(self, report) : outcome;
+}
+
+static enum outcome
+follow(struct beginning *self, enum primary_verdict verdict, struct report *report)
+{
+    switch (verdict) {
+    case STOP: return stop_with_advice(self, report);
+    case GO_ON: break;
+    case SET_ASIDE: return set_aside(self, report);
+    case BEGIN: return ask_backups(self->conf, report);
+    case TAKE_OVER: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
+    case REBUILD:
+        LOG(WARN, "catalog_lost", "reason=%s",
+            log_quote("the catalog was lost; backups are being compared"));
+        break;
+    }
+    return DONE;
+}
+
+static enum outcome
+judge(struct beginning *self, struct report *report)
+{
+    enum outcome outcome = lock_primary(self->conf, self->workspace, report);
+
+    if (outcome == DONE)
+        outcome = know(self, report);
+    if (outcome == DONE)
+        outcome = follow(self,
+            judge_primary(&self->known, self->conf->primary.place, &self->place, report), report);
+    return outcome;
+}
+
+enum outcome
+primary_begin(const struct conf *conf, struct workspace *workspace, struct marker *primary,
+    uint64_t *since, struct report *report)
+{
+    struct beginning self = { .conf = conf, .workspace = workspace };
+    enum outcome outcome = DONE;
+
+    *primary = (struct marker){ .id = "" };
+    if (place_is_kept(&conf->primary)) {
+        outcome =
+            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+        if (outcome != DONE)
+            return outcome;
+        outcome = judge(&self, report);
+        if (outcome == DONE)
+            outcome = begin_life(&self, primary, report);
+        if (outcome == DONE)
+            outcome = lock_primary(conf, workspace, report); /* a new directory exists only now */
+    }
+    workspace->is_new = workspace->is_new && outcome != DONE;
+    *since = outcome == DONE ? primary->seq : 0;
+    return outcome == DONE ? DONE : REFUSED;
+}
+
+enum outcome
+primary_accept(const struct conf *conf, struct workspace *workspace, struct report *report)
+{
+    struct beginning self = { .conf = conf, .workspace = workspace };
+    struct marker wanted;
+    char name[32];
+    enum outcome outcome = lock_primary(conf, workspace, report);
+
+    if (outcome == DONE)
+        outcome =
+            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+    if (outcome == DONE && self.place.marker.name[0])
+        return judge_primary(&self.known, conf->primary.place, &self.place, report) == STOP
+            ? REFUSED
+            : DONE;
+    if (outcome == DONE)
+        outcome = know(&self, report);
+    if (outcome == DONE && self.known.is_known)
+        outcome = workspace_set_aside(workspace, conf, name, sizeof name, report);
+    if (outcome == DONE)
+        outcome = new_marker(&self, &wanted, report);
+    if (outcome == DONE)
+        outcome =
+            place_look_at(conf, &conf->primary, &wanted, SCAN_PATIENCE_MS, &self.place, report);
+    return outcome;
+}

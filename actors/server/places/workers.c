@@ -1,0 +1,98 @@
+#include "actors/server/places/workers.h"
+
+#include "actors/reader/prover/proxy.h"
+#include "backends/shorthand.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <poll.h>
+
+/* A worker needs time to notice the loss of its server, and to connect again from far away. */
+enum { COMING_MS = 12000, AGAIN_MS = 100 };
+
+static void
+set_order(struct hub *hub, const struct conf *conf)
+{
+    const char *names[BACKUPS_MAX];
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        names[i] = conf->backups[i].name;
+    hub_know(hub, names, conf->backup_count);
+}
+
+enum outcome
+workers_reach(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
+{
+    if (self->hub)
+        set_order(self->hub, conf);
+    if (self->hub || self->address || !conf->worker_endpoint)
+        return DONE;
+    self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
+    if (is_served) {
+        proxy_reach(self->address);
+        return DONE;
+    }
+    self->hub = hub_open(&(struct hub_args){ .endpoint = conf->worker_endpoint,
+                             .curve_dir = conf->worker_curve_dir,
+                             .own_endpoint = self->address },
+        report);
+    if (self->hub)
+        set_order(self->hub, conf);
+    return self->hub ? DONE : REFUSED;
+}
+
+static bool
+answers(const struct conf_backend *backup)
+{
+    const struct backend_kind *kind = &proxy_kind;
+    const struct backend_args args = { .name = backup->name, .is_reader = true };
+    struct backend *backend;
+    struct report report;
+    struct entry entry;
+    bool is_there = kind->open(&backend, &args, &report) == DONE;
+
+    is_there = is_there && backend_look(kind, backend, "/", &entry, &report) != RETRY;
+    kind->close(&backend);
+    return is_there;
+}
+
+enum outcome
+workers_visit(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
+{
+    const uint64_t until_ms = clock_ms() + COMING_MS;
+    const enum outcome outcome = workers_reach(self, conf, is_served, report);
+
+    for (size_t i = 0; self->hub && i < conf->backup_count; i++)
+        while (place_kind(conf->backups[i].kind) == &proxy_kind && !answers(&conf->backups[i]) &&
+            clock_ms() < until_ms)
+            poll(NULL, 0, AGAIN_MS);
+    return outcome;
+}
+
+void
+workers_leave(struct workers *self)
+{
+    hub_close(&self->hub);
+    free(self->address);
+    self->address = NULL;
+}
+
+enum outcome
+visit_open(struct visit *visit, const struct conf *conf, struct report *report)
+{
+    bool is_served;
+
+    *visit = (struct visit){ .workspace = { .lock = -1 } };
+    is_served = conf->worker_endpoint && workspace_open(&visit->workspace, conf, report) != DONE;
+    if (is_served && report->cause == CAUSE_CONFIG)
+        return REFUSED;
+    return workers_visit(&visit->workers, conf, is_served, report);
+}
+
+void
+visit_close(struct visit *visit)
+{
+    workers_leave(&visit->workers);
+    if (visit->workspace.directory)
+        workspace_close(&visit->workspace);
+}

@@ -1,0 +1,209 @@
+#include "actors/server/places/workspace.h"
+
+#include "actors/catalog/catalog.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/*
+ * The group may enter, to reach the socket.  The mode of the socket limits access
+ * (actors/runtime/connection_limit.h).
+ */
+enum { OWN_MODE = 0710 };
+enum { RESERVE_FILES = 8, RESERVE_FILE_BYTES = 256 << 10 };
+
+/* Like mkdir -p; existing directories stay unchanged. */
+static enum outcome
+make_directories(const char *path, const char *workspace, bool *is_new, struct report *report)
+{
+    char *copy = memory_copy(path, strlen(path)), *above = memory_print("%s/", workspace);
+    enum outcome outcome = DONE;
+
+    for (char *slash = copy + 1; outcome == DONE && *slash; slash++) {
+        if (*slash != '/')
+            continue;
+        *slash = '\0';
+        if (disk->mkdirat(AT_FDCWD, copy, 0755) != 0 && errno != EEXIST)
+            outcome = report_errno_at(report, errno, above, "cannot make the directory %s", copy);
+        *slash = '/';
+    }
+    *is_new = outcome == DONE && disk->mkdirat(AT_FDCWD, copy, OWN_MODE) == 0;
+    if (outcome == DONE && !*is_new && errno != EEXIST)
+        outcome = report_errno_at(report, errno, above, "cannot make the directory %s", copy);
+    free(above);
+    free(copy);
+    return outcome;
+}
+
+static enum outcome
+take_lock(struct workspace *workspace, struct report *report)
+{
+    char *path = memory_print("%s/lock", workspace->directory);
+    char holder[32] = "";
+    enum outcome outcome = DONE;
+
+    workspace->lock = disk->openat(AT_FDCWD, path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (workspace->lock < 0) {
+        outcome = report_errno_at(report, errno, path, "cannot open %s", path);
+    } else if (disk->lock(workspace->lock, LOCK_EX) != 0) {
+        ssize_t got = disk->pread(workspace->lock, holder, sizeof holder - 1, 0);
+
+        holder[got > 0 ? got : 0] = '\0';
+        outcome =
+            report_set(report, REFUSED, CAUSE_CONFLICT, "another process (pid %s) is using %s",
+                holder[0] ? holder : "unknown", workspace->directory);
+    } else {
+        outcome = catalog_check_format(workspace->directory, report);
+    }
+    if (outcome == DONE) {
+        int length = snprintf(holder, sizeof holder, "%ld", (long) getpid());
+
+        /* The pid is information for people.  Only the lock counts. */
+        if (disk->truncate(workspace->lock, 0) == 0)
+            disk_write_all(workspace->lock, holder, (size_t) length, 0);
+    }
+    free(path);
+    return outcome;
+}
+
+enum outcome
+workspace_open(struct workspace *workspace, const struct conf *conf, struct report *report)
+{
+    enum outcome outcome;
+
+    workspace->directory = memory_print("%s/.knarr", conf->workspace);
+    workspace->lock = workspace->primary = -1;
+    workspace->run = clock_wall_ns() / 1000000000;
+    outcome = make_directories(workspace->directory, conf->workspace, &workspace->is_new, report);
+    return outcome == DONE ? take_lock(workspace, report) : outcome;
+}
+
+/* A refused start leaves no files behind, because a disk may be mounted there later. */
+static void
+remove_unused(const struct workspace *workspace)
+{
+    char *lock = memory_print("%s/lock", workspace->directory);
+
+    disk->unlinkat(AT_FDCWD, lock, 0);
+    disk->unlinkat(AT_FDCWD, workspace->directory, AT_REMOVEDIR);
+    free(lock);
+}
+
+void
+workspace_close(struct workspace *workspace)
+{
+    if (workspace->is_new && workspace->lock >= 0)
+        remove_unused(workspace);
+    if (workspace->lock >= 0)
+        disk->close(workspace->lock);
+    if (workspace->primary >= 0)
+        disk->close(workspace->primary);
+    workspace->lock = workspace->primary = -1;
+    free(workspace->directory);
+    workspace->directory = NULL;
+}
+
+static enum outcome
+rename_directory(const struct workspace *workspace, char *name, size_t room, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct stat found;
+    char *to = NULL;
+    unsigned number = 0;
+
+    do {
+        free(to);
+        snprintf(name, room, ".knarr.old-%u", ++number);
+        to = memory_print("%s.old-%u", workspace->directory, number);
+    } while (disk->statat(AT_FDCWD, to, &found) == 0);
+    if (disk->renameat(AT_FDCWD, workspace->directory, AT_FDCWD, to) != 0)
+        outcome = report_errno(report, errno, "cannot rename %s", workspace->directory);
+    free(to);
+    return outcome;
+}
+
+enum outcome
+workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *name, size_t room,
+    struct report *report)
+{
+    const int primary = workspace->primary;
+    enum outcome outcome = rename_directory(workspace, name, room, report);
+
+    if (outcome != DONE)
+        return outcome;
+    workspace->primary = -1;
+    workspace_close(workspace);
+    outcome = workspace_open(workspace, conf, report);
+    workspace->primary = primary;
+    return outcome;
+}
+
+static char *
+reserve_path(const struct workspace *workspace, int number)
+{
+    return memory_print("%s/reserve.%d", workspace->directory, number);
+}
+
+void
+workspace_free_reserve(const struct workspace *workspace)
+{
+    for (int i = 0; i < RESERVE_FILES; i++) {
+        char *path = reserve_path(workspace, i);
+
+        disk->unlinkat(AT_FDCWD, path, 0);
+        free(path);
+    }
+}
+
+void
+workspace_take_reserve(const struct workspace *workspace)
+{
+    for (int i = 0; i < RESERVE_FILES; i++) {
+        char *path = reserve_path(workspace, i);
+        const int fd = disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+        if (fd >= 0) {
+            disk->allocate(fd, 0, RESERVE_FILE_BYTES);
+            disk->close(fd);
+        }
+        free(path);
+    }
+}
+
+void
+workspace_read_text(const char *directory, const char *name, char *text, size_t room)
+{
+    char *path = memory_print("%s/%s", directory, name);
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    const ssize_t got = fd < 0 ? 0 : disk_read_all(fd, text, room - 1, 0);
+
+    text[got > 0 ? got : 0] = '\0';
+    if (fd >= 0)
+        disk->close(fd);
+    free(path);
+}
+
+void
+workspace_read_restoring(const char *directory, char name[NAME_BYTES_MAX + 1])
+{
+    workspace_read_text(directory, RESTORING, name, NAME_BYTES_MAX + 1);
+}
+
+enum outcome
+workspace_check_restored(const char *directory, struct report *report)
+{
+    char name[NAME_BYTES_MAX + 1];
+
+    workspace_read_restoring(directory, name);
+    if (!name[0])
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "the primary has only a part of backup '%s': go on with `knarr restore %s`", name, name);
+}

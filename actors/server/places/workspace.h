@@ -1,0 +1,47 @@
+#ifndef ACTORS_SERVER_PLACES_WORKSPACE_H
+#define ACTORS_SERVER_PLACES_WORKSPACE_H
+
+/*
+ * workspace - the directory {workspace}/.knarr, used by one process at a time.
+ *
+ *     lock       a flock by the server, or by a command that changes the catalog;
+ *                contains the pid
+ *     reserve.N  blocks and inodes for a start on a full disk: for the sockets, and for the
+ *                temporary files of recovery
+ *     journal/   catalog.db   knarr.sock
+ */
+
+#include "conf/conf.h"
+#include "base/names/path.h"
+
+struct workspace {
+    char *directory; /* {workspace}/.knarr */
+    int lock;
+    int primary;  /* the primary's directory, locked against other workspaces; or -1 */
+    bool is_new;  /* workspace_close() removes the new directory */
+    uint64_t run; /* different for every call of workspace_open() */
+};
+
+/*
+ * Creates missing directories.  The cause CONFLICT: another process uses the workspace.  The cause
+ * CONFIG: the directory is from another build of knarr.
+ */
+enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
+void workspace_close(struct workspace *);
+/* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */
+enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
+    struct report *);
+
+/* Call before and after a start.  On a full disk, the reserve gets as much as is left. */
+void workspace_free_reserve(const struct workspace *);
+void workspace_take_reserve(const struct workspace *);
+
+/* The start of a small file, such as the pid in `lock`, as a text; "" after any failure. */
+void workspace_read_text(const char *directory, const char *name, char *text, size_t room);
+
+#define RESTORING "restoring" /* a file with the name of the backup, until the restore has ended */
+void workspace_read_restoring(const char *directory, char name[NAME_BYTES_MAX + 1]);
+/* REFUSED while the primary has only a part of a backup. */
+enum outcome workspace_check_restored(const char *directory, struct report *);
+
+#endif

@@ -1,0 +1,133 @@
+/*
+ * reload - uses a changed configuration without a restart.
+ *
+ *     read the file ──mistakes, or a restart is necessary──▶ end, without a change
+ *        │
+ *     RECONFIGURE: the journal and the other actors change over (actors/journal/reload.c)
+ *        │
+ *     RECONFIGURED ──refused──▶ end, without a change
+ *        │
+ *     stop the actors of backups that have ended, and start the actors of new backups
+ *
+ * Clients are served all the time, and the supervisor waits for no answer.  Reloads run one after
+ * the other.  conf/changes.h marks the settings that need a restart.
+ *
+ * If one change needs a restart, the reload applies no change.  Otherwise the server would run with
+ * settings from two files, and would compare new backups with the wrong primary.
+ */
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/server.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void
+end(struct server *s, const struct report *refused)
+{
+    findings_send(&s->findings, s->inbox, s->request, refused);
+    findings_fini(&s->findings);
+    s->findings = (struct findings){ 0 };
+    s->accepted.name[0] = '\0';
+    s->request = 0;
+}
+
+static void
+keep_old(struct server *s, const struct report *refused)
+{
+    struct report untold;
+
+    conf_free(&s->conf->next);
+    if (!s->conf->worker_endpoint)
+        workers_leave(&s->workers); /* the next reload may name another endpoint */
+    workers_reach(&s->workers, s->conf, false, &untold);
+    end(s, refused);
+}
+
+static void
+begin(struct server *s)
+{
+    struct conf *next = findings_read(&s->findings, s->conf, s->named);
+    struct report report;
+
+    s->conf->next = next;
+    if (!next) {
+        end(s, NULL);
+    } else if (server_check_descriptors(next, &report) != DONE ||
+        workers_reach(&s->workers, next, false, &report) != DONE ||
+        (s->accepted.name[0] && acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
+        keep_old(s, &report);
+    } else {
+        s->router_args.connections_max = server_connections_max(next);
+        inbox_post(s->inbox, "journal",
+            &(struct message){ .tag = RECONFIGURE, .reconfigure = { next->read_ns } }, NULL);
+    }
+}
+
+static void
+take_asked(struct server *s)
+{
+    const struct message *m = envelope_message(s->asked[0]);
+
+    s->request = m->tag == RELOAD ? m->reload.id : m->accept.id;
+    if (m->tag == ACCEPT) {
+        s->accepted = (struct acceptance){ .is_forced = m->accept.forced, .is_served = true };
+        snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->accept.backup));
+    }
+    envelope_close(&s->asked[0]);
+    memmove(s->asked, s->asked + 1, --s->asked_count * sizeof(struct envelope *));
+}
+
+void
+reload_work(struct server *s)
+{
+    while (!s->conf->next && (s->wants_reload || s->asked_count > 0)) {
+        s->wants_reload = false;
+        if (s->asked_count > 0)
+            take_asked(s);
+        begin(s);
+    }
+}
+
+static enum outcome
+on_reconfigured(struct server *s, const struct message_reconfigured *m, struct report *report)
+{
+    struct report refused = { .cause = m->cause };
+
+    if (m->outcome != DONE) {
+        snprintf(refused.text, sizeof refused.text, "%.*s", VIEW(m->reason));
+        keep_old(s, &refused);
+        return DONE;
+    }
+    if (replication_follow(s, report) != DONE)
+        return REFUSED;
+    end(s, NULL);
+    log_setup((enum log_level) s->conf->log_level, s->conf->log_json);
+    http_replace(s->http);
+    return DONE;
+}
+
+enum outcome
+reload_receive(struct server *s, struct envelope **envelope, struct report *report)
+{
+    const struct message *m = envelope_message(*envelope);
+
+    if (m->tag == RECONFIGURED)
+        return on_reconfigured(s, &m->reconfigured, report);
+    if (m->tag == RELOAD || m->tag == ACCEPT) {
+        s->asked = memory_resize(s->asked, (s->asked_count + 1) * sizeof(struct envelope *));
+        s->asked[s->asked_count++] = *envelope;
+        *envelope = NULL;
+    }
+    return DONE;
+}
+
+void
+reload_fini(struct server *s)
+{
+    while (s->asked_count > 0)
+        envelope_close(&s->asked[--s->asked_count]);
+    free(s->asked);
+    findings_fini(&s->findings);
+}

@@ -1,0 +1,231 @@
+/*
+ * replication - the journal, the prover, and an actor for each backup without a worker.
+ *
+ * The actor of a backup lives in a slot, which is part of the backup's serial number (conf/conf.h).
+ * A reload stops and starts the actors of those serial numbers that end or begin.  New actors have
+ * new mailboxes, so they need not wait for an old actor that hangs.  The old actor is left behind,
+ * with the lock of its place.
+ */
+
+#include "actors/backup/backup.h"
+#include "actors/journal/journal.h"
+#include "actors/reader/prover/prover.h"
+#include "actors/runtime/mailbox.h"
+#include "backends/shorthand.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "actors/server/server.h"
+
+#include <inttypes.h>
+
+#define PLAIN_INDEXES "/index"
+#define KEYED_INDEXES "/index-keyed"
+
+enum { HANG_MS = 1500 }; /* for the stop of all backups of a reload together */
+
+/* The index of a plain backup has plain hashes, which an encrypted workspace must not show. */
+static char *
+indexes_of(const struct server *s, const struct conf_backend *backup)
+{
+    if (!is_encrypting(&s->primary.encrypted))
+        return memory_print("%s" PLAIN_INDEXES, s->workspace.directory);
+    if (backup->is_encrypted)
+        return memory_print("%s" KEYED_INDEXES, s->workspace.directory);
+    return strcmp(backup->kind, "local") == 0 ? memory_print("%s" INDEX_DIRECTORY, backup->place)
+                                              : memory_new(1);
+}
+
+/* These are from the time before the encryption. */
+static enum outcome
+remove_plain_indexes(const struct server *s, struct report *report)
+{
+    const struct backend_args args = { .name = "workspace",
+        .place = s->workspace.directory,
+        .is_trial = true };
+    const struct backend_kind *kind = backend_kind_find("local");
+    struct backend *directory;
+    enum outcome outcome = kind->open(&directory, &args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = backend_do(kind, directory,
+        &(struct change){ .kind = REMOVE_TREE, .path = PLAIN_INDEXES, .seq = 1 }, NULL, report);
+    kind->close(&directory);
+    return outcome;
+}
+
+static enum outcome
+start_backup(struct server *s, const struct conf_backend *backend, struct report *report)
+{
+    char name[MAILBOX_NAME_BYTES], *indexes = indexes_of(s, backend);
+    struct backup_args args = { .kind = backend_kind_find(backend->kind),
+        .indexes = indexes,
+        .piece_bytes = SIZE_MAX,
+        .small_pulls = NEAR_PULLS };
+    struct actor **actor = &s->backups[backend->serial % BACKUPS_MAX];
+
+    backend_args_of(s->conf, backend, &args.backend);
+    args.backend.encrypted = (struct encrypted_args){ .keys = NULL };
+    args.backend.keep_days = backend->keep_days;
+    *actor = actor_start(&backup_actor, backup_mailbox(backend, name), &args, report);
+    free(indexes);
+    return *actor ? DONE : REFUSED;
+}
+
+/* Fills the empty slots. */
+static enum outcome
+start_backups(struct server *s, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    for (size_t b = 0; b < s->conf->backup_count && outcome == DONE; b++)
+        if (!s->backups[s->conf->backups[b].serial % BACKUPS_MAX] &&
+            !backup_has_worker(&s->conf->backups[b]))
+            outcome = start_backup(s, &s->conf->backups[b], report);
+    return outcome;
+}
+
+static void
+describe_backups(const struct server *s, const struct conf *conf, struct journal_backup *backups)
+{
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *backend = &conf->backups[b];
+        const struct known_place *place = &s->places.backups[b];
+        const struct backend_kind *kind = backend_kind_of(conf, backend);
+        const bool forgets = !(kind->traits & KEEPS_OVER_RESTART);
+
+        backups[b] = (struct journal_backup){
+            .name = backend->name,
+            .kind = kind,
+            .place_id = place->id,
+            .is_marked = !forgets && (place->id[0] || place->may_be_marked),
+            .receives = backend->receives,
+            .serves_reads = backend->serves_reads,
+            .has_history = backend->has_history,
+            .is_fresh = forgets,
+            .refills = forgets && backend->receives && backend->refill == REFILL_BACKGROUND,
+        };
+        backend_args_of(conf, backend, &backups[b].args);
+    }
+}
+
+/* Runs in the journal's thread.  The supervisor leaves these fields alone until RECONFIGURED. */
+static enum outcome
+describe_next(void *context, struct catalog *catalog, struct journal_backup *backups,
+    struct report *report)
+{
+    struct server *s = context;
+
+    if (s->accepted.name[0] && acceptance_note(&s->accepted, catalog, report) != DONE)
+        return REFUSED;
+    places_read(s->conf->next, catalog, &s->places);
+    describe_backups(s, s->conf->next, backups);
+    return DONE;
+}
+
+static enum outcome
+start_journal(struct server *s, struct report *report)
+{
+    struct journal_args *args = memory_new(sizeof *args);
+
+    args->conf = s->conf;
+    args->directory = s->workspace.directory;
+    args->primary_kind = s->primary_kind;
+    args->catalog = s->catalog;
+    args->primary = s->primary;
+    args->marker = &s->places.primary;
+    args->backup_count = (unsigned) s->conf->backup_count;
+    args->takes_over = s->primary_kind->traits & KEEPS_OVER_RESTART;
+    args->since = s->since;
+    args->describe = describe_next;
+    args->context = s;
+    describe_backups(s, s->conf, args->backups);
+    s->journal = actor_start(&journal_actor, "journal", args, report);
+    free(args);
+    return s->journal ? DONE : REFUSED;
+}
+
+static enum outcome
+await_recovery(struct server *s, struct report *report)
+{
+    enum outcome outcome = DONE;
+    bool is_serving = false;
+
+    while (outcome == DONE && !is_serving) {
+        struct envelope *envelope;
+
+        outcome = server_receive(s, -1, &envelope, report);
+        if (envelope && envelope_message(envelope)->tag == SERVING) {
+            const struct message_serving *m = &envelope_message(envelope)->serving;
+
+            LOG(INFO, "recovered", "seq=%" PRIu64 " redone=%" PRIu64 " pending=%" PRIu64, m->seq,
+                m->redone, m->pending);
+            is_serving = true;
+        }
+        envelope_close(&envelope);
+        if (outcome == DONE && !is_serving && s->is_stopping)
+            outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "stopped while recovering");
+    }
+    return outcome;
+}
+
+enum outcome
+replication_start(struct server *s, struct report *report)
+{
+    enum outcome outcome;
+
+    if (is_encrypting(&s->primary.encrypted) && remove_plain_indexes(s, report) != DONE)
+        return REFUSED;
+    s->prover = actor_start(&prover_actor, "prover", s->conf, report);
+    outcome = s->prover ? start_backups(s, report) : REFUSED;
+    if (outcome == DONE)
+        outcome = start_journal(s, report);
+    return outcome == DONE ? await_recovery(s, report) : outcome;
+}
+
+/* ---- a reload --------------------------------------------------------------------------- */
+
+static void
+stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_ms)
+{
+    if (actor_stop_by(actor, by_ms))
+        return;
+    LOG(WARN, "left_behind", "backup=%s reason=%s", name,
+        log_quote("its place does not answer; it ends when that does"));
+    s->late = memory_resize(s->late, (s->late_count + 1) * sizeof *s->late);
+    s->late[s->late_count++] = *actor;
+    *actor = NULL;
+}
+
+enum outcome
+replication_follow(struct server *s, struct report *report)
+{
+    const struct conf *old = s->conf, *next = old->next;
+    const uint64_t by_ms = clock_ms() + HANG_MS;
+    const struct conf_backend *ending[BACKUPS_MAX];
+    size_t count = 0;
+
+    for (size_t b = 0; b < old->backup_count; b++)
+        if (conf_index_of(next, old->backups[b].serial) == next->backup_count)
+            ending[count++] = &old->backups[b];
+    for (size_t i = 0; i < count; i++) /* stop all actors before the first wait */
+        actor_stop_by(&s->backups[ending[i]->serial % BACKUPS_MAX], 0);
+    for (size_t i = 0; i < count; i++)
+        stop_one(s, &s->backups[ending[i]->serial % BACKUPS_MAX], ending[i]->name, by_ms);
+    replication_await_late(s, 0);
+    conf_follow(&s->conf);
+    return start_backups(s, report);
+}
+
+bool
+replication_await_late(struct server *s, uint64_t by_ms)
+{
+    size_t left = 0;
+
+    for (size_t i = 0; i < s->late_count; i++)
+        if (!actor_stop_by(&s->late[i], by_ms))
+            s->late[left++] = s->late[i];
+    s->late_count = left;
+    return left == 0;
+}

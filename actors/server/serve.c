@@ -1,0 +1,425 @@
+#include "actors/server/serve.h"
+
+#include "actors/catalog/catalog.h"
+#include "actors/encryption/encryption.h"
+#include "actors/policy/policy.h"
+#include "actors/reader/reader.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/system/notify.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/bucket_lease.h"
+#include "actors/server/places/primary.h"
+#include "actors/server/server.h"
+
+#include <czmq.h>
+#include <inttypes.h>
+#include <malloc.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/*
+ * Limits for a stop: in total, for the last checkpoint, and for late actors.  After a timeout, the
+ * next start recovers the rest from the journal.
+ */
+enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
+enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */
+enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
+
+/* Measured with all directories cached: 29 for each place.  The rest is for clients. */
+enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
+enum { DESCRIPTORS_PER_S3_CONNECTION = 3 }; /* the socket, and libcurl's pair for a wake-up */
+enum { PRIMARY_HANDLES = 3 }; /* with their own connections: journal, reader and router */
+
+static enum outcome
+start_reader(struct server *s, struct report *report)
+{
+    struct reader_args args = { .kind = s->primary_kind,
+        .catalog = s->catalog,
+        .backend = s->primary,
+        .conf = s->conf };
+
+    args.backend.is_reader = true;
+    s->reader = actor_start(&reader_actor, "reader", &args, report);
+    return s->reader ? DONE : REFUSED;
+}
+
+static uint64_t
+descriptors_of(const struct conf_backend *place, uint64_t handles)
+{
+    return DESCRIPTORS_PER_PLACE +
+        (place->bucket ? handles * place->bucket->connections * DESCRIPTORS_PER_S3_CONNECTION : 0);
+}
+
+uint64_t
+server_descriptors_needed(const struct conf *conf)
+{
+    uint64_t needed = DESCRIPTORS + descriptors_of(&conf->primary, PRIMARY_HANDLES);
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        needed += descriptors_of(&conf->backups[i], 1);
+    return needed;
+}
+
+/*
+ * Clients, and the same number of connections without a greeting.  Half of the remaining
+ * descriptors stays free, because clients may connect faster than the server can refuse them.
+ */
+size_t
+server_connections_max(const struct conf *conf)
+{
+    uint64_t needed = server_descriptors_needed(conf), most = 2 * conf->settings.clients_max;
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < needed + 2 * most)
+        most = limit.rlim_cur > needed ? (limit.rlim_cur - needed) / 2 : 0;
+    return most > CONNECTIONS_LEAST ? most : CONNECTIONS_LEAST;
+}
+
+static enum outcome
+start_encryption(struct server *s, struct report *report)
+{
+    s->encryption = actor_start(&encryption_actor, "encryption",
+        &(struct encryption_args){ .keys = s->conf->primary.is_encrypted ? s->conf->keys : NULL },
+        report);
+    return s->encryption ? DONE : REFUSED;
+}
+
+static enum outcome
+start_policy(struct server *s, struct report *report)
+{
+    s->policy = actor_start(&policy_actor, "policy", s->conf, report);
+    return s->policy ? DONE : REFUSED;
+}
+
+static enum outcome
+start_router(struct server *s, struct report *report)
+{
+    s->router_args = (struct router_args){
+        .conf = s->conf,
+        .endpoint = s->conf->endpoint,
+        .primary_kind = s->primary_kind,
+        .catalog = s->catalog,
+        .primary = s->primary,
+        .connections_max = server_connections_max(s->conf),
+        .run = s->workspace.run,
+    };
+    s->router = actor_start(&router_actor, "router", &s->router_args, report);
+    return s->router ? DONE : REFUSED;
+}
+
+/* ---- messages ----------------------------------------------------------------------- */
+
+static void
+reap(struct server *s)
+{
+    int status;
+    pid_t ended;
+
+    while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+        http_reap(s->http, ended, status);
+        schedule_reap(&s->schedule, s->conf, ended, status);
+    }
+}
+
+static void
+receive_signal(struct server *s)
+{
+    struct signalfd_siginfo info;
+
+    while (read(s->signals, &info, sizeof info) == sizeof info) {
+        if (info.ssi_signo == SIGHUP)
+            s->wants_reload = true;
+        else if (info.ssi_signo == SIGCHLD)
+            reap(s);
+        else
+            s->is_stopping = true;
+    }
+}
+
+enum outcome
+server_receive(struct server *s, int timeout_ms, struct envelope **envelope, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    *envelope = inbox_wait(s->inbox, s->signals, timeout_ms);
+    if (!*envelope) {
+        receive_signal(s);
+    } else if (envelope_message(*envelope)->tag == FATAL) {
+        outcome = report_set(report, RETRY, CAUSE_IO, "%.*s",
+            VIEW(envelope_message(*envelope)->fatal.reason));
+        envelope_close(envelope);
+    }
+    return outcome;
+}
+
+static enum outcome
+run(struct server *s, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    printf("knarrd %s is ready at %s (primary %s, %zu backup%s)\n", KNARR_VERSION,
+        s->conf->endpoint, s->conf->primary.place, s->conf->backup_count,
+        s->conf->backup_count == 1 ? "" : "s");
+    fflush(stdout);
+    notify_ready();
+    while (outcome == DONE && !s->is_stopping) {
+        struct envelope *envelope = NULL;
+
+        reload_work(s);
+        outcome = server_receive(s,
+            schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)), &envelope, report);
+        if (envelope)
+            outcome = reload_receive(s, &envelope, report);
+        envelope_close(&envelope);
+    }
+    return outcome;
+}
+
+/*
+ * A socket that cannot be created ends the program at once.  So check the largest need before the
+ * first socket.
+ */
+enum outcome
+server_check_descriptors(const struct conf *conf, struct report *report)
+{
+    uint64_t needed = server_descriptors_needed(conf);
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= needed)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%zu backups need %" PRIu64 " file descriptors, and the limit is %" PRIu64
+        "; raise it (ulimit -n, or LimitNOFILE= in the unit)",
+        conf->backup_count, needed, (uint64_t) limit.rlim_cur);
+}
+
+/* Renews the lease from now on, because the check of the primary's marker may take long. */
+static enum outcome
+take_lease(struct server *s, struct report *report)
+{
+    enum outcome outcome = s->renewer ? DONE : bucket_lease_take(&s->lease, s->conf, report);
+
+    if (outcome != DONE || s->renewer || !s->lease)
+        return outcome;
+    s->renewer = actor_start(&bucket_lease_actor, "lease", s->lease, report);
+    return s->renewer ? DONE : REFUSED;
+}
+
+static enum outcome
+try_primary(struct server *s, struct report *report)
+{
+    const enum outcome outcome = take_lease(s, report);
+
+    return outcome == DONE
+        ? primary_begin(s->conf, &s->workspace, &s->places.primary, &s->since, report)
+        : outcome;
+}
+
+/* Tries again, because a disk may be mounted late. */
+static enum outcome
+begin_primary(struct server *s, struct report *report)
+{
+    struct envelope *envelope = NULL;
+    struct report untold;
+    enum outcome outcome = try_primary(s, report);
+
+    while (outcome == RETRY && !s->is_stopping) {
+        LOG(WARN, "primary_away", "reason=%s again_ms=%d", log_quote(report->text), AGAIN_MS);
+        server_receive(s, AGAIN_MS, &envelope, &untold);
+        envelope_close(&envelope);
+        if (!s->is_stopping)
+            outcome = try_primary(s, report);
+    }
+    return outcome;
+}
+
+static enum outcome
+start(struct server *s, struct report *report)
+{
+    enum outcome outcome = workspace_open(&s->workspace, s->conf, report);
+
+    if (outcome != DONE)
+        return outcome;
+    workspace_free_reserve(&s->workspace);
+    outcome = workspace_check_restored(s->workspace.directory, report);
+    if (outcome == DONE)
+        outcome = begin_primary(s, report);
+    if (outcome == DONE)
+        outcome = workers_reach(&s->workers, s->conf, false, report);
+    if (outcome == DONE)
+        outcome = places_know(s->conf, s->workspace.directory, &s->places, report);
+    if (outcome == DONE)
+        outcome = catalog_open(&s->catalog, s->workspace.directory, report);
+    if (outcome == DONE)
+        outcome = start_reader(s, report);
+    if (outcome == DONE)
+        outcome = replication_start(s, report);
+    if (outcome == DONE)
+        outcome = start_encryption(s, report);
+    if (outcome == DONE)
+        outcome = start_policy(s, report);
+    if (outcome == DONE)
+        outcome = start_router(s, report);
+    if (outcome == DONE)
+        workspace_take_reserve(&s->workspace);
+    return outcome;
+}
+
+/* Waits for the checkpoint that the router's last message requests. */
+static void
+await_finish(struct server *s)
+{
+    uint64_t until_ms = clock_ms() + FINISH_MS;
+    bool is_over = false;
+
+    while (!is_over) {
+        uint64_t now = clock_ms();
+        struct envelope *envelope =
+            inbox_wait(s->inbox, -1, now < until_ms ? (int) (until_ms - now) : 0);
+        enum message_tag tag = envelope ? envelope_message(envelope)->tag : FATAL;
+
+        is_over = tag == FINISHED || tag == FATAL;
+        if (!envelope)
+            LOG(WARN, "not_finished", "ms=%d", FINISH_MS);
+        envelope_close(&envelope);
+    }
+}
+
+static void
+stop(struct server *s)
+{
+    uint64_t by_ms = clock_ms() + STOP_MS;
+    bool has_served = s->router != NULL;
+
+    schedule_stop(&s->schedule);
+    http_leave(s->http);
+    http_stop(s->http, clock_ms() + REQUESTS_MS);
+    actors_stop_by(by_ms);
+    actor_stop(&s->router);
+    actor_stop(&s->policy);
+    actor_stop(&s->encryption);
+    if (has_served)
+        await_finish(s);
+    actor_stop(&s->journal);
+    actor_stop(&s->reader);
+    actor_stop(&s->prover);
+    for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
+        actor_stop_by(&s->backups[i], 0);
+    catalog_close(&s->catalog);
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        actor_stop(&s->backups[i]);
+    actor_stop(&s->renewer);
+    bucket_lease_free(&s->lease);
+    workspace_close(&s->workspace);
+}
+
+/*
+ * The router, the reader and the journal outlive a configuration, so the server owns their
+ * strings.
+ */
+static struct server *
+server_new(struct conf *conf, const char *named)
+{
+    struct server *s = memory_new(sizeof *s);
+
+    s->conf = conf;
+    s->named = named;
+    backend_args_of(conf, &conf->primary, &s->primary);
+    s->primary_kind = backend_kind_of(conf, &conf->primary);
+    keys_hold(s->primary.encrypted.keys);
+    s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
+    s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
+    http_init(s->http);
+    s->inbox = inbox_open("supervisor");
+    return s;
+}
+
+static void
+server_free(struct server *s)
+{
+    inbox_close(&s->inbox);
+    close(s->signals);
+    free((char *) (uintptr_t) s->primary.name);
+    free((char *) (uintptr_t) s->primary.place);
+    keys_free(&s->primary.encrypted.keys);
+    reload_fini(s);
+    free(s->late);
+    free(s);
+}
+
+/* Call before any thread starts, because threads inherit the signal mask. */
+static int
+open_signals(void)
+{
+    sigset_t set;
+
+    zsys_handler_set(NULL); /* stop czmq from catching signals */
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGHUP);
+    sigaddset(&set, SIGCHLD);
+    pthread_sigmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/*
+ * An actor that still hangs would block the normal end of the libraries, so the process exits
+ * directly.
+ */
+static void
+end_late(struct server *s, enum outcome outcome)
+{
+    if (replication_await_late(s, clock_ms() + LATE_MS)) {
+        workers_leave(&s->workers);
+        return;
+    }
+    LOG(WARN, "ended_without", "actors=%zu", s->late_count);
+    fflush(NULL);
+    _exit(outcome == DONE ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+/* The memory contains file content before encryption, and the keys. */
+static void
+forbid_dumps(void)
+{
+    const struct rlimit none = { 0, 0 };
+
+    setrlimit(RLIMIT_CORE, &none);
+    prctl(PR_SET_DUMPABLE, 0); /* also forbids dumps by other programs */
+}
+
+enum outcome
+serve(struct conf **conf, const char *named, struct report *report)
+{
+    enum outcome outcome = server_check_descriptors(*conf, report);
+    struct server *s;
+    int signals;
+
+    if (outcome == DONE)
+        outcome = keyring_open(*conf, report);
+    if (outcome != DONE)
+        return outcome;
+    if ((*conf)->keys)
+        forbid_dumps();
+    /* With a heap for each thread, each heap would keep its own peak. */
+    mallopt(M_ARENA_MAX, 1);
+    signals = open_signals();
+    s = server_new(*conf, named);
+    s->signals = signals;
+    outcome = start(s, report);
+    if (outcome == DONE)
+        outcome = run(s, report);
+    stop(s);
+    end_late(s, outcome);
+    *conf = s->conf;
+    server_free(s);
+    zsys_shutdown();
+    return outcome;
+}

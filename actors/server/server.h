@@ -1,0 +1,90 @@
+#ifndef ACTORS_SERVER_SERVER_H
+#define ACTORS_SERVER_SERVER_H
+
+/*
+ * server - the running actors, and the order of their start.
+ *
+ *     serve.c         the catalog, the reader, replication, encryption, policy, router
+ *     replication.c   the journal, the prover, and an actor for each backup
+ *     reload.c        the change to the next configuration
+ *
+ * Only the supervisor uses this structure, in the program's first thread.
+ */
+
+#include "actors/journal/journal.h"
+#include "actors/router/router.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/workers.h"
+#include "actors/server/places/workspace.h"
+#include "actors/server/findings.h"
+#include "actors/server/http.h"
+#include "actors/server/schedule.h"
+
+struct server {
+    struct conf *conf; /* in use; during a reload, with `next` */
+    const char *named; /* the argument of --config, or NULL */
+    struct workspace workspace;
+    struct workers workers;
+    struct known_places places;
+    uint64_t since; /* change numbers continue above this number */
+    const struct backend_kind *primary_kind;
+    struct backend_args primary;
+    struct bucket_lease *lease; /* NULL: the primary is not in a bucket */
+    struct actor *renewer;      /* renews the lease; or NULL */
+
+    struct http http[GATEWAYS];
+    struct schedule schedule;
+
+    struct inbox *inbox;
+    int signals;
+    bool is_stopping;  /* after a signal */
+    bool wants_reload; /* after SIGHUP */
+
+    struct catalog *catalog;            /* the journal writes; the router and the reader read */
+    struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
+    struct actor *reader, *prover, *journal, *encryption, *policy, *router;
+    struct router_args router_args; /* the router reads them again after a reload */
+
+    /* replication.c */
+    struct actor **late; /* did not stop in time, and may hang for ever */
+    size_t late_count;
+
+    /* reload.c */
+    struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
+    size_t asked_count;
+    uint64_t request;           /* the router's number for the reload in progress, or 0 */
+    struct findings findings;   /* of that reload */
+    struct acceptance accepted; /* by that reload; or an empty name */
+};
+
+/* serve.c */
+/*
+ * Waits for one message.  NULL: a timeout, or a signal.  A FATAL message becomes RETRY, with the
+ * reason.
+ */
+enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
+size_t server_connections_max(const struct conf *);
+/* The file descriptors for all places, without those for clients. */
+uint64_t server_descriptors_needed(const struct conf *);
+/* REFUSED: the limit of file descriptors is too low. */
+enum outcome server_check_descriptors(const struct conf *, struct report *);
+
+/* replication.c */
+/* Returns after the recovery of the journal.  After a failure, the started actors stay. */
+enum outcome replication_start(struct server *, struct report *);
+/*
+ * Stops the actors of backups that `conf->next` does not continue, changes to that configuration,
+ * and starts its new actors.  Actors that do not stop in time are left behind.
+ */
+enum outcome replication_follow(struct server *, struct report *);
+/* True if all late actors have ended. */
+bool replication_await_late(struct server *, uint64_t by_ms);
+
+/* reload.c */
+/* Takes a message if it concerns a reload.  Not DONE: the server must end. */
+enum outcome reload_receive(struct server *, struct envelope **, struct report *);
+/* Begins the next wanted reload, unless a reload is in progress. */
+void reload_work(struct server *);
+void reload_fini(struct server *);
+
+#endif

@@ -1,0 +1,24 @@
+#ifndef BACKENDS_OPENVIKING_METAFILE_INTERNAL_H
+#define BACKENDS_OPENVIKING_METAFILE_INTERNAL_H
+
+/* metafile_internal - the functions of metafile_store.c, for a primary in a bucket. */
+
+#include "backends/openviking/metafile.h"
+
+enum { METAFILE_MODE = 0644 };
+
+#define METAFILE_SEQ UINT64_MAX /* for all changes; they never overlap */
+
+/* `before` is a prefix for the name. */
+char *metafile_path(const struct metafile *, const char *before);
+
+enum outcome stored_read(const struct metafile *, size_t bytes_max, char **text, size_t *length,
+    struct report *);
+bool stored_set_aside(const struct metafile *);
+enum outcome stored_remove(const struct metafile *, struct report *);
+
+enum outcome stored_begin(const struct metafile *, struct upload **, struct report *);
+enum outcome stored_write(struct upload *, struct view, struct report *);
+void stored_drop(struct upload **);
+
+#endif

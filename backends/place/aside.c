@@ -1,0 +1,116 @@
+#include "backends/place/aside.h"
+
+#include "backends/request.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+enum { PAGE_NAMES = 256 };
+
+char *
+aside_name(const char *path, uint64_t version)
+{
+    const bool fits = strlen(path) + sizeof ASIDE_DIRECTORY "/0123456789abcdef" <= PATH_BYTES_MAX;
+    const uint64_t id = XXH3_64bits_withSeed(path, strlen(path), version);
+
+    return memory_print(ASIDE_DIRECTORY "/%016" PRIx64 "%s", id, fits ? path : strrchr(path, '/'));
+}
+
+/* Without hard links, a later file may get the same version. So the bytes count, too. */
+char *
+aside_name_of(const struct proof *wrong)
+{
+    uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
+
+    if (wrong->hash)
+        content_hash_result(wrong->hash, hash);
+    return aside_name(wrong->owner ? wrong->owner : wrong->path,
+        XXH3_64bits_withSeed(hash, sizeof hash, wrong->entry.version));
+}
+
+/* The name is in the same directory, so an encrypted file stays in its account. */
+char *
+aside_name_of_newer(const struct proof *newer)
+{
+    const struct timespec time = mtime_timespec(newer->entry.mtime_ns);
+    struct tm date;
+    char text[32];
+
+    strftime(text, sizeof text, "%Y%m%d-%H%M%S", gmtime_r(&time.tv_sec, &date));
+    return memory_print("%s" ASIDE_INFIX "%s-%09ld", newer->path, text, time.tv_nsec);
+}
+
+enum outcome
+aside_link(struct blocking place, const char *owner, uint64_t seq, const struct proof *copy,
+    const char *name, struct report *report)
+{
+    const struct change directory = { .kind = MKDIR,
+        .path = ASIDE_DIRECTORY,
+        .seq = seq,
+        .mode = ASIDE_MODE };
+    const struct change link = { .kind = LINK,
+        .path = copy->path,
+        .to = name,
+        .seq = seq,
+        .mode = copy->entry.mode };
+    const bool is_hidden = view_begins(view_of(name), ASIDE_DIRECTORY);
+    struct report why;
+    enum outcome outcome = is_hidden ? blocking_change(place, &directory, NULL, &why) : DONE;
+
+    if (path_flaw(view_of(name)))
+        outcome =
+            report_set(&why, REFUSED, CAUSE_INVALID_PATH, "the name is too long for a suffix");
+    if (outcome == DONE)
+        outcome = blocking_change(place, &link, NULL, &why);
+    if (outcome == DONE) {
+        LOG(WARN, "version_set_aside", "place=%s as=%s", owner, log_quote(name));
+        return DONE;
+    }
+    return report_set(report, outcome,
+        why.cause == CAUSE_CONFLICT || why.cause == CAUSE_DAMAGED ? CAUSE_BUSY : why.cause,
+        "%s: %s is %s, and stays until it can be set aside: %.300s", owner,
+        path_excerpt(copy->path).text,
+        is_hidden ? "not the recorded version" : "newer than on the primary", why.text);
+}
+
+/* Each directory below an ID has one name. */
+static void
+visit_file(struct blocking place, const struct name *id, aside_visit *each, void *context)
+{
+    char *path = memory_print(ASIDE_DIRECTORY "/%s", id->name);
+    struct entry entry = id->entry;
+    struct names names = { 0 };
+    struct report untold;
+
+    while (entry.is_directory &&
+        blocking_list(place, &(struct listing){ .path = path, .after = "", .limit = 1 }, &names,
+            &untold) == DONE &&
+        names.count > 0 && !path_flaw(view_of(path))) {
+        char *below = memory_print("%s/%s", path, names.at->name);
+
+        free(path);
+        path = below;
+        entry = names.at->entry;
+    }
+    if (!entry.is_directory && !path_flaw(view_of(path)))
+        each(context, path, entry.size);
+    names_free(&names);
+    free(path);
+}
+
+void
+asides_list(struct blocking place, aside_visit *each, void *context)
+{
+    const struct listing listing = { .path = ASIDE_DIRECTORY, .limit = PAGE_NAMES };
+    struct names ids = { .has_more = true };
+    struct report untold;
+
+    while (ids.has_more && blocking_list(place, &listing, &ids, &untold) == DONE)
+        for (size_t i = 0; i < ids.count && !fiber_is_cancelled(place.fiber); i++)
+            visit_file(place, &ids.at[i], each, context);
+    names_free(&ids);
+}

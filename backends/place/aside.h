@@ -1,0 +1,37 @@
+#ifndef BACKENDS_PLACE_ASIDE_H
+#define BACKENDS_PLACE_ASIDE_H
+/*
+ * aside - keeps bytes that no client has replaced.
+ *
+ * Before knarr replaces a file by its own decision, the file gets a second name:
+ *
+ *     a newer version on a backup    PATH.aside-TIME          a held file, which a restore can use
+ *     any other wrong copy           /.knarr-aside/ID/PATH    no client and no restore sees it
+ *
+ * TIME and ID follow from the file, so a repetition makes no further name. Both kinds of name stay
+ * until `knarr prune` (actors/journal/extras.c).
+ */
+#include "backends/place/proof.h"
+#include "base/names/path.h"
+
+#define ASIDE_DIRECTORY "/" INTERNAL_PREFIX "-aside"
+#define ASIDE_INFIX ".aside-"
+enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a private directory */
+
+/* The caller frees these names. */
+char *aside_name(const char *path, uint64_t version);
+char *aside_name_of(const struct proof *wrong);
+char *aside_name_of_newer(const struct proof *newer);
+
+/*
+ * Give the copy the second name. Flush before the copy is replaced. `seq` is as in a change, and
+ * `owner` names the place in messages. The cause of a failure is never DAMAGED or CONFLICT.
+ */
+enum outcome aside_link(struct blocking, const char *owner, uint64_t seq, const struct proof *,
+    const char *name, struct report *);
+
+/* Visit the files in ASIDE_DIRECTORY. */
+typedef void aside_visit(void *context, const char *path, uint64_t size);
+void asides_list(struct blocking, aside_visit *, void *context);
+
+#endif

@@ -1,0 +1,283 @@
+#include "backends/place/judge.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+enum { TIME_BYTES = 32, COUNT_BYTES = 32 };
+
+static const char *
+print_time(uint64_t seconds, char text[TIME_BYTES])
+{
+    const time_t time = (time_t) seconds;
+    struct tm parts;
+
+    if (seconds == 0 || !localtime_r(&time, &parts) ||
+        strftime(text, TIME_BYTES, "%e %b %Y %H:%M", &parts) == 0)
+        return "at an unknown time";
+    return text + (*text == ' ');
+}
+
+static enum verdict
+is_away(struct report *report)
+{
+    report->cause = CAUSE_CONFIG;
+    return IS_AWAY;
+}
+
+#define AWAY(...) (report_set(report, RETRY, CAUSE_CONFIG, __VA_ARGS__), is_away(report))
+
+/* ---- two markers of one workspace ----------------------------------------------------- */
+
+enum line { SAME_LINE, BACKUP_IS_AHEAD, FORKED };
+
+/* The last life (run of the server) before this run in which the primary changed. */
+static const struct life *
+last_changed(const struct marker *primary)
+{
+    size_t i = primary->life_count > 1 ? primary->life_count - 2 : 0;
+
+    while (i > 0 && primary->lives[i].since == primary->lives[i + 1].since)
+        i--;
+    return primary->life_count > 0 ? &primary->lives[i] : NULL;
+}
+
+static enum line
+compare(const struct marker *primary, const struct marker *backup)
+{
+    const struct life *last = last_changed(primary);
+
+    if (marker_includes(primary, backup))
+        return SAME_LINE;
+    if (marker_find_life(primary, marker_last_life(backup)->id)) /* no other server ran there */
+        return BACKUP_IS_AHEAD;
+    return last && marker_find_life(backup, last->id) ? BACKUP_IS_AHEAD : FORKED;
+}
+
+/* ---- a backup -------------------------------------------------------------------------- */
+
+struct question {
+    const struct known_places *known;
+    const struct known_place *backup; /* the backup to judge */
+    const char *where;
+    const struct marker *found;
+};
+
+static const struct known_place *
+find_by_name(const struct known_places *known, const char *name)
+{
+    for (unsigned b = 0; b < known->count; b++)
+        if (strcmp(known->backups[b].name, name) == 0)
+            return &known->backups[b];
+    return NULL;
+}
+
+static const struct known_place *
+find_by_id(const struct known_places *known, const char *id)
+{
+    for (unsigned b = 0; b < known->count; b++)
+        if (strcmp(known->backups[b].id, id) == 0)
+            return &known->backups[b];
+    return NULL;
+}
+
+static enum verdict
+judge_unmarked(const struct question *q, bool has_others, struct report *report)
+{
+    const char *name = q->backup->name;
+
+    if (q->backup->id[0] || q->backup->may_be_marked)
+        return AWAY("there is nothing of '%s' at %.200s. Is the disk mounted? For a new disk: "
+                    "knarr accept %s",
+            name, q->where, name);
+    if (has_others)
+        return AWAY(
+            "there are files at %.200s that are not knarr's, such as photos. Choose an "
+            "empty directory, or say knarr accept %s: they stay, and %s is kept beside them",
+            q->where, name, name);
+    return IS_NEW;
+}
+
+static enum verdict
+judge_line(const struct question *q, enum verdict verdict, struct report *report)
+{
+    const struct marker *found = q->found;
+    const char *name = q->backup->name;
+    const struct life *life = marker_last_life(&q->known->primary);
+    const uint64_t since = life ? life->since : 0;
+    char time[TIME_BYTES], ours[2 * COUNT_BYTES] = "has fewer";
+
+    switch (compare(&q->known->primary, found)) {
+    case SAME_LINE: return verdict;
+    case BACKUP_IS_AHEAD:
+        if (since < found->seq) /* without the journal, the number is unknown */
+            snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
+        AWAY("'%s' has changes up to %" PRIu64 " (%s), this primary %s: it was set back. Get them: "
+             "knarr restore %s --newer. Give them up: knarr accept %s",
+            name, found->seq, print_time(found->used_s, time), ours, name, name);
+        return IS_AHEAD;
+    case FORKED: break;
+    }
+    return AWAY("another server wrote to '%s' since %s. Stop it, then say knarr accept %s. If this "
+                "primary was set back instead, first stop this server and say knarr restore %s "
+                "--newer",
+        name, print_time(found->used_s, time), name, name);
+}
+
+static bool
+is_other_disk(const struct known_places *known, const char *id)
+{
+    for (size_t i = 0; i < OTHER_DISKS_MAX; i++)
+        if (strcmp(known->other_disks[i], id) == 0)
+            return true;
+    return false;
+}
+
+/* The marker is from this workspace. */
+static enum verdict
+judge_marked(const struct question *q, struct report *report)
+{
+    const struct marker *found = q->found;
+    const struct known_place *backup = q->backup, *owner;
+
+    if (strcmp(found->id, q->known->primary.id) == 0 || !found->name[0])
+        return AWAY("%.200s is the place of the primary", q->where);
+    owner = find_by_id(q->known, found->id);
+    if (owner && owner != backup)
+        return AWAY("%.200s is the place of '%s'", q->where, owner->name);
+    if (owner)
+        return judge_line(q, IS_OURS, report);
+    owner = find_by_name(q->known, found->name);
+    if (owner && owner != backup)
+        return AWAY("%.200s is the place of '%s'", q->where, owner->name);
+    if (backup->id[0] && !is_other_disk(q->known, found->id))
+        return AWAY("%.200s is another disk of this workspace. To use it as '%s': knarr accept %s",
+            q->where, backup->name, backup->name);
+    return judge_line(q, IS_NEW, report);
+}
+
+/* A primary in memory has no workspace id. Then only the catalog knows the places. */
+static bool
+is_of_another_workspace(const struct question *q)
+{
+    const struct marker *found = q->found;
+
+    if (found->workspace[0])
+        return strcmp(found->workspace, q->known->primary.workspace) != 0;
+    return strcmp(found->id, q->known->primary.id) != 0 && !find_by_id(q->known, found->id);
+}
+
+enum verdict
+judge_backup(const struct known_places *known, unsigned backup, const char *where,
+    const struct place *place, bool has_others, struct report *report)
+{
+    const struct question question = { known, &known->backups[backup], where, &place->marker };
+    const char *name = question.backup->name;
+    char time[TIME_BYTES];
+
+    if (!place->marker.id[0])
+        return judge_unmarked(&question, has_others, report);
+    if (is_of_another_workspace(&question))
+        return AWAY("%.200s belongs to the workspace at %s (last used %s). To take it over: knarr "
+                    "accept %s",
+            where, place->marker.used_by[0] ? place->marker.used_by : "another server",
+            print_time(place->marker.used_s, time), name);
+    return judge_marked(&question, report);
+}
+
+/* ---- the primary ------------------------------------------------------------------------ */
+
+#define STOPPED(...) (report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), STOP)
+
+static enum primary_verdict
+judge_new(const struct place *place)
+{
+    if (place->marker.id[0])
+        return REBUILD;
+    return place->is_empty ? BEGIN : TAKE_OVER;
+}
+
+static bool
+is_last(const struct known_primary *known, const struct life *last)
+{
+    return !last || last->id == known->life || last->id == known->next_life;
+}
+
+/* Lives tell two runs apart.  Within a run, the highest change tells. */
+static enum primary_verdict
+judge_age(const struct known_primary *known, const struct place *place)
+{
+    if (known->life == 0)
+        return GO_ON;
+    if (!is_last(known, marker_last_life(&place->marker)))
+        return marker_find_life(&place->marker, known->life) ? SET_ASIDE : STOP;
+    if (place->has_seq && place->seq > known->last_seq)
+        return SET_ASIDE;
+    return place->has_seq && place->seq < known->least_seq ? STOP : GO_ON;
+}
+
+enum primary_verdict
+judge_primary(const struct known_primary *known, const char *where, const struct place *place,
+    struct report *report)
+{
+    const struct marker *found = &place->marker;
+    const char *backup = known->backup ? known->backup : "NAME";
+    enum primary_verdict by_age;
+
+    if (found->name[0])
+        return STOPPED(
+            "%.200s: these are the files of backup '%s'. To make them the primary: knarr "
+            "restore %s --in-place",
+            where, found->name, found->name);
+    if (!known->is_known)
+        return judge_new(place);
+    if (!found->id[0] && place->is_empty)
+        return STOPPED("there is nothing at %.200s, where files were. Is the disk mounted? If they "
+                       "are lost: knarr restore %s",
+            where, backup);
+    if (known->id[0] ? strcmp(known->id, found->id) != 0 : !found->id[0])
+        return STOPPED(
+            "at %.200s are other files than before. Correct the path, or take them: knarr "
+            "accept primary",
+            where);
+    by_age = judge_age(known, place);
+    if (by_age != STOP)
+        return by_age;
+    return STOPPED("the files at %.200s are older than the journal: was a snapshot restored? Add "
+                   "what backups have since: knarr restore %s --newer. Go on as it is: knarr "
+                   "accept primary",
+        where, backup);
+}
+
+/* 1234567 as 1,234,567. */
+static const char *
+print_count(uint64_t count, char text[COUNT_BYTES])
+{
+    char *at = text + COUNT_BYTES - 1;
+    unsigned digits = 0;
+
+    *at = '\0';
+    do {
+        if (digits > 0 && digits % 3 == 0)
+            *--at = ',';
+        *--at = (char) ('0' + count % 10);
+        count /= 10;
+        digits++;
+    } while (count > 0);
+    return at;
+}
+
+enum outcome
+judge_beginning(const char *where, const char *backup, const struct marker *marker, uint64_t files,
+    const char *advised, struct report *report)
+{
+    char count[COUNT_BYTES], time[TIME_BYTES];
+
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%.150s is new and empty, but backup '%s' has %s file%s of a workspace (last used %s). Is "
+        "a disk not mounted? To get the files back: knarr restore %s. To begin anew: knarr accept "
+        "primary",
+        where, backup, print_count(files, count), files == 1 ? "" : "s",
+        print_time(marker->used_s, time), advised);
+}

@@ -1,0 +1,181 @@
+#include "backends/place/marker.h"
+
+#include "backends/shorthand.h"
+
+#include <inttypes.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { LINE_BYTES = 512 };
+
+static void
+take_text(char *into, size_t room, const char *from)
+{
+    const size_t length = strnlen(from, room - 1);
+
+    memcpy(into, from, length);
+    into[length] = '\0';
+}
+
+static void
+take_used(struct marker *marker, const char *value)
+{
+    char *rest;
+
+    marker->used_s = strtoull(value, &rest, 10);
+    take_text(marker->used_by, sizeof marker->used_by, *rest == ' ' ? rest + 1 : rest);
+}
+
+static void
+take_life(struct marker *marker, const char *value)
+{
+    char *rest;
+    struct life life = { .id = strtoull(value, &rest, 16) };
+
+    life.since = strtoull(rest, &rest, 10);
+    life.until = strtoull(rest, NULL, 10);
+    if (life.id > 0)
+        marker_add_life(marker, life);
+}
+
+static void
+take_line(struct marker *marker, const char *line)
+{
+    static const char role[] = "role backup ";
+
+    if (strncmp(line, "workspace ", 10) == 0)
+        take_text(marker->workspace, sizeof marker->workspace, line + 10);
+    else if (strncmp(line, role, sizeof role - 1) == 0)
+        take_text(marker->name, sizeof marker->name, line + sizeof role - 1);
+    else if (strncmp(line, "seq ", 4) == 0)
+        marker->seq = strtoull(line + 4, NULL, 10);
+    else if (strncmp(line, "complete ", 9) == 0)
+        marker->complete = strtoull(line + 9, NULL, 10);
+    else if (strncmp(line, "used ", 5) == 0)
+        take_used(marker, line + 5);
+    else if (strncmp(line, "life ", 5) == 0)
+        take_life(marker, line + 5);
+}
+
+void
+marker_parse(struct marker *marker, struct view text)
+{
+    const char *at = text.at, *end = text.at + text.length;
+    char line[LINE_BYTES];
+    bool is_first = true;
+
+    memset(marker, 0, sizeof *marker);
+    while (at < end) {
+        const char *newline = memchr(at, '\n', (size_t) (end - at));
+        const char *stop = newline ? newline : end;
+
+        snprintf(line, sizeof line, "%.*s", (int) (stop - at), at);
+        if (is_first)
+            take_text(marker->id, sizeof marker->id, line);
+        else
+            take_line(marker, line);
+        is_first = false;
+        at = newline ? newline + 1 : end;
+    }
+}
+
+/* The longest marker has 512 lives of at most 64 bytes each. */
+size_t
+marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
+{
+    int length = snprintf(text, MARKER_TEXT_BYTES,
+        "%s\nworkspace %s\nrole %s%s\nseq %" PRIu64 "\ncomplete %" PRIu64 "\nused %" PRIu64 " %s\n",
+        marker->id, marker->workspace, marker->name[0] ? "backup " : "primary", marker->name,
+        marker->seq, marker->complete, marker->used_s, marker->used_by);
+
+    for (const struct life *life = marker->lives; life < marker->lives + marker->life_count;
+         life++) {
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
+            "life %016" PRIx64 " %" PRIu64, life->id, life->since);
+        if (life->until > 0)
+            length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, " %" PRIu64,
+                life->until);
+        text[length++] = '\n';
+    }
+    return (size_t) length;
+}
+
+enum outcome
+marker_read(const struct backend_kind *kind, struct backend *backend, struct marker *marker,
+    struct report *report)
+{
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    enum outcome outcome = backend_read(kind, backend, &reading, report);
+
+    marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    marker->written_ns = outcome == DONE ? reading.entry.mtime_ns : 0;
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+enum outcome
+marker_write(const struct backend_kind *kind, struct backend *backend, const struct marker *marker,
+    struct report *report)
+{
+    char text[MARKER_TEXT_BYTES];
+    const struct change change = { .kind = PUT,
+        .path = PLACE_MARKER,
+        .seq = 1,
+        .size = marker_print(marker, text),
+        .mode = 0600 };
+
+    return backend_do(kind, backend, &change, text, report);
+}
+
+enum outcome
+marker_make_id(char id[PLACE_ID_BYTES], struct report *report)
+{
+    unsigned char b[16];
+
+    if (RAND_bytes(b, sizeof b) != 1)
+        return report_set(report, RETRY, CAUSE_INTERNAL, "there is no randomness to be had");
+    b[6] = (unsigned char) ((b[6] & 0x0f) | 0x40); /* a version 4 uuid */
+    b[8] = (unsigned char) ((b[8] & 0x3f) | 0x80);
+    snprintf(id, PLACE_ID_BYTES,
+        "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", b[0], b[1], b[2],
+        b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11], b[12], b[13], b[14], b[15]);
+    return DONE;
+}
+
+void
+marker_add_life(struct marker *marker, struct life life)
+{
+    if (marker->life_count == LIVES_MAX)
+        memmove(marker->lives, marker->lives + 1, --marker->life_count * sizeof life);
+    marker->lives[marker->life_count++] = life;
+}
+
+const struct life *
+marker_find_life(const struct marker *marker, uint64_t id)
+{
+    for (size_t i = marker->life_count; i-- > 0;)
+        if (marker->lives[i].id == id)
+            return &marker->lives[i];
+    return NULL;
+}
+
+const struct life *
+marker_last_life(const struct marker *marker)
+{
+    return marker->life_count > 0 ? &marker->lives[marker->life_count - 1] : NULL;
+}
+
+bool
+marker_includes(const struct marker *marker, const struct marker *other)
+{
+    const struct life *last = marker_last_life(other);
+    const struct life *known = last ? marker_find_life(marker, last->id) : NULL;
+
+    if (!known)
+        return !last;
+    if (known->until > 0)
+        return other->seq < known->until;
+    return known == marker_last_life(marker) || other->seq <= known[1].since;
+}

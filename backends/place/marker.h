@@ -1,0 +1,76 @@
+#ifndef BACKENDS_PLACE_MARKER_H
+#define BACKENDS_PLACE_MARKER_H
+
+/*
+ * marker - the text file /.knarr-place, which names the owner of a place.
+ *
+ *     6d0d3c1e-8f5a-4c1e-9a55-0d6a1f6a2b10          the place's own id
+ *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
+ *     role backup cold                              or: role primary
+ *     seq 4711                                      the highest change that the place has
+ *     complete 4709                                 a backup has had all changes up to this change
+ *     used 1766440000 db1:/srv/knarr                when, and by which workspace
+ *     life 8a1f0c2299d3b5e7 120                     oldest first
+ *     life 51c07be2d4a9f301 4700 4712               the same, after a restore
+ *
+ * A life is a random number for one run of the server, with the last change before that run. The
+ * life is added to the primary's marker before the first change of the run. After this marker is
+ * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
+ * markers shows which place is ahead. A restore cuts the last life off at the first change that did
+ * not come back. So a backup that the restore could not read is ahead if it has later changes.
+ *
+ * A place in memory has only the id. A reader ignores unknown lines.
+ */
+
+#include "backends/backend.h"
+
+#define PLACE_MARKER "/" INTERNAL_PREFIX "-place"
+
+enum {
+    PLACE_ID_BYTES = 37, /* a uuid and the NUL */
+    MARKER_NAME_BYTES = 129,
+    MARKER_USER_BYTES = 256,
+    MARKER_TEXT_BYTES = 34816,
+    LIVES_MAX = 512,
+};
+
+struct life {
+    uint64_t id;
+    uint64_t since; /* the last change before this run */
+    uint64_t until; /* the first change that a restore did not bring back; 0: no restore */
+};
+
+struct marker {
+    char id[PLACE_ID_BYTES];        /* "": the place has no marker */
+    char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
+    char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
+    uint64_t seq, complete;
+    uint64_t used_s;                 /* seconds since 1970 */
+    char used_by[MARKER_USER_BYTES]; /* HOST:PATH of the workspace */
+    uint64_t written_ns;             /* from marker_read(): the time of the marker's file */
+    size_t life_count;
+    struct life lives[LIVES_MAX];
+};
+
+/* Accepts any bytes and ignores invalid parts. */
+void marker_parse(struct marker *, struct view text);
+/* Returns the length of the text. */
+size_t marker_print(const struct marker *, char text[MARKER_TEXT_BYTES]);
+
+/* The backend kind must be synchronous. Without a marker: DONE, and the id is empty. */
+enum outcome marker_read(const struct backend_kind *, struct backend *, struct marker *,
+    struct report *);
+/* The marker is durable after the next flush. */
+enum outcome marker_write(const struct backend_kind *, struct backend *, const struct marker *,
+    struct report *);
+
+enum outcome marker_make_id(char id[PLACE_ID_BYTES], struct report *);
+/* If the list is full, the oldest life is dropped. */
+void marker_add_life(struct marker *, struct life);
+/* NULL: the id is not in the list. */
+const struct life *marker_find_life(const struct marker *, uint64_t id);
+const struct life *marker_last_life(const struct marker *); /* or NULL */
+/* True if the history in the first marker has every change that the other place may have. */
+bool marker_includes(const struct marker *, const struct marker *other);
+
+#endif

@@ -1,0 +1,384 @@
+#include "backends/place/place.h"
+
+#include "backends/shorthand.h"
+#include "base/crypto/cipher.h"
+#include "base/disk.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum { MADE_MAX = 256 };
+
+static enum outcome
+put(const struct backend_kind *kind, struct backend *backend, const char *path, struct view bytes,
+    struct report *report)
+{
+    const struct change change = { .kind = PUT,
+        .path = path,
+        .seq = 1,
+        .size = bytes.length,
+        .mode = 0600 };
+
+    return backend_do(kind, backend, &change, bytes.at, report);
+}
+
+/* DONE with *got bytes. A missing file gives 0 bytes. */
+static enum outcome
+get(const struct backend_kind *kind, struct backend *backend, const char *path, char *into,
+    size_t room, size_t *got, struct report *report)
+{
+    struct reading reading = { .path = path, .into = into, .length = room };
+    enum outcome outcome = backend_read(kind, backend, &reading, report);
+
+    *got = outcome == DONE ? reading.got : 0;
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+void
+kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id)
+{
+    snprintf(path, KEPT_PATH_BYTES, KEPT_DIRECTORY "/%016" PRIx64, content_id);
+}
+
+/* ---- the guard ----------------------------------------------------------------------- */
+
+static enum shape
+shape_wanted(const struct backend_args *args)
+{
+    return is_encrypting(&args->encrypted) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+}
+
+enum outcome
+place_try_keys(const struct encrypted_args *args, const char *path, struct view header,
+    bool *is_retired, struct report *report)
+{
+    struct file_key key = { .root = 0 };
+    enum outcome outcome;
+
+    *is_retired = false;
+    if (header.length < CIPHER_HEADER || (!args->keys && !args->holder))
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "no key opens the file");
+    if (args->holder)
+        return args->holder->open(args->holder, path, header, is_retired, report);
+    outcome = file_key_unwrap(args->keys, path, header.at, &key, report);
+    *is_retired = outcome == DONE && key.root > 0;
+    file_key_erase(&key);
+    return outcome;
+}
+
+/* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
+static enum outcome
+read_guard(struct place *place, const struct backend_args *args, struct view guard,
+    struct report *report)
+{
+    enum outcome outcome;
+
+    place->shape = cipher_is_encrypted(guard) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+    if (place->shape != SHAPE_ENCRYPTED || (!args->encrypted.keys && !args->encrypted.holder))
+        return DONE;
+    outcome = place_try_keys(&args->encrypted, PLACE_GUARD, guard, &place->has_old_guard, report);
+    place->has_other_key = outcome == REFUSED;
+    return outcome == RETRY ? RETRY : DONE;
+}
+
+static bool
+has_guard(const struct backend_kind *kind, struct backend *backend)
+{
+    struct report report;
+    struct entry entry;
+
+    return backend_look(kind, backend, PLACE_GUARD, &entry, &report) == DONE ||
+        report.cause != CAUSE_NOT_FOUND;
+}
+
+bool
+place_is_own_name(const char *name)
+{
+    char path[PATH_BYTES_MAX + 1];
+
+    snprintf(path, sizeof path, "/%s", name);
+    return path_is_internal(view_of(path));
+}
+
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
+{
+    bool *is_empty = context;
+
+    (void) entry;
+    *is_empty = place_is_own_name(name);
+    return *is_empty;
+}
+
+static enum outcome
+read_seq(const struct backend_kind *kind, struct backend *backend, struct place *place,
+    struct report *report)
+{
+    char text[32] = "", *end;
+    size_t got;
+    const enum outcome outcome = get(kind, backend, PLACE_SEQ, text, sizeof text - 1, &got, report);
+
+    place->seq = strtoull(text, &end, 10);
+    place->has_seq = got > 0 && end > text && *end == '\n';
+    return outcome;
+}
+
+static enum outcome
+look(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
+    struct place *place, struct report *report)
+{
+    char guard[CIPHER_OVERHEAD];
+    size_t got;
+    enum outcome outcome;
+
+    *place = (struct place){ .is_empty = true };
+    outcome = marker_read(kind, backend, &place->marker, report);
+    if (outcome == DONE && args->is_primary)
+        outcome = read_seq(kind, backend, place, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = get(kind, backend, PLACE_GUARD, guard, sizeof guard, &got, report);
+    if (outcome != DONE)
+        return outcome;
+    if (has_guard(kind, backend))
+        outcome = read_guard(place, args, (struct view){ guard, got }, report);
+    /* A backup that has had changes needs no listing. */
+    place->is_empty =
+        args->is_primary || place->marker.seq == 0 || place->shape != shape_wanted(args);
+    if (outcome == DONE && place->is_empty)
+        outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && !args->bucket)
+        outcome = DONE; /* a worker without its directory */
+    /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
+    if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_ENCRYPTED)
+        place->shape = SHAPE_UNKNOWN;
+    return outcome;
+}
+
+static enum outcome
+open_reader(const struct backend_kind *kind, struct backend **backend,
+    const struct backend_args *args, struct report *report)
+{
+    struct backend_args reader = *args;
+
+    reader.is_reader = true;
+    return kind->open(backend, &reader, report);
+}
+
+enum outcome
+place_look(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
+    struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome;
+
+    *place = (struct place){ .is_empty = true };
+    if (!(kind->traits & KEEPS_OVER_RESTART))
+        return DONE;
+    outcome = open_reader(kind, &backend, args, report);
+    if (outcome != DONE)
+        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome; /* no directory: an empty place */
+    outcome = look(kind, backend, args, place, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+enum outcome
+place_read_marker(const struct backend_kind *kind, const struct backend_args *args,
+    struct marker *marker, struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome;
+
+    outcome = open_reader(kind, &backend, args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = marker_read(kind, backend, marker, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/*
+ * A backup that hung during its stop may mark a new place at the same time as its successor.
+ * Therefore every backup of this process gives a place the same id.
+ */
+static enum outcome
+new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *report)
+{
+    static struct {
+        uint64_t place;
+        char id[PLACE_ID_BYTES];
+    } made[MADE_MAX];
+    static size_t count; /* a full table drops the oldest entry */
+    static pthread_mutex_t guard = PTHREAD_MUTEX_INITIALIZER;
+    const char *where = args->place ? args->place : "";
+    const uint64_t place =
+        XXH3_64bits_withSeed(where, strlen(where), XXH3_64bits(args->name, strlen(args->name)));
+    enum outcome outcome = DONE;
+    size_t i = 0;
+
+    pthread_mutex_lock(&guard);
+    while (i < count && i < MADE_MAX && made[i].place != place)
+        i++;
+    if (i == count || i == MADE_MAX) {
+        i = count % MADE_MAX;
+        outcome = marker_make_id(made[i].id, report);
+        made[i].place = outcome == DONE ? place : 0;
+        count += outcome == DONE;
+    }
+    memcpy(id, made[i].id, PLACE_ID_BYTES);
+    pthread_mutex_unlock(&guard);
+    return outcome;
+}
+
+static enum outcome
+remove_guard(const struct backend_kind *kind, struct backend *backend, struct report *report)
+{
+    return backend_do(kind, backend,
+        &(struct change){ .kind = REMOVE, .path = PLACE_GUARD, .seq = 1 }, NULL, report);
+}
+
+/*
+ * Without a guard, OpenViking reads every file to find the shape. knarr does the same, also if the
+ * guard differs from the configuration, because the files may have changed since.
+ */
+static enum outcome
+put_guard(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
+    struct place *place, struct report *report)
+{
+    const enum shape wanted = shape_wanted(args);
+    struct bytes guard = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
+
+    if (has_guard(kind, backend) && place->shape == wanted && !place->has_old_guard)
+        return DONE;
+    if (!place->is_empty && !place->has_old_guard)
+        outcome = place_find_shape(kind, backend, args, place, report);
+    if (outcome != DONE || place->has_other_key)
+        return outcome;
+    if (place->shape != SHAPE_UNKNOWN && place->shape != wanted)
+        return args->encrypted.allows_other ? remove_guard(kind, backend, report) : DONE;
+    if (wanted == SHAPE_ENCRYPTED && args->encrypted.holder)
+        bytes_add(&guard, args->encrypted.holder->guard);
+    else if (wanted == SHAPE_ENCRYPTED)
+        cipher_encrypt(args->encrypted.keys, PLACE_GUARD, view_of(""), &guard);
+    place->shape = wanted;
+    outcome = put(kind, backend, PLACE_GUARD, (struct view){ guard.at, guard.length }, report);
+    bytes_free(&guard);
+    return outcome;
+}
+
+/* A hung backup may still write when the place responds again. Another server may write, too. */
+enum outcome
+place_lock(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct report *report)
+{
+    const int directory = kind->directory && !args->is_primary ? kind->directory(backend) : -1;
+
+    if (directory < 0 || disk->lock(directory, LOCK_EX) == 0 || errno != EWOULDBLOCK)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_BUSY,
+        "%s: another process or an earlier connection still writes to %.200s", args->name,
+        args->place);
+}
+
+static enum outcome
+write_marks(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct place *place, struct report *report)
+{
+    const bool is_first = !place->marker.id[0];
+    enum outcome outcome = is_first ? new_id(args, place->marker.id, report) : DONE;
+
+    if (outcome == DONE)
+        outcome = marker_write(kind, backend, &place->marker, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = put_guard(kind, backend, args, place, report);
+    /*
+     * A lost guard that cannot be written again is not an error. But the guard must be there before
+     * the first file: without a guard, a file that a power cut has torn would count as plain.
+     */
+    if (outcome != DONE && (is_first || place->is_empty))
+        return outcome;
+    return backend_flush(kind, backend, report);
+}
+
+/*
+ * Write the marker even if it is correct, because the last writer may have ended before the marker
+ * was durable. Return no id unless the marker is durable: the next start would look for this id.
+ */
+static enum outcome
+mark(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
+    const struct marker *wanted, struct place *place, struct report *report)
+{
+    enum outcome outcome = place_lock(kind, backend, args, report);
+    char id[PLACE_ID_BYTES];
+
+    if (outcome == DONE)
+        outcome = look(kind, backend, args, place, report);
+    if (outcome != DONE)
+        return outcome;
+    memcpy(id, wanted && wanted->id[0] ? wanted->id : place->marker.id, sizeof id);
+    if (wanted)
+        place->marker = *wanted;
+    memcpy(place->marker.id, id, sizeof id);
+    outcome = write_marks(kind, backend, args, place, report);
+    if (outcome != DONE)
+        place->marker.id[0] = '\0';
+    return outcome;
+}
+
+enum outcome
+place_mark(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, struct place *place, struct report *report)
+{
+    struct backend_args careful = *args;
+    struct backend *backend;
+    enum outcome outcome;
+
+    *place = (struct place){ .is_empty = true };
+    if (!(kind->traits & KEEPS_OVER_RESTART))
+        return DONE;
+    /* With any durability setting, a power cut must leave either the old or the new marker. */
+    careful.skips_syncs = false;
+    careful.keeps_flushed = true;
+    outcome = kind->open(&backend, &careful, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = mark(kind, backend, args, wanted, place, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+enum outcome
+place_check_shape(const struct place *place, const struct backend_args *args, struct report *report)
+{
+    const enum shape wanted = shape_wanted(args);
+
+    if (place->shape == SHAPE_ENCRYPTED && wanted == SHAPE_ENCRYPTED && place->has_other_key)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s: what is stored at %.200s is encrypted with another root key than the one that "
+            "the configuration names: bring that one back",
+            args->name, args->place);
+    if (place->shape == SHAPE_UNKNOWN || place->shape == wanted ||
+        ((args->encrypted.keys || args->encrypted.holder) && args->encrypted.allows_other))
+        return DONE;
+    if (place->shape == SHAPE_MIXED)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s: some of what is stored at %.200s is encrypted, and some is not", args->name,
+            args->place);
+    if (wanted == SHAPE_PLAIN)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s: what is stored at %.200s is encrypted, and the configuration says that it is not: "
+            "set encryption.enabled to true, with the key that it was encrypted with",
+            args->name, args->place);
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s: what is stored at %.200s is not encrypted, and the configuration says that it is: "
+        "begin with an empty place, or say \"legacy_plaintext\": \"allow\"",
+        args->name, args->place);
+}

@@ -1,0 +1,77 @@
+#ifndef BACKENDS_PLACE_PLACE_H
+#define BACKENDS_PLACE_PLACE_H
+
+/*
+ * place - the files that identify a place and its owner.
+ *
+ *     /.knarr-place        the marker: the owner of the place (backends/place/marker.h)
+ *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/rollback.c)
+ *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
+ *
+ * Backend kinds that lose their files at a restart have no marker. 
+ */
+
+#include "backends/place/marker.h"
+
+#define PLACE_GUARD "/backend_meta.json"
+#define PLACE_PROBE "/" INTERNAL_PREFIX "-doctor" /* begins the names of test files */
+#define KEPT_DIRECTORY "/" INTERNAL_PREFIX "-kept"
+#define PLACE_SEQ PLACE_MARKER "-seq"
+#define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
+
+/*
+ * The path of kept content, which is on a backup instead of the primary. The path does not depend
+ * on the file's name.
+ */
+enum { KEPT_PATH_BYTES = 40 };
+#define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
+void kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id);
+
+/* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
+enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_ENCRYPTED, SHAPE_MIXED };
+
+struct place {
+    struct marker marker;
+    bool is_empty; /* has only knarr's own files and the files that systems put on every disk */
+    bool has_seq;  /* a primary with a complete PLACE_SEQ */
+    uint64_t seq;  /* from that file */
+    enum shape shape;
+    bool has_other_key; /* encrypted with an unknown key */
+    bool has_old_guard; /* encrypted with a retired root key */
+};
+
+/* Inspect a place without changing it. */
+enum outcome place_look(const struct backend_kind *, const struct backend_args *, struct place *,
+    struct report *);
+/* Needs only one request, also for a remote place. */
+enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
+    struct marker *, struct report *);
+/* RETRY if another handle has locked the directory of a backup. The lock ends with the handle. */
+enum outcome place_lock(const struct backend_kind *, struct backend *, const struct backend_args *,
+    struct report *);
+/* As key_holder.open, with the keys or with their holder. */
+enum outcome place_try_keys(const struct encrypted_args *, const char *path, struct view header,
+    bool *is_retired, struct report *);
+
+/*
+ * Write the marker with the fields of `wanted`. If `wanted` has no id, the place keeps its id or
+ * gets a new id. If `wanted` is NULL, the place only needs an id. RETRY if another process uses the
+ * directory. After a failure, `place` has no id.
+ *
+ * If the guard is missing or differs from the configuration, all files are inspected. The place
+ * gets the configured guard only if the files match the configuration, or no file shows a shape.
+ */
+enum outcome place_mark(const struct backend_kind *, const struct backend_args *,
+    const struct marker *wanted, struct place *, struct report *);
+
+/* True for a name that systems or knarr put at the top of every place. */
+bool place_is_own_name(const char *name);
+
+/* Check the shape against the configuration. REFUSED explains the problem and the solution. */
+enum outcome place_check_shape(const struct place *, const struct backend_args *, struct report *);
+
+/* place_shape.c: find the shape from all files of a place without a guard. */
+enum outcome place_find_shape(const struct backend_kind *, struct backend *,
+    const struct backend_args *, struct place *, struct report *);
+
+#endif

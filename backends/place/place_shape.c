@@ -1,0 +1,77 @@
+/*
+ * Find out whether the files of a place without a guard are encrypted, as OpenViking does. Empty
+ * files are ignored, and so are OpenViking's locks, queue files and server information.
+ */
+
+#include "backends/place/place.h"
+
+#include "backends/place/walk.h"
+#include "backends/shorthand.h"
+#include "base/crypto/cipher.h"
+#include "base/memory.h"
+
+/* A file that has the magic bytes by chance has no valid header. */
+static enum outcome
+look_at(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
+    const char *path, struct place *place, struct report *report)
+{
+    char header[CIPHER_HEADER];
+    struct reading beginning = { .path = path,
+        .into = header,
+        .length = sizeof header,
+        .shows_damage = true };
+    enum outcome outcome = backend_read(kind, backend, &beginning, report);
+    enum shape found = SHAPE_PLAIN;
+    bool is_retired;
+    struct report untold;
+    uint64_t size;
+
+    if (outcome != DONE)
+        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    if (cipher_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
+            &untold) == DONE) {
+        outcome = place_try_keys(&args->encrypted, path, (struct view){ header, beginning.got },
+            &is_retired, report);
+        if (outcome == RETRY)
+            return RETRY;
+        found = SHAPE_ENCRYPTED;
+        place->has_other_key =
+            (place->shape == SHAPE_UNKNOWN || place->has_other_key) && outcome != DONE;
+    }
+    place->shape = place->shape == SHAPE_UNKNOWN || place->shape == found ? found : SHAPE_MIXED;
+    return DONE;
+}
+
+static bool
+says_something(const struct walk *walk)
+{
+    return !walk->entry.is_directory && walk->entry.size > 0 &&
+        !path_is_under(view_of(walk->path), view_of("/queue")) &&
+        !path_is_under(view_of(walk->path), view_of("/serverinfo")) &&
+        !path_is_under(view_of(walk->path), view_of("/_system"));
+}
+
+enum outcome
+place_find_shape(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct place *place, struct report *report)
+{
+    struct walk *walk = memory_new(sizeof *walk);
+    enum outcome outcome = DONE;
+    enum walk_step step;
+
+    place->shape = SHAPE_UNKNOWN;
+    place->has_other_key = false;
+    walk_init(walk, kind, backend, "/", view_of(""));
+    do {
+        step = walk_next(walk);
+        if (step == WALK_ENTRY && says_something(walk))
+            outcome = look_at(kind, backend, args, walk->path, place, report);
+    } while (outcome == DONE && step == WALK_ENTRY && place->shape != SHAPE_MIXED);
+    if (step == WALK_FAILED) {
+        outcome = walk->outcome;
+        *report = walk->report;
+    }
+    walk_fini(walk);
+    free(walk);
+    return outcome;
+}

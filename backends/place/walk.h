@@ -1,0 +1,66 @@
+#ifndef BACKENDS_PLACE_WALK_H
+#define BACKENDS_PLACE_WALK_H
+
+/*
+ * walk - a resumable traversal of a tree, one entry at a time.
+ *
+ *     walk_init ──▶ walk_next* ──▶ WALK_OVER or WALK_FAILED ──▶ walk_fini
+ *
+ * The order is depth first: a directory before its entries, and names in byte order. The walk skips
+ * internal names, paths longer than PATH_BYTES_MAX, and system entries at the top of a disk, such
+ * as lost+found.
+ *
+ * A walk can begin after a path of an earlier walk, relative to the start, even if the path no
+ * longer exists. The path identifies the unfinished directories and the position in each. A long
+ * answer therefore needs no state between two pages, and concurrent changes do no harm. A directory
+ * that vanishes during the walk counts as empty; only the start must exist. A directory without
+ * permission to list is a failure, or WALK_CLOSED with `tells_closed`.
+ *
+ * A walk needs memory for the names of each directory on its path.
+ */
+
+#include "backends/backend.h"
+
+enum walk_step {
+    WALK_ENTRY,  /* walk->path and walk->entry are the next entry */
+    WALK_CLOSED, /* skipped: walk->path may not be listed; see walk->report */
+    WALK_OVER,
+    WALK_FAILED, /* see walk->outcome and walk->report */
+};
+
+struct walk_level;
+
+struct walk {
+    /* Set by the owner between init and the first next. */
+    uint64_t depth; /* levels below the start; 0: all */
+    bool tells_closed;
+    struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
+
+    /* Valid after WALK_ENTRY, until the next call. */
+    char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
+    struct entry entry;
+
+    enum outcome outcome;
+    struct report report;
+
+    /* Private. */
+    const struct backend_kind *kind;
+    struct backend *backend;
+    size_t start_bytes;
+    struct walk_level *levels;
+    size_t level_count, level_room;
+    bool descends; /* the next step enters the last returned entry */
+};
+
+/* `after` is empty, or walk_relative() of the entry to continue after. false: an invalid path. */
+bool walk_init(struct walk *, const struct backend_kind *, struct backend *, const char *start,
+    struct view after);
+void walk_fini(struct walk *);
+
+enum walk_step walk_next(struct walk *);
+void walk_prune(struct walk *); /* do not enter the directory just returned */
+
+/* The path just returned, without the start: "b/c.txt". */
+struct view walk_relative(const struct walk *);
+
+#endif
