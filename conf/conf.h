@@ -13,6 +13,7 @@
  * nearest valid value.
  */
 
+#include "base/limits.h"
 #include "base/bucket/bucket.h"
 #include "base/crypto/keys.h"
 #include "base/outcome.h"
@@ -79,7 +80,6 @@ struct conf_targets {
 struct conf_settings {
 #define SETTING(type, name, initial, least, most, unit, doc) type name;
 #include "conf/settings.def"
-#include "base/limits.h"
 };
 
 /* encryption.vault: HashiCorp Vault keeps the encrypted root key, and the key to decrypt it. */

@@ -13,8 +13,8 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "backends/place/aside.h"
 #include "backends/backend.h"
+#include "backends/place/aside.h"
 #include "backends/request.h"
 
 enum { PIECE_BYTES = 1 << 20, CANDIDATES_MAX = 4 };

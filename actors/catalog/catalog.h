@@ -209,7 +209,7 @@ void catalog_rows_clear(struct catalog *);
 /* files.h shows the rows at and below these paths only before or after the change. `to` may be NULL. */
 void catalog_change_begin(struct catalog *, const char *path, const char *to);
 void catalog_change_end(struct catalog *);
-/* files.h leaves out the rows up to this position. */
+/* files.h and catalog_tree_remove() leave out the rows up to this position. */
 void catalog_hide_lost(struct catalog *, uint64_t position);
 
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);

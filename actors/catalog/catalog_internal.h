@@ -25,6 +25,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IS_TOMBSTONE "kind = 2"
 #define IS_UNSETTLED "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
 #define MAY_EXIST "(kind <> 2 OR is_doubted)"
+#define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_doubted)"
 #define SHOWN \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_doubted, hash, attributes"
 #define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
@@ -73,11 +74,11 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_doubted, hash, attributes, step(1), 0 FROM file" IN_BATCH " AND " MAY_EXIST)          \
+        " is_doubted, hash, attributes, step(1), 0 FROM file" IN_BATCH " AND " MAY_BE_SHOWN)       \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
-        " position = step(-1)" IN_BATCH " AND " MAY_EXIST)                                         \
+        " position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                                      \
     STATEMENT(BATCH_DOUBT, "UPDATE file SET is_doubted = 1" IN_BATCH)                              \
     STATEMENT(BATCH_DOUBT_MOVED,                                                                   \
         "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0"      \

@@ -301,6 +301,7 @@ run_batch(struct catalog *self, enum statement which, const struct catalog_tree 
     catalog_bind_number(statement, 4, tree->changed_ns);
     catalog_bind_path(statement, 5, tree->to ? tree->to : "");
     catalog_bind_number(statement, 6, strlen(tree->path) + 1); /* 1-based position of the slash */
+    catalog_bind_number(statement, 7, self->sharing.lost_position);
     catalog_run_untold(self, statement);
 }
 

@@ -7,8 +7,8 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "backends/place/marker.h"
 #include "actors/policy/plan.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"

@@ -4,8 +4,8 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "backends/place/place.h"
 #include "actors/policy/plan.h"
+#include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"

@@ -77,7 +77,8 @@ sources_hear(struct sources *self, struct envelope *envelope)
             if (question->backup == 1 + m->hashing.backup)
                 question->due_ms = clock_ms() + LAST_PATIENCE_MS;
         } else if (!question->answer &&
-            question->ticket == (m->tag == LOCATED ? m->located.ticket : m->backup_response.request)) {
+            question->ticket ==
+                (m->tag == LOCATED ? m->located.ticket : m->backup_response.request)) {
             question->answer = envelope_make(m, envelope_body(envelope));
             end_question(question);
         }
@@ -152,7 +153,9 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
         body_clear(&paths);
     host_post(job->all->host, "prover",
         &(struct message){ .tag = READ_BACKUP,
-            .read_backup = { .backup = backup, .for_reader = true, .request = ++job->all->next_ticket,
+            .read_backup = { .backup = backup,
+                .for_reader = true,
+                .request = ++job->all->next_ticket,
                 .content_id = job->file.content_id,
                 .path = view_of(reading->path),
                 .offset = reading->offset,

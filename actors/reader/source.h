@@ -18,8 +18,8 @@
  */
 
 #include "actors/catalog/files.h"
-#include "backends/place/proved.h"
 #include "actors/runtime/actor.h"
+#include "backends/place/proved.h"
 
 /* The reader's view of the files. Set the first four fields, and call sources_renew(). */
 struct sources {

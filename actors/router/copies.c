@@ -16,9 +16,9 @@
 
 #include "actors/router/router_internal.h"
 
-#include "backends/place/proved.h"
 #include "actors/reader/prover/proxy.h"
 #include "backends/backend.h"
+#include "backends/place/proved.h"
 #include "base/clock.h"
 
 #include <inttypes.h>

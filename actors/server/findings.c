@@ -1,8 +1,8 @@
 #include "actors/server/findings.h"
 
+#include "actors/server/keyring.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "actors/server/keyring.h"
 
 #include <string.h>
 

@@ -1,11 +1,11 @@
 #include "actors/server/keyring.h"
 
 #include "actors/reader/prover/proxy.h"
-#include "base/log.h"
-#include "base/memory.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/patience.h"
 #include "actors/server/places/workers.h"
+#include "base/log.h"
+#include "base/memory.h"
 
 #include <stdio.h>
 

@@ -16,9 +16,9 @@
  * settings from two files, and would compare new backups with the wrong primary.
  */
 
+#include "actors/server/server.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "actors/server/server.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -11,11 +11,11 @@
 #include "actors/journal/journal.h"
 #include "actors/reader/prover/prover.h"
 #include "actors/runtime/mailbox.h"
+#include "actors/server/server.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "actors/server/server.h"
 
 #include <inttypes.h>
 

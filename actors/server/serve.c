@@ -4,14 +4,14 @@
 #include "actors/encryption/encryption.h"
 #include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/memory.h"
-#include "base/system/notify.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/server.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/system/notify.h"
 
 #include <czmq.h>
 #include <inttypes.h>

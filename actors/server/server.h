@@ -13,11 +13,11 @@
 
 #include "actors/journal/journal.h"
 #include "actors/router/router.h"
+#include "actors/server/findings.h"
+#include "actors/server/http.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
-#include "actors/server/findings.h"
-#include "actors/server/http.h"
 #include "actors/server/schedule.h"
 
 struct server {

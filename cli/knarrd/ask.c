@@ -1,8 +1,8 @@
 #include "cli/knarrd/ask.h"
 
+#include "actors/server/places/child.h"
 #include "base/memory.h"
 #include "base/system/program.h"
-#include "actors/server/places/child.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -7,16 +7,16 @@
 
 #include "actors/server/keyring.h"
 
+#include "actors/reader/prover/proxy.h"
+#include "actors/server/places/child.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/workers.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
-#include "actors/reader/prover/proxy.h"
 #include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
-#include "actors/server/places/child.h"
-#include "actors/server/places/identity.h"
-#include "actors/server/places/workers.h"
 #include "cli/knarrd/audit.h"
 
 #include <inttypes.h>

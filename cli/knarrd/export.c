@@ -1,13 +1,13 @@
 #include "cli/knarrd/export.h"
 
 #include "actors/journal/journal.h"
+#include "actors/reader/prover/proxy.h"
+#include "actors/server/places/identity.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
-#include "actors/reader/prover/proxy.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
-#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include <inttypes.h>

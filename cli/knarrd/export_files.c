@@ -8,13 +8,13 @@
 #include "cli/knarrd/export.h"
 
 #include "actors/reader/prover/proxy.h"
+#include "actors/server/places/identity.h"
 #include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "cli/knarr/output/text.h"
-#include "actors/server/places/identity.h"
 
 #include <inttypes.h>
 #include <stdio.h>

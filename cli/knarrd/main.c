@@ -17,23 +17,23 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
-#include "base/fault/fault.h"
-#include "base/log.h"
-#include "cli/knarrd/doctor/doctor.h"
-#include "cli/knarrd/export.h"
-#include "cli/knarrd/help.h"
-#include "cli/knarrd/init/init.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
+#include "actors/server/serve.h"
+#include "base/fault/fault.h"
+#include "base/log.h"
+#include "cli/knarrd/audit.h"
+#include "cli/knarrd/doctor/doctor.h"
+#include "cli/knarrd/export.h"
+#include "cli/knarrd/help.h"
+#include "cli/knarrd/init/init.h"
 #include "cli/knarrd/plan.h"
 #include "cli/knarrd/restore/restore.h"
-#include "actors/server/serve.h"
 #include "cli/knarrd/verify.h"
 #include "conf/text/guess.h"
-#include "cli/knarrd/audit.h"
 
 #include <limits.h>
 #include <popt.h>

@@ -1,9 +1,9 @@
 #include "cli/knarrd/plan.h"
 
-#include "backends/place/walk.h"
 #include "actors/policy/plan.h"
-#include "base/memory.h"
 #include "actors/server/places/identity.h"
+#include "backends/place/walk.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <jansson.h>

@@ -4,10 +4,13 @@
 
 #include "cli/knarrd/verify.h"
 
-#include "backends/place/walk.h"
 #include "actors/policy/plan.h"
 #include "actors/reader/prover/proxy.h"
+#include "actors/server/places/child.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/workers.h"
 #include "backends/backend.h"
+#include "backends/place/walk.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
 #include "base/disk.h"
@@ -16,9 +19,6 @@
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/ask.h"
-#include "actors/server/places/child.h"
-#include "actors/server/places/identity.h"
-#include "actors/server/places/workers.h"
 #include "cli/knarrd/restore/foreign.h"
 
 #include <errno.h>

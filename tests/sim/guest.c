@@ -1,7 +1,7 @@
 #include "tests/sim/guest.h"
 
-#include "backends/openviking/metafile.h"
 #include "actors/server/places/identity.h"
+#include "backends/openviking/metafile.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 

@@ -5,9 +5,9 @@
  * clock and random numbers are simulated.
  */
 
+#include "actors/server/serve.h"
 #include "base/disk.h"
 #include "base/log.h"
-#include "actors/server/serve.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/checks/last_copy.h"
 #include "tests/sim/checks/leak.h"

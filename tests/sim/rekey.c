@@ -1,12 +1,12 @@
 #include "tests/sim/rekey.h"
 
 #include "actors/server/keyring.h"
+#include "cli/knarrd/audit.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/command.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/world.h"
-#include "cli/knarrd/audit.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -9,15 +9,17 @@
  *     ---------------------------------------------------  -----------------------------------
  *     no file that the change builds on                    refused; the file is mended
  *     an edit of that file                                 refused, except for a large rename
- *     an unknown file or directory that would be removed   refused
+ *     an unknown file or directory that would be removed   refused, except for a whole write
  *     no directory that the change names                   only the rows change
  *
  * A released file has nothing on the primary but its directory, which holds the map (maps.c).
  */
 
 #include "actors/journal/journal_internal.h"
+#include "backends/place/walk.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,16 +37,25 @@ refuse_unknown(struct step *step, const char *path)
         path);
 }
 
-/* The whole new content of a file may replace any file. */
+static bool
+has_row(struct journal *self, const char *path)
+{
+    struct catalog_row row;
+
+    return catalog_row_get(self->catalog, path, &row) || row.is_doubted;
+}
+
+/* A write of the whole file may replace any file: so a client takes an unknown file over. */
 static enum outcome
 examine_target(struct step *step, const struct op *op)
 {
     const char *path = op->to ? op->to : op->path;
-    const bool expects_nothing = op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
+    const bool expects_nothing = (op->kind == RENAME && !has_row(step->journal, path)) ||
+        op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
     const enum outcome outcome = step_look(step, path);
 
-    if (outcome != DONE)
-        return is_absent(outcome, &step->report) ? step_check_parents(step, path) : outcome;
+    if (is_absent(outcome, &step->report)) return primary_is_atomic(step->journal) ? step_check_parents(step, path) : DONE;
+if (outcome != DONE) return outcome;
     if (expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
         return refuse_unknown(step, path);
     return DONE;
@@ -79,6 +90,36 @@ examine_directory(struct step *step, struct op *op)
     if (op->kind == RENAME)
         op->inode = step->entry.version;
     return DONE;
+}
+
+/* The client has not seen a file without a row, and no backup has that file. */
+static enum outcome
+examine_tree(struct journal *self, struct step *step)
+{
+    enum outcome outcome = examine_directory(step, step->op);
+    struct walk walk;
+
+    if (outcome != DONE || !primary_is_atomic(self))
+        return outcome;
+    walk_init(&walk, step->place.kind, step->place.backend, step->path, view_of(""));
+    walk.tells_closed = true;
+    for (enum walk_step found = walk_next(&walk); outcome == DONE && found <= WALK_CLOSED;
+         found = walk_next(&walk))
+        if (found == WALK_ENTRY && !walk.entry.is_directory && !has_row(self, walk.path))
+            outcome = refuse_unknown(step, walk.path);
+    walk_fini(&walk);
+    return outcome;
+}
+
+/* A crash may have left the file's own content at its path. */
+static enum outcome
+examine_released(struct journal *self, struct step *step, const struct op *op)
+{
+    if (op->kind == CHMOD || !primary_is_atomic(self) || step_look(step, op->path) != DONE ||
+        (!step->entry.is_directory && step->entry.size == op->size &&
+            mtime_is_near(step->entry.mtime_ns, op->mtime_ns)))
+        return DONE;
+    return refuse_unknown(step, op->path);
 }
 
 static enum outcome
@@ -141,15 +182,17 @@ enum outcome
 op_examine(struct journal *self, struct step *step)
 {
     struct op *op = step->op;
-    enum outcome outcome = DONE;
+    enum outcome outcome;
 
     if (op->kind == RELEASE)
         return op->size == SIZE_UNKNOWN ? DONE : examine_release(step, op);
     if (op->kind == REMOVE_TREE)
-        return op->inode != 0 ? examine_empty(step) : examine_directory(step, op);
+        return op->inode != 0 ? examine_empty(step) : examine_tree(self, step);
     if (op->kind != RENAME && op->kind != CHMOD)
         return op->has_base ? examine_base(self, step, op) : examine_target(step, op);
-    if (op->content_id == 0)
+    if (op->content_id != 0)
+        outcome = examine_released(self, step, op);
+    else
         outcome = op->inode != 0 ? examine_directory(step, op) : examine_base(self, step, op);
     return outcome == DONE && op->to ? examine_target(step, op) : outcome;
 }

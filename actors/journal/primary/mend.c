@@ -7,10 +7,10 @@
  */
 
 #include "actors/journal/journal_internal.h"
-#include "backends/place/aside.h"
-#include "backends/place/proof.h"
 #include "actors/reader/reader.h"
 #include "backends/encrypted/encrypted.h"
+#include "backends/place/aside.h"
+#include "backends/place/proof.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -224,10 +224,29 @@ step_prove(struct journal *self, struct step *step)
     return outcome;
 }
 
+/* In a bucket, such a file is the late result of a failed write. */
+enum outcome
+step_keep_unknown(struct journal *self, struct step *step)
+{
+    const struct fingerprint wanted = rows_wanted(self, step->path);
+    struct proof copy = { .path = step->path };
+    enum outcome outcome =
+        primary_is_atomic(self) ? prove_copy(step->place, &copy, &wanted, &step->report) : DONE;
+
+    if (is_wrong_copy(outcome, &step->report))
+        outcome = set_aside(self, step, &copy);
+    else if (is_absent(outcome, &step->report))
+        outcome = step_check_parents(step, step->path);
+    proof_fini(&copy);
+    return outcome;
+}
+
 enum outcome
 step_recall(struct journal *self, struct step *step)
 {
-    return write_again(self, step, false, NULL);
+    const enum outcome outcome = step_keep_unknown(self, step);
+
+    return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
 }
 
 enum outcome

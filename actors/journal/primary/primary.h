@@ -13,9 +13,9 @@
  * A disk applies a client's change at once, without a lock and without a fiber.
  */
 
-#include "backends/place/prefixes.h"
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
+#include "backends/place/prefixes.h"
 #include "base/path_locks.h"
 
 struct journal;
@@ -91,6 +91,8 @@ void on_unstage(void *, struct envelope *);
 /* mend.c: for `run`, with a path */
 /* DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file. */
 enum outcome step_prove(struct journal *, struct step *);
+/* Before a released path is written or cleared: set another program's file there aside. */
+enum outcome step_keep_unknown(struct journal *, struct step *);
 enum outcome step_recall(struct journal *, struct step *); /* of released content */
 /* From a backup. ALREADY_EXISTS: the file is not damaged. */
 enum outcome step_mend(struct journal *, struct step *);

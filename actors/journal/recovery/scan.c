@@ -145,7 +145,7 @@ scan_primary(struct journal *self, struct report *report)
     enum outcome outcome;
     struct walk walk;
 
-    if (scan >= SCAN_RENEWS)
+    if (scan == SCAN_REPLACES)
         catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
     if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
         feeds_compare_all(self->catalog);

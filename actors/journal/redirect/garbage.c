@@ -14,8 +14,8 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "backends/place/place.h"
 #include "actors/policy/plan.h"
+#include "backends/place/place.h"
 #include "base/memory.h"
 
 void
@@ -44,14 +44,23 @@ find_garbage(void *context, uint64_t content_id, struct view keepers)
 }
 
 /* The file may have returned, or may be another file by now. */
+static bool
+is_still_released(struct journal *self, const struct step *step)
+{
+    struct catalog_redirected file;
+
+    return catalog_redirected_get(self->catalog, step->path, &file) && file.is_released &&
+        file.content_id == step->content_id;
+}
+
 static enum outcome
 remove_remainder(struct journal *self, struct step *step)
 {
-    struct catalog_redirected redirected;
+    const enum outcome outcome =
+        is_still_released(self, step) ? step_keep_unknown(self, step) : DONE;
 
-    if (!catalog_redirected_get(self->catalog, step->path, &redirected) ||
-        !redirected.is_released || redirected.content_id != step->content_id)
-        return DONE;
+    if (outcome != DONE || !is_still_released(self, step))
+        return outcome;
     return step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
 }
 

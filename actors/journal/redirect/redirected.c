@@ -19,8 +19,8 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "backends/place/place.h"
 #include "actors/policy/plan.h"
+#include "backends/place/place.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -1,8 +1,8 @@
 #include "actors/reader/prover/browse.h"
 
-#include "backends/place/place.h"
 #include "actors/reader/entry.h"
 #include "actors/reader/reader.h"
+#include "backends/place/place.h"
 #include "backends/request.h"
 #include "base/memory.h"
 #include "base/names/past.h"

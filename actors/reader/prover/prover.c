@@ -3,13 +3,13 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
 #include "actors/encryption/form.h"
+#include "actors/reader/content.h"
+#include "actors/reader/prover/browse.h"
+#include "actors/reader/prover/proxy.h"
+#include "backends/encrypted/encrypted.h"
 #include "backends/place/place.h"
 #include "backends/place/proof.h"
 #include "backends/place/proved.h"
-#include "actors/reader/prover/browse.h"
-#include "actors/reader/prover/proxy.h"
-#include "actors/reader/content.h"
-#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/mtime.h"
 #include "conf/conf.h"
@@ -68,7 +68,10 @@ send_answer(struct source *self, const struct task *task, const struct reading *
         backup_response->offset = reading->offset;
         backup_response->size = reading->entry.size;
         backup_response->mode = reading->entry.mode;
-        backup_response->mtime_ns = reading->entry.mtime_ns; backup_response->least_ns = reading->entry.least_ns; backup_response->most_ns = reading->entry.most_ns; } else {
+        backup_response->mtime_ns = reading->entry.mtime_ns;
+        backup_response->least_ns = reading->entry.least_ns;
+        backup_response->most_ns = reading->entry.most_ns;
+    } else {
         backup_response->cause = report->cause;
         backup_response->reason = view_of(report->text);
     }
@@ -151,8 +154,7 @@ read_job(struct fiber *fiber, void *source, void *arg, struct report *report)
         content_body(&reading, &body);
     else if (fiber_is_cancelled(fiber))
         *report = replaced;
-    send_answer(self, task, &reading, outcome,
-        report, &body);
+    send_answer(self, task, &reading, outcome, report, &body);
     free(self->spare);
     self->spare = reading.into;
     body_clear(&task->other_paths);
@@ -305,8 +307,7 @@ start_read(struct prover *self, uint64_t backup, const struct task *task, struct
     if (source)
         begin_read(source, task, path, envelope_body(envelope));
     else
-        send_answer(
-            &(struct source){ .route = { .host = self->host, .backup = backup } }, task,
+        send_answer(&(struct source){ .route = { .host = self->host, .backup = backup } }, task,
             NULL, RETRY, &replaced, NULL);
 }
 
@@ -317,7 +318,9 @@ on_read_backup(void *self, struct envelope *envelope)
     const struct task task = { .request = m->request,
         .offset = m->offset,
         .length = m->length,
-        .content_id = m->content_id, .is_for_reader = m->for_reader, .shows_damage = m->shows_damage,
+        .content_id = m->content_id,
+        .is_for_reader = m->for_reader,
+        .shows_damage = m->shows_damage,
         .wanted = fingerprint_from(m->wanted) };
 
     start_read(self, m->backup, &task, m->path, envelope);

@@ -1,11 +1,11 @@
 #include "actors/server/places/advice.h"
 
-#include "backends/place/walk.h"
 #include "actors/reader/prover/proxy.h"
-#include "base/clock.h"
-#include "base/memory.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/patience.h"
+#include "backends/place/walk.h"
+#include "base/clock.h"
+#include "base/memory.h"
 
 #include <string.h>
 

@@ -1,13 +1,13 @@
 #include "actors/server/places/bucket_lease.h"
 
 #include "actors/reader/prover/proxy.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "actors/server/places/identity.h"
-#include "actors/server/places/primary.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

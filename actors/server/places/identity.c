@@ -1,13 +1,13 @@
 #include "actors/server/places/identity.h"
 
 #include "actors/journal/journal.h"
-#include "backends/openviking/redirectmap.h"
 #include "actors/reader/prover/proxy.h"
-#include "backends/encrypted/encrypted.h"
-#include "base/log.h"
-#include "base/memory.h"
 #include "actors/server/places/patience.h"
 #include "actors/server/places/primary.h"
+#include "backends/encrypted/encrypted.h"
+#include "backends/openviking/redirectmap.h"
+#include "base/log.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>

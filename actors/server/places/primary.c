@@ -1,13 +1,13 @@
 #include "actors/server/places/primary.h"
 
+#include "actors/server/places/advice.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/patience.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
-#include "actors/server/places/advice.h"
-#include "actors/server/places/identity.h"
-#include "actors/server/places/patience.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -20,8 +20,8 @@
  */
 
 #include "actors/catalog/catalog.h"
-#include "backends/place/judge.h"
 #include "actors/server/places/workspace.h"
+#include "backends/place/judge.h"
 #include "conf/conf.h"
 
 /*

@@ -6,8 +6,8 @@
  * server, the worker connects to the command that needs the place.
  */
 
-#include "actors/worker/hub.h"
 #include "actors/server/places/workspace.h"
+#include "actors/worker/hub.h"
 #include "conf/conf.h"
 
 struct workers {

@@ -11,8 +11,8 @@
  *     journal/   catalog.db   knarr.sock
  */
 
-#include "conf/conf.h"
 #include "base/names/path.h"
+#include "conf/conf.h"
 
 struct workspace {
     char *directory; /* {workspace}/.knarr */

@@ -1,10 +1,10 @@
 #include "cli/knarrd/doctor/doctor.h"
 
+#include "actors/server/keyring.h"
+#include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
-#include "actors/server/keyring.h"
-#include "actors/server/places/child.h"
 
 #include <fcntl.h>
 

@@ -4,16 +4,16 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "actors/policy/plan.h"
+#include "actors/reader/prover/proxy.h"
+#include "actors/server/places/identity.h"
 #include "backends/openviking/metafile.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/place/walk.h"
-#include "actors/policy/plan.h"
-#include "actors/reader/prover/proxy.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "actors/server/places/identity.h"
 
 #include <dirent.h>
 #include <fcntl.h>

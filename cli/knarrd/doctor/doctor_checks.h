@@ -9,8 +9,8 @@
  */
 
 #include "actors/catalog/catalog.h"
-#include "base/outcome.h"
 #include "actors/server/places/identity.h"
+#include "base/outcome.h"
 #include "conf/conf.h"
 
 #include <jansson.h>

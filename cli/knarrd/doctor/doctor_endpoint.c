@@ -5,9 +5,9 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/system/listener.h"
-#include "actors/server/places/child.h"
 
 #include <czmq.h>
 

@@ -5,11 +5,11 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/reader/prover/proxy.h"
-#include "base/memory.h"
-#include "cli/knarrd/ask.h"
 #include "actors/server/places/child.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
+#include "base/memory.h"
+#include "cli/knarrd/ask.h"
 
 #include <inttypes.h>
 #include <stdio.h>

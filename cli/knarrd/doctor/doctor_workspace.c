@@ -5,11 +5,11 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/runtime/curve.h"
+#include "actors/server/server.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
-#include "actors/server/server.h"
 #include "conf/roster.h"
 
 #include <errno.h>

@@ -1,10 +1,10 @@
 #include "cli/knarrd/init/draft.h"
 
+#include "actors/server/places/identity.h"
 #include "backends/place/place.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
-#include "actors/server/places/identity.h"
 #include "conf/conf.h"
 
 #include <errno.h>

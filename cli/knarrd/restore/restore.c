@@ -2,13 +2,13 @@
 
 #include "actors/journal/journal.h"
 #include "actors/reader/prover/proxy.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/identity.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
-#include "actors/server/keyring.h"
-#include "actors/server/places/identity.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -2,9 +2,9 @@
 #define CLI_KNARRD_RESTORE_RESTORE_INTERNAL_H
 
 #include "actors/catalog/catalog.h"
+#include "actors/server/places/workers.h"
 #include "backends/place/judge.h"
 #include "cli/knarr/output/progress.h"
-#include "actors/server/places/workers.h"
 #include "cli/knarrd/restore/copier.h"
 #include "cli/knarrd/restore/restore.h"
 

@@ -23,12 +23,12 @@
 
 #include "actors/journal/journal.h"
 #include "actors/policy/plan.h"
+#include "actors/server/places/identity.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
-#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include <inttypes.h>

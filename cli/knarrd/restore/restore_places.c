@@ -8,11 +8,11 @@
 #include "actors/backup/intake.h"
 #include "actors/journal/journal.h"
 #include "actors/reader/prover/proxy.h"
-#include "base/disk.h"
-#include "base/memory.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/patience.h"
 #include "actors/server/places/primary.h"
+#include "base/disk.h"
+#include "base/memory.h"
 
 #include <stdio.h>
 #include <string.h>

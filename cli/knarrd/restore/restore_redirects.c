@@ -3,22 +3,22 @@
  * the files.
  */
 
+#include "actors/journal/journal.h"
+#include "actors/policy/plan.h"
+#include "actors/server/places/identity.h"
 #include "backends/openviking/metafile.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/place/walk.h"
-#include "actors/policy/plan.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
-#include "actors/server/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"
 #include "cli/knarrd/restore/restore_internal.h"
 #include "conf/policy.h"
-#include "actors/journal/journal.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { PAGE = 1024 };
+enum { PAGE_FILES = 1024 };
 
 static bool
 is_target(const struct restore *self, const struct conf_backend *backup, const char *path,
@@ -70,8 +70,8 @@ make_directories(struct restore *self, const struct metafile_home *primary, stru
 {
     struct making making = { .primary = primary, .report = report };
 
-    while (catalog_redirected_files(self->catalog, false, making.last, PAGE, make_directory,
-               &making) == PAGE)
+    while (catalog_redirected_files(self->catalog, false, making.last, PAGE_FILES, make_directory,
+               &making) == PAGE_FILES)
         ;
     redirectmaps_are_old(self->catalog);
     return making.outcome;

@@ -15,7 +15,6 @@
 #include <string.h>
 #include <unistd.h>
 
-
 static enum outcome
 sync_directory(const char *directory, struct report *report)
 {

@@ -4,15 +4,16 @@
 import json
 import os
 import shutil
+import signal
 import sys
 
 sys.dont_write_bytecode = True
 
 import paths  # noqa: F401
 from buckets_story import cause_of, client
-from catalog_story import LARGE, create, pdf_to
+from catalog_story import LARGE, create, pdf_to, set_aside
 from repair_story import PRIMARY, ROOT, at, edit, put
-from support import content_if_there, content_of, has, main, same, tree, until
+from support import backup, content_if_there, content_of, has, main, same, tree, until
 
 
 def begin(place, files, **more):
@@ -96,11 +97,47 @@ def in_the_way(place):
     before = tree(at(place, PRIMARY))
     for words in (("write", "photos", "--content=x"), ("write", "file/x/y", "--content=x"), ("write", "replaced", "--content=x"),
                   ("write", "file", "--content=x", "--append"), ("mkdir", "file"), ("mv", "a", ROOT + "photos"),
-                  ("mv", "d", ROOT + "photos"), ("mv", "d", ROOT + "file"), ("rm", "replaced")):
+                  ("mv", "d", ROOT + "photos"), ("mv", "d", ROOT + "file"), ("rm", "replaced"),
+                  ("mv", "a", ROOT + "file"), ("rm", "empty", "-r")):
         has(place.refused(words[0], ROOT + words[1], *words[2:]), "in the way")
     same(cause_of(client(place).rmdir, ROOT + "empty"), "directory_not_empty")
     same(read(place, "replaced"), b"c")
     same(tree(at(place, PRIMARY)), before)
+
+
+def at_a_released_path(place):
+    names = ("moved.pdf", "recalled.pdf", "left.pdf")
+    begin(place, dict.fromkeys(names, b"ours"), agfs=pdf_to("b1"))
+    for name in names:
+        until(lambda: not os.path.exists(at(place, PRIMARY, name)), "the content leaves")
+    same(place.stop(), 0)
+    place.start()
+    place.knarr("plan", "--apply", "--wait")  # ends after the start's own look at these paths
+    for name in names:
+        create(at(place, PRIMARY, name), name.encode())
+    has(place.refused("mv", ROOT + "moved.pdf", ROOT + "new.pdf"), "in the way")
+    place.knarr("mv", ROOT + "recalled.pdf", ROOT + "recalled.txt")
+    same(place.stop(), 0)
+    place.start()
+    until(lambda: sorted(set_aside(place, "primary")) == sorted(name.encode() for name in names), "all are set aside")
+    same({read(place, name) for name in ("moved.pdf", "recalled.txt", "left.pdf")}, {b"ours"})
+
+
+def edit_to_excluded_name(place):
+    begin(place, {"a": LARGE}, items=[backup("b1", place.path("b1"), excludes=[
+        {"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
+    edit(at(place, PRIMARY, "a"), LARGE[::-1])
+    has(place.refused("mv", ROOT + "a", ROOT + "a.tmp"), "Another program")
+
+
+def vanished_before_a_kill(place):
+    begin(place, {"a": b"a"}, knarr={"durability": "process"})
+    same(place.stop(), 0)
+    place.start()
+    os.remove(at(place, PRIMARY, "a"))
+    place.stop(signal.SIGKILL)
+    place.start()
+    same(read(place, "a"), b"a")
 
 
 def same_size_and_time(place):
@@ -125,6 +162,9 @@ stories = [
     ("a file that has vanished can be changed, moved and removed", changes_of_vanished),
     ("an edit stays on the disk, and clients get the recorded version", edited),
     ("no change removes an unknown file or directory in its way", in_the_way),
+    ("a file at the path of a redirected file is set aside", at_a_released_path),
+    ("an edited file does not move to a name without backups", edit_to_excluded_name),
+    ("a vanished file is still served after a kill, with durability process", vanished_before_a_kill),
     ("a download notices a new version with the same size and time", same_size_and_time),
 ]
 
