@@ -89,7 +89,7 @@ static void
 journal_settled(void *arg)
 {
     struct journal *self = arg;
-    uint64_t due;
+    uint64_t due, dirty_ms;
 
     primary_work(self);
     group_commit(self);
@@ -103,7 +103,8 @@ journal_settled(void *arg)
     feeds_work(self);
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
-    if (primary_resume(self) || self->rename_asks)
+    dirty_ms = self->dirty_ms; /* a job may ask for a checkpoint */
+    if (primary_resume(self) || self->rename_asks || self->dirty_ms != dirty_ms)
         due = 0;
     if (due != UINT64_MAX)
         host_wake_at(self->host, due);
