@@ -13,9 +13,9 @@
  * nearest valid value.
  */
 
-#include "base/limits.h"
 #include "base/bucket/bucket.h"
 #include "base/crypto/keys.h"
+#include "base/limits.h"
 #include "base/outcome.h"
 #include "conf/places.h"
 #include "conf/s3_api.h"

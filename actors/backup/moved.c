@@ -169,11 +169,8 @@ link_content(struct job *job, struct item *moved, struct report *report)
             return outcome;
     }
     moved->copy = job->old.copy;
-    /* In a bucket, all jobs would take turns at a needless change of this one key. */
-    outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = MOVED_DIRECTORY }, report);
-    if (is_absent(outcome, report))
-        outcome = job_change(job,
-            (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
+    outcome = job_change(job,
+        (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
     if (outcome != DONE)
         return outcome;
     return job_change(job,

@@ -94,6 +94,7 @@ task_commit(struct task *task)
     path_lock_request(self->locks, &task->lock, change->path, change->to);
     while (outcome == DONE && !path_lock_is_granted(&task->lock))
         outcome = job_wait(&task->job, NO_DEADLINE);
+    task->losses = self->losses; /* else one loss would delay each waiting change in turn */
     if (outcome == DONE)
         outcome = change_run(task);
     if (self->losses > task->losses)

@@ -288,7 +288,7 @@ nobody_within_speaks_as_a_client(void)
 {
     struct message ping = { .tag = PING }, foreign = { .tag = COMMIT }, inner = surveyed(0);
 
-    begin(NULL);
+    begin(own_endpoint());
     tell(&ping);
     tell(&foreign);
     tell(&inner);

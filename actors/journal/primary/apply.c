@@ -54,8 +54,10 @@ examine_target(struct step *step, const struct op *op)
         op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
     const enum outcome outcome = step_look(step, path);
 
-    if (is_absent(outcome, &step->report)) return primary_is_atomic(step->journal) ? step_check_parents(step, path) : DONE;
-if (outcome != DONE) return outcome;
+    if (is_absent(outcome, &step->report))
+        return primary_is_atomic(step->journal) ? step_check_parents(step, path) : DONE;
+    if (outcome != DONE)
+        return outcome;
     if (expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
         return refuse_unknown(step, path);
     return DONE;

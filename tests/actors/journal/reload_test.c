@@ -87,14 +87,15 @@ changes_follow_their_backup_to_another_index_and_reach_a_new_backup(void)
     const struct journal_backup next[] = { backup("new", "there"), backup("b1", "here") };
     static const char *const paths[] = { "/sent", "/logged", "/planned" };
     struct backup_work sent;
-    struct gate_call *logged;
+    struct gate_call *logged, *flush;
     struct inbox *to_new;
 
     begin();
     begin_wait(commit(1, paths[0]));
     sent = backup_await_offer(to_backup, paths[0]);
+    flush = journal_begin_reload(next, 2);
     logged = commit(2, paths[1]);
-    to_new = open_backup(journal_reload(next, 2));
+    to_new = open_backup(journal_end_reload(flush));
     backup_answer(sent, DONE, CAUSE_NONE);
     check(ends(1, 1));
     for (uint64_t i = 1; i < 3; i++) {

@@ -181,6 +181,7 @@ a_search_too_hard_is_refused(void)
 
     begin();
     run("printf '%%060d!' 0 | tr 0 a > %s/default/resources/hard");
+    scan_into(&catalog, "local", place);
     check(one_page(args, 1000000, &page) == REFUSED && report.cause == CAUSE_INVALID_ARGUMENT);
     check(strstr(report.text, "takes too long") && !page.bytes);
     end();

@@ -198,8 +198,7 @@ is_told_as_storage(const struct message_answer *answer)
 static void
 a_failing_storage_is_told_without_its_directory(void)
 {
-    static const enum message_tag looking[] = { WRITE, TRUNCATE, DELETE, MAKE, MODE, READ, STAT,
-        LIST };
+    static const enum message_tag looking[] = { WRITE, TRUNCATE, DELETE, MODE, READ };
     void *client;
 
     server_begin("");

@@ -106,14 +106,15 @@ client_hears(void)
 void
 scene_begin(void)
 {
-    struct router_args args = {
+    static struct router_args args; /* outlives the router */
+    struct report report = { CAUSE_NONE, "" };
+
+    args = (struct router_args){
         .connections_max = 8,
         .primary_kind = backend_kind_find("local"),
         .primary = { .name = "primary" },
         .run = 1,
     };
-    struct report report = { CAUSE_NONE, "" };
-
     still_clock_begin();
     strcpy(scene_place, "/tmp/knarr-copies-XXXXXX");
     check(mkdtemp(scene_place));

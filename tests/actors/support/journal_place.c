@@ -156,16 +156,28 @@ journal_start(void)
     await_serving();
 }
 
-uint64_t
-journal_reload(const struct journal_backup *backups, unsigned count)
+struct gate_call *
+journal_begin_reload(const struct journal_backup *backups, unsigned count)
 {
     memcpy(next_backups, backups, count * sizeof *backups);
     configure(&conf->next, backups, count, JOURNAL_CONCURRENCY);
     journal_send((struct message){ .tag = RECONFIGURE });
-    gate_pass(gate_flush());
+    return gate_flush();
+}
+
+uint64_t
+journal_end_reload(struct gate_call *flush)
+{
+    gate_pass(flush);
     check(journal_receive(to_prover)->tag == RECONFIGURE);
     conf_follow(&conf);
     return conf->backups[0].serial;
+}
+
+uint64_t
+journal_reload(const struct journal_backup *backups, unsigned count)
+{
+    return journal_end_reload(journal_begin_reload(backups, count));
 }
 
 void

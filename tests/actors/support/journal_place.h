@@ -25,6 +25,9 @@ void journal_start_with(const struct journal_backup *, unsigned count, unsigned 
 void journal_open(void); /* likewise, but return during recovery */
 /* A reload, until the router is told.  Returns the serial number of the first backup. */
 uint64_t journal_reload(const struct journal_backup *, unsigned count);
+/* The same in two steps, before and after the flush of its checkpoint. */
+struct gate_call *journal_begin_reload(const struct journal_backup *, unsigned count);
+uint64_t journal_end_reload(struct gate_call *flush);
 void journal_reloaded(void); /* the router answers */
 void journal_stop(void);
 void journal_end(void);                /* also removes the directory */

@@ -463,8 +463,9 @@ def their_names(place, service):
 def no_end(place, service):
     with Proxy(service) as proxy:
         in_bucket(place, proxy)
+        place.write(ROOT + "d/a", "x")
         proxy.judge = lambda method, path: "list-type" in path and (lambda ask: EMPTY_PAGE)
-        has(place.refused("ls", ROOT), "has no end")
+        has(place.refused("rm", "-r", ROOT + "d"), "has no end")
 
 
 def other_lengths(place, service):
