@@ -2,6 +2,8 @@
  * stat, list, glob and grep.
  */
 
+#include "client/list.h"
+
 #include "client/confine.h"
 #include "client/pages.h"
 
@@ -80,11 +82,19 @@ enum knarr_outcome
 knarr_list_names(struct knarr *session, const char *uri, const char *after_name, uint64_t limit,
     knarr_found *found, void *context, struct knarr_result *result)
 {
+    return session_list_tree(session, uri, after_name, 1, limit, found, context, result);
+}
+
+enum knarr_outcome
+session_list_tree(struct knarr *session, const char *uri, const char *after_name, uint64_t depth,
+    uint64_t limit, knarr_found *found, void *context, struct knarr_result *result)
+{
     struct pages pages = { session,
         .request = { .tag = LIST,
             .list = { .uri = view_of(uri),
                 .after = view_of(after_name),
                 .limit = limit,
+                .depth = depth,
                 .detailed = true } } };
 
     return find(&pages, &pages.request.list.after,

@@ -236,6 +236,12 @@ add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struc
     if (!read_entry(self, row, &child->entry))
         return true;
     memcpy(child->name, into->after, name.length + 1);
+    if (into->attributes) {
+        child->is_settled = !catalog_column_number(row, DOUBTED) &&
+            (child->entry.is_directory || catalog_column_bytes(row, HASH).length > 0);
+        catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES),
+            &into->attributes[into->count]);
+    }
     return ++into->count < into->limit && !(into->ends_at_directory && child->entry.is_directory);
 }
 

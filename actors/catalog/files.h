@@ -45,9 +45,11 @@ struct children {
     size_t limit;                   /* 1 to CHILDREN_MAX */
     bool ends_at_directory;         /* for a caller that enters each directory */
     char after[NAME_BYTES_MAX + 1]; /* "" for the start; each call moves on */
+    struct attributes *attributes;  /* NULL, or room for the attributes of each child */
     struct child {
         char name[NAME_BYTES_MAX + 1];
         struct entry entry;
+        bool is_settled; /* only with `attributes`; false: ask files_lookup() */
     } at[CHILDREN_MAX];
     size_t count;
     bool has_more; /* also possible without a name */

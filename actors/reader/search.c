@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PAGE_LEAST = 4 << 10, BEHIND = '>' };
+enum { PAGE_LEAST = 4 << 10, BEHIND = '>', BEHIND_DETAILS = '/' /* begins no name */ };
 
 struct search {
     const struct search_args *args;
@@ -53,13 +53,19 @@ pause_match(void *context)
     return !fiber_is_cancelled(self->fiber);
 }
 
+static char
+behind(const struct search *self)
+{
+    return self->args->kind == SEARCH_DETAILS ? BEHIND_DETAILS : BEHIND;
+}
+
 /* The next page begins after the last processed entry. */
 static enum outcome
 end_page_behind(struct search *self)
 {
-    self->page->next = self->args->kind == SEARCH_DETAILS
+    self->page->next = self->args->kind == SEARCH_DETAILS && self->args->depth <= 1
         ? view_dup(view_of(self->last))
-        : memory_print("%c%s", BEHIND, self->last);
+        : memory_print("%c%s", behind(self), self->last);
     return DONE;
 }
 
@@ -227,19 +233,23 @@ deal_with(struct search *self, struct view relative)
 }
 
 static enum outcome
-visit_for_details(struct search *self)
+visit_for_details(struct search *self, const struct child *child, struct attributes *attributes)
 {
     char uri[URI_BYTES_MAX + 1];
-    struct attributes attributes;
     struct message message;
-    struct file file;
-    const enum outcome outcome = files_lookup(self->sources->catalog,
-        source_primary(self->sources, self->fiber), self->path, &file, &attributes, self->report);
+    struct file file = { .entry = child->entry };
+    const enum outcome outcome = child->is_settled
+        ? DONE
+        : files_lookup(self->sources->catalog, source_primary(self->sources, self->fiber),
+              self->path, &file, attributes, self->report);
 
-    if (outcome != DONE || !path_to_uri(view_of(self->path), uri))
+    if (outcome != DONE || !path_to_uri(view_of(self->path), uri)) {
+        self->descends = false;
         return unless_gone(self, outcome);
+    }
     message = entry_message(uri, &file.entry);
-    entry_add_details(&message, self->path, &file.entry, &attributes);
+    entry_add_details(&message, self->path, &file.entry, attributes);
+    message.entry.name = relative_path(self);
     if (!page_add(self, &message))
         return end_page_behind(self);
     deal_with(self, relative_path(self));
@@ -249,8 +259,6 @@ visit_for_details(struct search *self)
 static enum outcome
 visit(struct search *self)
 {
-    if (self->args->kind == SEARCH_DETAILS)
-        return visit_for_details(self);
     if (is_closed(self)) {
         self->descends = false;
         return DONE; /* the page must not end here: the next page would enter the directory */
@@ -274,7 +282,7 @@ visit(struct search *self)
 static bool
 is_listed(const struct search *self, uint64_t level)
 {
-    if (self->args->kind == SEARCH_DETAILS)
+    if (self->args->kind == SEARCH_DETAILS && self->args->depth == 0)
         return level == 0;
     return self->args->depth == 0 || level < self->args->depth;
 }
@@ -297,7 +305,9 @@ visit_children(struct search *self)
         strcpy(self->path + prefix + 1, children->at[i].name);
         self->entry = &children->at[i].entry;
         self->descends = self->entry->is_directory && children->ends_at_directory;
-        outcome = visit(self);
+        outcome = children->attributes
+            ? visit_for_details(self, &children->at[i], &children->attributes[i])
+            : visit(self);
     }
     has_time(self);
     self->level += self->descends;
@@ -366,7 +376,7 @@ parse_position(struct view after, struct position *position)
 static enum outcome
 later_page(struct search *self, struct view after)
 {
-    const bool is_within = after.at[0] != BEHIND;
+    const bool is_within = after.at[0] != behind(self);
     struct position position = { 0 };
     enum outcome outcome = DONE;
     size_t prefix = 1;
@@ -399,7 +409,7 @@ fill_page(struct search *self, struct view after)
         return report_set(self->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
             self->start);
     strcpy(self->path, self->start);
-    if (after.length > 0 && self->args->kind != SEARCH_DETAILS)
+    if (after.length > 0 && (self->args->kind != SEARCH_DETAILS || after.at[0] == BEHIND_DETAILS))
         return later_page(self, after);
     if (after.length > NAME_BYTES_MAX)
         return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -418,6 +428,8 @@ search_run(struct sources *sources, struct fiber *fiber, const struct search_arg
     enum outcome outcome = DONE;
 
     *page = (struct page){ 0 };
+    if (args->kind == SEARCH_DETAILS)
+        search.children.attributes = memory_resize(NULL, CHILDREN_MAX * sizeof(struct attributes));
     if (args->kind == SEARCH_GLOB)
         outcome = glob_open(&search.glob, args->pattern, pause, report);
     if (args->kind == SEARCH_GREP)
@@ -429,6 +441,7 @@ search_run(struct sources *sources, struct fiber *fiber, const struct search_arg
         outcome = DONE;
     glob_close(&search.glob);
     pattern_free(&search.grep);
+    free(search.children.attributes);
     free(search.start);
     return outcome;
 }

@@ -7,7 +7,7 @@
  *     LIST   ENTRYs of a directory or its tree
  *     GLOB   ENTRYs whose path below the start matches a pattern
  *     GREP   MATCHes: lines of the files in the tree, or of a single file
- *     DETAILS  ENTRYs of a directory, with attributes; `after` is a name
+ *     DETAILS  like LIST, with attributes; `after` may be a name, whose tree is skipped
  *
  * A page ends at `limit` messages or PAGE_BYTES_MAX, or earlier when its time is up. A search
  * that finds no result for a long time thus returns an empty page and the position to continue
