@@ -38,7 +38,7 @@ listing_init(struct listing *self, struct call *call, const char *limit_name, co
     pass(self, marker);
     if (*encoding && strcmp(encoding, "url") != 0)
         return refuse(&call->refusal, S3_INVALID_ARGUMENT, "The only encoding-type is 'url'.");
-    return call_number(call, limit_name, KEYS_MAX, &self->most) && root_exists(call, &call->bucket);
+    return call_number(call, limit_name, KEYS_MAX, &self->most);
 }
 
 void

@@ -23,7 +23,7 @@ struct listing {
     struct bytes commons;
 };
 
-/* Reads the parameters, and checks the bucket.  Call listing_fini() in any case. */
+/* Reads the parameters.  Call listing_fini() in any case. */
 bool listing_init(struct listing *, struct call *, const char *limit_name, const char *marker);
 void listing_fini(struct listing *);
 

@@ -473,7 +473,7 @@ list_uploads(struct call *call)
     struct bytes *document = &call->reply.body;
     struct listing page;
     const bool is_done = listing_init(&page, call, "max-uploads", call_query(call, "key-marker")) &&
-        find_begun(call, &all);
+        root_exists(call, &call->bucket) && find_begun(call, &all);
 
     if (is_done) {
         page.repeats_keys = true;

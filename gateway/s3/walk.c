@@ -8,23 +8,28 @@
  *
  * So these entries are held back, sorted by their keys, until a name with a greater key arrives.
  * The walk needs memory for the escaped names and for a page of each level, not for the bucket.
+ *
+ * Without a delimiter, a page from the server also has the trees of its directories.  So a small
+ * directory needs no request.  If the page ends inside a directory, that directory asks for the rest.
  */
 
 #include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/names/utf8.h"
+#include "client/list.h"
 #include "gateway/s3/listing.h"
 
 /* The greatest short name in UTF-8 that comes before "%". */
 #define BEFORE_ESCAPES "$\xf4\x8f\xbf\xbf"
 
-enum { PAGE_MAX = 1000, PAGE_OF_PROBE = 4 };
+enum { PAGE_MAX = 1000, PAGE_SMALL = 32, PAGE_OF_PROBE = 4 };
 
 struct item {
     char *key; /* the whole key; of a directory, with a slash at the end */
     bool is_escaped;
-    bool comes_early;     /* the name comes before the end of the escaped names */
-    struct object object; /* without attributes; `uri` only for a directory */
+    bool comes_early;        /* the name comes before the end of the escaped names */
+    struct object object;    /* without attributes and `uri` */
+    struct directory *below; /* of a directory */
 };
 
 struct items { /* at[first] to at[count - 1] are valid */
@@ -34,22 +39,27 @@ struct items { /* at[first] to at[count - 1] are valid */
 
 struct directory {
     struct directory *parent;
+    struct directory *filling; /* the child whose names are arriving */
     struct listing *listing;
     char *uri, *key;
     struct items page, held;
     char after[NAME_BYTES_MAX + 1]; /* the last listed name */
     uint64_t page_size, listed;     /* `listed`: names in the last page */
+    uint64_t ahead;                 /* files that have arrived below the name `after` */
     bool has_escapes;               /* all escaped names are in `held` */
+    bool wants_trees, gets_trees;   /* `gets_trees`: in the current request */
     bool is_empty, is_at_end;
 };
 
 /* ---- items ------------------------------------------------------------------------------------ */
 
+static void directory_free(struct directory **);
+
 static void
 item_fini(struct item *self)
 {
     free(self->key);
-    object_fini(&self->object);
+    directory_free(&self->below);
 }
 
 static void
@@ -69,6 +79,31 @@ items_fini(struct items *self)
     while (self->first < self->count)
         item_fini(&self->at[self->first++]);
     free(self->at);
+}
+
+static struct directory *
+directory_new(struct listing *listing, char *take_uri, char *take_key)
+{
+    struct directory *self = memory_new(sizeof *self);
+
+    *self = (struct directory){ .listing = listing,
+        .uri = take_uri,
+        .key = take_key,
+        .is_empty = true };
+    return self;
+}
+
+static void
+directory_free(struct directory **self)
+{
+    if (!*self)
+        return;
+    items_fini(&(*self)->page);
+    items_fini(&(*self)->held);
+    free((*self)->uri);
+    free((*self)->key);
+    free(*self);
+    *self = NULL;
 }
 
 static void
@@ -112,23 +147,50 @@ item_init(struct item *item, const struct directory *self, const struct knarr_en
         .comes_early = !is_mapped && (unsigned char) *name.at <= '%',
         .is_escaped = !is_mapped && *name.at == '%' };
     object_from_entry(&item->object, entry);
-    item->object.uri = entry->is_directory ? view_dup(view_of(entry->uri)) : NULL;
+    if (entry->is_directory)
+        item->below =
+            directory_new(self->listing, view_dup(view_of(entry->uri)), view_dup(view_of(key.at)));
     return true;
 }
 
 /* ---- names from the server -------------------------------------------------------------------- */
 
+static void
+end_filling(struct directory *self, bool is_complete)
+{
+    while (self->filling) {
+        struct directory *child = self->filling;
+
+        self->filling = NULL;
+        child->is_at_end = is_complete;
+        self = child;
+    }
+}
+
+/* Any number of early names may be held, so these directories keep no trees. */
 static bool
 on_name(void *context, const struct knarr_entry *entry)
 {
     struct directory *self = context;
+    struct knarr_entry child = *entry;
     struct item item;
 
     self->listed++;
+    for (; self && strchr(child.name, '/'); self = self->filling) {
+        child.name = strchr(child.name, '/') + 1;
+        self->ahead += !child.is_directory;
+    }
+    if (!self)
+        return true;
+    end_filling(self, true);
+    self->ahead = 0;
     self->is_empty = false;
-    strcpy(self->after, entry->name);
-    if (item_init(&item, self, entry))
-        items_insert(&self->page, self->page.count, item);
+    strcpy(self->after, child.name);
+    if (!item_init(&item, self, &child))
+        return true;
+    items_insert(&self->page, self->page.count, item);
+    if (((struct directory *) context)->gets_trees && !item.comes_early)
+        self->filling = item.below;
     return true;
 }
 
@@ -142,12 +204,12 @@ is_answered(struct directory *self, struct knarr_result *result)
 }
 
 static void
-begin_names(struct directory *self, struct view after, uint64_t page_size)
+begin_names(struct directory *self, struct view after)
 {
     items_fini(&self->page);
     self->page = (struct items){ .at = NULL };
     *(char *) mempcpy(self->after, after.at, after.length) = '\0';
-    self->page_size = page_size;
+    self->ahead = 0;
     self->is_at_end = false;
 }
 
@@ -156,14 +218,20 @@ static struct item *
 peek(struct directory *self)
 {
     while (self->page.first == self->page.count && !self->is_at_end) {
+        const uint64_t left = self->listing->most - self->listing->count;
+        const uint64_t enough = (left > self->ahead ? left - self->ahead : 0) + PAGE_SMALL;
         char *after = view_dup(view_of(self->after));
         struct knarr_result result;
 
         self->page.first = self->page.count = self->listed = 0;
-        knarr_list_names(self->listing->call->knarr, self->uri, after, self->page_size, on_name,
-            self, &result);
+        self->gets_trees = self->wants_trees && (!*after || (unsigned char) *after > '%');
+        if (self->gets_trees && self->page_size > enough)
+            self->page_size = enough;
+        session_list_tree(self->listing->call->knarr, self->uri, after,
+            self->gets_trees ? OBJECT_KEY_BYTES_MAX : 1, self->page_size, on_name, self, &result);
         free(after);
         self->is_at_end = !is_answered(self, &result) || self->listed < self->page_size;
+        end_filling(self, self->is_at_end);
         self->page_size = 4 * self->page_size < PAGE_MAX ? 4 * self->page_size : PAGE_MAX;
     }
     return self->page.first < self->page.count ? &self->page.at[self->page.first] : NULL;
@@ -174,7 +242,8 @@ peek(struct directory *self)
 static void
 hold_escapes(struct directory *self)
 {
-    begin_names(self, view_of(BEFORE_ESCAPES), PAGE_OF_PROBE);
+    begin_names(self, view_of(BEFORE_ESCAPES));
+    self->page_size = PAGE_OF_PROBE;
     for (struct item *item = peek(self); item && item->comes_early; item = peek(self)) {
         self->page.first++;
         if (item->is_escaped)
@@ -306,22 +375,35 @@ next_item(struct directory *self, struct item *item)
     }
 }
 
-static struct directory *
-enter(struct listing *listing, struct directory *parent, char *take_uri, char *take_key)
+static uint64_t
+first_page_size(const struct listing *listing, const char *key)
 {
-    struct directory *self = memory_new(sizeof *self);
-    /* The first key below the directory makes the directory a common prefix. */
-    const bool is_probe = *listing->delimiter && view_begins(view_of(take_key), listing->prefix) &&
-        strstr(take_key + strlen(listing->prefix), listing->delimiter);
-    struct view first;
+    const uint64_t wanted = listing->most - listing->count + 1;
 
-    *self = (struct directory){ parent, listing, take_uri, .key = take_key };
-    first = first_name(self);
-    if (first.length > 0 && !listing->call->bucket.is_mapped)
-        hold_escapes(self);
-    hold_earlier(self, first);
-    self->is_empty = first.length == 0;
-    begin_names(self, first, is_probe ? PAGE_OF_PROBE : listing->most - listing->count + 1);
+    /* The prefix selects a part of the names, often a small part. */
+    if (!view_begins(view_of(key), listing->prefix))
+        return wanted < PAGE_SMALL ? wanted : PAGE_SMALL;
+    /* The first key below the directory makes the directory a common prefix. */
+    if (*listing->delimiter && strstr(key + strlen(listing->prefix), listing->delimiter))
+        return PAGE_OF_PROBE;
+    return wanted;
+}
+
+static struct directory *
+enter(struct directory *self, struct directory *parent)
+{
+    const struct view first = first_name(self);
+
+    if (first.length > 0) {
+        if (!self->listing->call->bucket.is_mapped)
+            hold_escapes(self);
+        hold_earlier(self, first);
+        begin_names(self, first);
+        self->is_empty = false;
+    }
+    self->parent = parent;
+    self->wants_trees = !*self->listing->delimiter;
+    self->page_size = first_page_size(self->listing, self->key);
     return self;
 }
 
@@ -338,11 +420,7 @@ leave(struct directory *self, listing_found *found)
         object.exists && listing_takes(self->listing, self->key))
         found(self->listing, self->key, &object);
     object_fini(&object);
-    items_fini(&self->page);
-    items_fini(&self->held);
-    free(self->uri);
-    free(self->key);
-    free(self);
+    directory_free(&self);
     return parent;
 }
 
@@ -359,7 +437,8 @@ enter_prefix(struct listing *self)
         : view_dup(view_of(bucket->uri));
 
     if (uri && uri[strlen(uri) - 1] != '/')
-        return enter(self, NULL, uri, memory_copy(self->prefix, slash ? length + 1 : 0));
+        return enter(directory_new(self, uri, memory_copy(self->prefix, slash ? length + 1 : 0)),
+            NULL);
     free(uri);
     return NULL;
 }
@@ -375,12 +454,15 @@ listing_walk(struct listing *self, listing_found *found)
             directory = leave(directory, found);
         } else if (item.object.is_directory && view_begins(view_of(item.key), self->prefix) &&
             matters(self, item.key)) {
-            directory = enter(self, directory, item.object.uri, item.key);
+            directory = enter(item.below, directory);
+            free(item.key);
         } else {
             if (!item.object.is_directory && listing_takes(self, item.key))
                 found(self, item.key, &item.object);
             item_fini(&item);
         }
     }
-    return !self->call->refusal.error;
+    /* A key proves that the bucket exists. */
+    return !self->call->refusal.error &&
+        (self->count > 0 || root_exists(self->call, &self->call->bucket));
 }

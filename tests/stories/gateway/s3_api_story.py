@@ -161,6 +161,17 @@ def a_bucket_is_a_dictionary(place):
     same(tree(place.path("data/viking/default/buckets/photos")), {})
 
 
+def pages_end_anywhere_in_a_tree(place):
+    """With this much metadata, the server's pages also end at their limit of bytes."""
+    s3 = with_bucket(place, knarr={"durability": "process"})
+    names = ["!", "a", "a-b", "a0", "b", "c", "d"]
+    keys = sorted("%s/%s/%s" % (a, b, c) for a in names for b in names for c in names)
+    for key in keys:
+        s3.do("PUT", "/photos/" + key, headers={"x-amz-meta-a": "v" * 1500})
+    for most in (5, 49, 100, 1000):
+        same(s3.pages("photos", max_keys=most), keys, most)
+
+
 def backups_follow_through_faults(place):
     """Few names, so that files and directories often take each other's place."""
     control, chance, model = place.say("control", ""), random.Random(1), {}
@@ -566,6 +577,7 @@ stories = [
     ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
     ("a link for a part cannot replace the object", a_link_for_a_part_writes_no_object),
     ("copies keep or replace metadata", copies_keep_or_replace_metadata),
+    ("pages end anywhere in a tree", pages_end_anywhere_in_a_tree),
     ("receipts name the copies", receipts_name_the_copies),
     ("a batch of deletions waits only once for an absent backup", a_batch_waits_once),
     ("a long operation is not silent", a_long_operation_is_not_silent),
