@@ -1,0 +1,201 @@
+#include "actors/catalog/catalog_internal.h"
+#include "actors/catalog/files.h"
+#include "tests/actors/support/catalog_place.h"
+#include "tests/check.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { MANY = 1000, RENAMES = 20 };
+
+static void
+put(const char *path, enum change_kind kind)
+{
+    catalog_row_put(catalog, &(struct catalog_row){ .path = path, .seq = 1, .kind = kind });
+}
+
+static void
+put_many(const char *prefix, enum change_kind kind)
+{
+    char path[64];
+
+    for (int i = 0; i < MANY; i++) {
+        snprintf(path, sizeof path, "%s%03d", prefix, i);
+        put(path, kind);
+    }
+}
+
+static bool
+lists(const char *path, size_t limit, const char *expected)
+{
+    struct children children = { .limit = limit, .has_more = true };
+    char names[256] = "";
+
+    while (children.has_more) {
+        if (files_list(catalog, NULL, path, &children, &catalog_report) != DONE ||
+            children.count > limit)
+            return false;
+        for (size_t i = 0; i < children.count; i++)
+            strcat(strcat(names, children.at[i].name), " ");
+    }
+    return strcmp(names, expected) == 0;
+}
+
+static bool
+exists(const char *path)
+{
+    struct report report;
+    struct file file;
+
+    return files_find(catalog, NULL, path, &file, NULL, &report) == DONE;
+}
+
+static void
+pages_of_any_size_have_each_name_once(void)
+{
+    begin_catalog();
+    put("/a", MKDIR);
+    put("/a/x", PUT);
+    put("/a-b", MKDIR);
+    put("/a-b/y", PUT);
+    put("/a.c", PUT);
+    put("/a0", PUT);
+    for (size_t limit = 1; limit <= 5; limit++)
+        check(lists("/", limit, "a a-b a.c a0 ") && lists("/a", limit, "x "));
+    check(lists("/a0", 1, "") && lists("/absent", 1, ""));
+    end_catalog();
+}
+
+static void
+tombstones_are_skipped_in_several_calls(void)
+{
+    struct children children = { .limit = 1 };
+
+    begin_catalog();
+    put_many("/gone", REMOVE);
+    put("/kept", PUT);
+    check(files_list(catalog, NULL, "/", &children, &catalog_report) == DONE);
+    check(children.count == 0 && children.has_more);
+    check(lists("/", 1, "kept ") && !exists("/gone000"));
+    end_catalog();
+}
+
+static void
+lost_rows_are_hidden(void)
+{
+    struct catalog_row row;
+
+    begin_catalog();
+    put("/lost", PUT);
+    put("/new", PUT);
+    check(catalog_row_get(catalog, "/lost", &row));
+    catalog_hide_lost(catalog, row.position);
+    check(lists("/", 2, "new ") && !exists("/lost") && exists("/new"));
+    end_catalog();
+}
+
+static void
+a_listing_has_attributes_and_marks_unsettled_rows(void)
+{
+    struct catalog_row row = { .path = "/a",
+        .kind = PUT,
+        .hash = { 1 },
+        .attributes = view_of("x") };
+    struct attributes attributes[3];
+    struct children children = { .limit = 3, .attributes = attributes };
+
+    begin_catalog();
+    catalog_row_put(catalog, &row);
+    row.path = "/doubted";
+    row.is_doubted = true;
+    catalog_row_put(catalog, &row);
+    put("/unhashed", PUT);
+    check(files_list(catalog, NULL, "/", &children, &catalog_report) == DONE);
+    check(children.count == 3 && view_is(attributes_view(&attributes[0]), "x"));
+    check(children.at[0].is_settled && !children.at[1].is_settled && !children.at[2].is_settled);
+    end_catalog();
+}
+
+static atomic_int watched;
+static atomic_bool has_seen_a_part;
+
+/* A rename copies the first row at its start, and removes the last row at its end. */
+static void *
+watch(void *unused)
+{
+    char first_new[32], last_old[32];
+
+    for (int i = 0; i < RENAMES; i++) {
+        snprintf(first_new, sizeof first_new, "/%d/000", i + 1);
+        snprintf(last_old, sizeof last_old, "/%d/%d", i, MANY - 1);
+        watched = i + 1;
+        while (!exists(first_new))
+            sched_yield();
+        if (exists(last_old))
+            has_seen_a_part = true;
+    }
+    return unused;
+}
+
+static void
+another_thread_sees_a_rename_whole_or_not_at_all(void)
+{
+    char source[16], target[16];
+    pthread_t thread;
+
+    begin_catalog();
+    put_many("/0/", PUT);
+    check(pthread_create(&thread, NULL, watch, NULL) == 0);
+    for (int i = 0; i < RENAMES; i++) {
+        snprintf(source, sizeof source, "/%d", i);
+        snprintf(target, sizeof target, "/%d", i + 1);
+        while (watched <= i)
+            sched_yield();
+        catalog_change_begin(catalog, source, target);
+        catalog_tree_remove(catalog, &(struct catalog_tree){ source, target, (uint64_t) i + 2, 0 });
+        catalog_change_end(catalog);
+    }
+    pthread_join(thread, NULL);
+    check(!has_seen_a_part);
+    end_catalog();
+}
+
+/* The instructions of SQLite for the name after "m". */
+static int
+steps_of_one_name(void)
+{
+    struct children children = { .limit = 1, .after = "m" };
+
+    files_list(catalog, NULL, "/", &children, &catalog_report);
+    return sqlite3_stmt_status(catalog->statements[SHOWN_RANGE], SQLITE_STMTSTATUS_VM_STEP, true);
+}
+
+static void
+the_cost_does_not_depend_on_other_rows(void)
+{
+    int alone;
+
+    begin_catalog();
+    put("/m", MKDIR);
+    put("/m/x", PUT);
+    put("/n", PUT);
+    alone = steps_of_one_name();
+    put_many("/a", PUT);
+    put_many("/m/", PUT);
+    put_many("/z", PUT);
+    check(alone > 0 && steps_of_one_name() == alone);
+    end_catalog();
+}
+
+static const struct test tests[] = {
+    { "pages of any size have each name once", pages_of_any_size_have_each_name_once },
+    { "tombstones are skipped in several calls", tombstones_are_skipped_in_several_calls },
+    { "lost rows are hidden", lost_rows_are_hidden },
+    { "a listing has attributes and marks unsettled rows",
+        a_listing_has_attributes_and_marks_unsettled_rows },
+    { "another thread sees a rename whole or not at all",
+        another_thread_sees_a_rename_whole_or_not_at_all },
+    { "the cost does not depend on other rows", the_cost_does_not_depend_on_other_rows },
+};
+
+TEST_MAIN(tests)
