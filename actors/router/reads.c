@@ -169,7 +169,8 @@ read_here(struct request *r)
 void
 read_primary(struct request *r)
 {
-    if (!r->router->is_slow && !r->proves && !r->shows_damage && r->version == 0)
+    if (!r->router->is_slow && !r->proves && !r->shows_damage &&
+        (r->version == 0 || r->offset == 0))
         request_run(r, read_here);
     else
         read_by_reader(r);

@@ -113,6 +113,7 @@ silence_of_an_operators_own_copy_is_not_that_there_is_none(void)
     scene_begin();
     snprintf(path, sizeof path, "%s/viking/default/resources/a", scene_place);
     check(remove(path) == 0);
+    scene_scan();
     read_from_all();
     has_none(FIRST);
     has_none(LAST);

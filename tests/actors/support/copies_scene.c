@@ -104,6 +104,12 @@ client_hears(void)
 }
 
 void
+scene_scan(void)
+{
+    scan_into(&catalog, "local", conf->primary.place);
+}
+
+void
 scene_begin(void)
 {
     static struct router_args args; /* outlives the router */
@@ -120,7 +126,7 @@ scene_begin(void)
     check(mkdtemp(scene_place));
     configure();
     put_on_primary();
-    scan_into(&catalog, "local", conf->primary.place);
+    scene_scan();
     args.catalog = catalog;
     args.conf = conf;
     args.endpoint = conf->endpoint;

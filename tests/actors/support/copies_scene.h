@@ -28,6 +28,7 @@ extern struct envelope *scene_heard, *scene_answer; /* last received by the test
 
 void scene_begin(void);
 void scene_end(void);
+void scene_scan(void); /* the rows follow the primary's files */
 struct envelope *scene_next(struct inbox *);
 void scene_send(struct message, struct view body); /* to the router */
 
