@@ -45,7 +45,7 @@ backup_mailbox(const struct conf_backend *backup, char name[MAILBOX_NAME_BYTES])
     return backup_has_worker(backup) ? "hub" : name;
 }
 
-/* All these messages begin with the same field. */
+/* Each message to the server begins with the field `backup`. */
 void
 backup_post(struct backup *self, const char *to, struct message message, struct body *take)
 {

@@ -8,7 +8,7 @@
  *
  * Content is encrypted once: the journal, the primary and every encrypted backup get the same
  * bytes. Other messages pass unchanged, and so does every message for a plain primary. The
- * primary's store encrypts a large file while staging the file (backends/encrypted/encrypted.h).
+ * journal's handle encrypts a large file while staging the file (backends/encrypted/encrypted.h).
  */
 
 #include "actors/runtime/actor.h"

@@ -2,7 +2,7 @@
  * The journal - log changes in batches, and apply them when they are durable.
  *
  * Handlers append records. journal_settled() makes the new records durable together and applies
- * the changes to the primary. Then each backup gets the rows that it can take.
+ * the changes to the primary. Then each backup gets its next rows.
  */
 
 #include "actors/journal/journal_internal.h"

@@ -110,7 +110,7 @@ struct migration {
     uint64_t position; /* the end of the catalog before that work, and then after it */
     uint64_t closed;   /* files that this pass may not look at */
     char *closed_last; /* the last such file, or NULL */
-    uint64_t edited;   /* files that this pass has left, because another program has edited them */
+    uint64_t edited;   /* skipped files, edited by another program */
 };
 
 /* The last write of the primary's highest change. */

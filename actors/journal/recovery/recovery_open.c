@@ -194,6 +194,16 @@ has_rebooted(struct catalog *catalog)
     return boot == 0 || boot != last;
 }
 
+/* A primary in memory begins empty. Without a lasting backup, no row has a file any more. */
+static bool
+has_lost_all(const struct journal *self)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (!self->backups[b].is_fresh)
+            return false;
+    return !(self->primary.kind->traits & KEEPS_OVER_RESTART);
+}
+
 /* With durability "process", a power cut may leave changes on the primary that the log has lost. */
 static enum outcome
 open_rows(struct journal *self, struct report *report)
@@ -205,6 +215,8 @@ open_rows(struct journal *self, struct report *report)
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
+    if (outcome == DONE && has_lost_all(self))
+        return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
     if (outcome != DONE || !has_crashed || !self->primary.args.skips_syncs)
         return outcome;
     return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);

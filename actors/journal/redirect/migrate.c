@@ -19,8 +19,8 @@
  * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
  * A file that the server may not look at does not block the migration. The answer to the client reports
- * the file, and the next start tries again. A file that another program has edited stays as
- * it is, with all its copies, and the answer says so.
+ * the file, and the next start tries again. A file edited by another program stays
+ * unchanged in every place, and the answer counts such files.
  */
 
 #include "actors/journal/redirect/offload_internal.h"

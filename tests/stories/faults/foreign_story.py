@@ -140,6 +140,15 @@ def vanished_before_a_kill(place):
     same(read(place, "a"), b"a")
 
 
+def in_memory(place):
+    for items, left in ([], b""), ([backup("b1", place.path("b1"))], b"a"):
+        begin(place, {"a": b"a"}, items=items, agfs={"backend": "memory"})
+        same(place.stop(), 0)
+        place.start()
+        same((place.knarr("ls", ROOT).strip().encode(), read(place, "a")), (left, left))
+        same(place.stop(), 0)
+
+
 def same_size_and_time(place):
     def upload(byte):
         create(place.path("source/a"), byte * (16 << 20))
@@ -165,6 +174,7 @@ stories = [
     ("a file at the path of a redirected file is set aside", at_a_released_path),
     ("an edited file does not move to a name without backups", edit_to_excluded_name),
     ("a vanished file is still served after a kill, with durability process", vanished_before_a_kill),
+    ("after a restart, a primary in memory shows only the files of its backups", in_memory),
     ("a download notices a new version with the same size and time", same_size_and_time),
 ]
 
