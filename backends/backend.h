@@ -65,7 +65,7 @@ struct change {
     struct view attributes; /* PUT; LINK, if not empty: the source may get them, too */
     bool sets_attributes;   /* CHMOD of a file: also replace the attributes and the time */
     bool clear;             /* MKDIR: first remove anything at path */
-    bool is_durable;        /* PUT, LINK: the new file needs no flush */
+    bool is_durable;        /* PUT, LINK: the new file needs no flush; a PUT tears no old file */
     /*
      * PUT, LINK, if the kind EXTENDS: the content is only the tail of a file of this size; else 0.
      * NOT_FOUND if the file lacks the head. A crash or DAMAGED may leave a part of the tail.

@@ -72,7 +72,9 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
     if (catalog_number(self, KEY_ID) == key_id)
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });
+    catalog_lock(self);
     erase_log(self);
+    catalog_unlock(self);
     outcome = catalog_set_number(self, KEY_ID, key_id, report);
     return outcome == DONE ? catalog_commit(self, report) : outcome;
 }

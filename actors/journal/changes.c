@@ -190,7 +190,7 @@ journal_keep_stage(struct journal *self, uint64_t seq, const char *path)
 
     left->seq = seq;
     memcpy(left->path, path, length);
-    LL_APPEND(self->stages, left);
+    DL_APPEND(self->stages, left);
 }
 
 static bool
@@ -220,7 +220,7 @@ log_change(struct journal *self, struct op *op)
 static void
 admit(struct journal *self, struct op *op)
 {
-    if (self->renaming) {
+    if (self->renaming || checkpoint_is_overdue(self)) {
         DL_APPEND(self->deferred, op);
     } else if (renames_directory(op)) {
         self->renaming = op;
@@ -340,25 +340,33 @@ on_commit(void *arg, struct envelope *envelope)
             .op = op });
 }
 
+void
+changes_resume(struct journal *self)
+{
+    struct op *waiting = self->deferred, *op, *next;
+
+    self->deferred = NULL;
+    DL_FOREACH_SAFE(waiting, op, next)
+    {
+        DL_DELETE(waiting, op);
+        admit(self, op);
+    }
+}
+
 /* All changes before the directory rename are durable. The rename can be logged now. */
 static void
 rename_flushed(struct journal *self, struct step *flush)
 {
-    struct op *op = self->renaming, *waiting = self->deferred, *next;
+    struct op *op = self->renaming;
 
     self->renaming = NULL;
-    self->deferred = NULL;
     if (flush->outcome == DONE) {
         log_change(self, op);
     } else {
         send_refused(self, op, RETRY, &flush->report);
         op_free(&op);
     }
-    DL_FOREACH_SAFE(waiting, op, next)
-    {
-        DL_DELETE(waiting, op);
-        admit(self, op);
-    }
+    changes_resume(self);
 }
 
 /* The flush must follow the steps of all earlier changes. */

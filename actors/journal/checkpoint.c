@@ -24,8 +24,20 @@
 #include "base/log.h"
 
 #include <inttypes.h>
+#include <utlist.h>
 
-enum { CHECKPOINT_CHANGES = 32768 }; /* recovery redoes at most this many changes */
+enum {
+    CHECKPOINT_CHANGES = 32768, /* begin a checkpoint */
+    OVERDUE_SEGMENTS = 8,       /* of records during one checkpoint */
+};
+
+/* A flush also waits for other programs' data, and a recovery keeps all later records in memory. */
+bool
+checkpoint_is_overdue(const struct journal *self)
+{
+    return self->is_checkpointing &&
+        wal_segment(self->wal) >= self->pending_segment + OVERDUE_SEGMENTS;
+}
 
 static bool
 is_due(const struct journal *self)
@@ -76,7 +88,7 @@ drop_stages(struct journal *self)
     while (self->stages && self->stages->seq <= self->checkpoint_seq) {
         struct stage_left *left = self->stages;
 
-        self->stages = left->next;
+        DL_DELETE(self->stages, left);
         primary_remove(self, left->path);
         free(left);
     }
@@ -128,6 +140,7 @@ on_flushed(struct journal *self, struct step *flush)
     limits_committed(self);
     reload_committed(self);
     redirected_catch_up(self);
+    changes_resume(self);
     if (self->redo)
         recovery_checkpointed(self);
 }

@@ -68,7 +68,7 @@ struct op {
 
 /* A stage file to remove after a checkpoint. */
 struct stage_left {
-    struct stage_left *next;
+    struct stage_left *prev, *next;
     uint64_t seq;
     char path[];
 };
@@ -167,7 +167,7 @@ struct journal {
     struct op *ops;      /* logged, not yet answered by the primary */
     struct op *group;    /* appended, not yet durable */
     struct op *aborted;  /* the ABORT is appended, not yet durable */
-    struct op *deferred; /* waiting for a directory rename */
+    struct op *deferred; /* waiting for a directory rename, or for a checkpoint */
     struct op *renaming; /* waits until all earlier changes are durable */
     bool rename_asks;    /* request that flush after the group is applied */
     struct wait *waits;
@@ -241,6 +241,7 @@ void send_refused(struct journal *, const struct op *, enum outcome, const struc
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *);
 void change_apply(struct journal *, struct op *); /* after its record is durable */
 void ask_rename(struct journal *);
+void changes_resume(struct journal *); /* deferred changes may get their records now */
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
 size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
@@ -280,6 +281,7 @@ enum outcome rollback_commit(struct journal *, struct report *); /* after that f
 void on_finish(void *, struct envelope *);
 void checkpoint_consider(struct journal *);
 void checkpoint_begin(struct journal *);
+bool checkpoint_is_overdue(const struct journal *); /* new changes must wait for its end */
 
 /* recovery_open.c */
 enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);

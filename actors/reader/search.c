@@ -390,7 +390,7 @@ later_page(struct search *self, struct view after)
     deal_with(self, after);
     if (is_within && after.length == 0)
         return scan_file(self, self->start, &position);
-    if (is_within)
+    if (is_within && !is_closed(self))
         outcome = unless_gone(self, scan_file(self, self->path, &position));
     return outcome == DONE ? walk_on(self) : outcome;
 }

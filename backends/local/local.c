@@ -2,7 +2,7 @@
  * local - files in a directory of this machine.
  *
  * A file is written as a temporary file beside the target, and gets its name at the end. So the
- * file appears complete or not at all. Changes are not synced individually: flush() is one
+ * file appears complete or not at all. Only a durable change has its own sync. flush() is one
  * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
  * another file system mounted below the root is refused with an explanation.
  */

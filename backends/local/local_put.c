@@ -46,6 +46,19 @@ set_time(const struct upload *upload, const struct change *change)
     return local_set_time(upload->draft->temporary.fd, mtime_timespec(mtime_ns));
 }
 
+/* No log has the content of a durable PUT, so a power cut must leave the old or the new file. */
+static int
+sync_replacement(const struct backend *self, const struct temporary *temporary,
+    const struct change *change)
+{
+    struct stat old;
+
+    if (!change->is_durable || self->skips_syncs ||
+        (disk->statat(temporary->parent->fd, name_of(change->path), &old) != 0 && errno == ENOENT))
+        return 0;
+    return disk->sync(temporary->fd);
+}
+
 static enum outcome
 complete(struct backend *self, const struct upload *upload, struct report *report)
 {
@@ -62,6 +75,7 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     if ((has_attributes && attributes_write(self, temporary->fd, change->attributes) != 0) ||
         set_time(upload, change) != 0 ||
         sums_store(&upload->draft->summing.sums, temporary->fd) != 0 ||
+        sync_replacement(self, temporary, change) != 0 ||
         (!temporary->is_unnamed &&
             temporary_settle(self, temporary->fd, temporary->parent->fd, name_of(change->path),
                 has_attributes) != 0))
@@ -115,7 +129,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
         summing_init(&draft->summing);
     /* A tail is opened by its name, and a copy must be able to read the attributes. */
     draft->temporary.is_unnamed = self->has_unnamed && change->size <= UNNAMED_MAX &&
-        change->whole == 0 && (change->mode & S_IRUSR);
+        !change->is_durable && change->whole == 0 && (change->mode & S_IRUSR);
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
     if (outcome == DONE && preallocate(draft->temporary.fd, change->size) != 0)
@@ -124,7 +138,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
 }
 
 /*
- * A flush waits for all unwritten data and blocks the place meanwhile. So a large file goes to the
+ * A flush waits for all unwritten data. So a large file goes to the
  * disk as the bytes arrive, and the flush has little left to do. A backup then frees the cache for
  * the next bytes. The primary keeps the cache, because the backups read the file next.
  */

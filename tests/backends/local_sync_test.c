@@ -1,4 +1,5 @@
 /* Flushes and durable changes in jobs. */
+#include "backends/shorthand.h"
 #include "base/fault/fault.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"
@@ -101,7 +102,22 @@ no_sync_is_believed_after_a_failed_sync(void)
     end();
 }
 
+static void
+a_durable_put_replaces_a_file_only_after_its_sync(void)
+{
+    struct report report;
+    struct entry entry;
+
+    begin("call=sync when=1 do=EIO");
+    check(put(&scene, "/d/f", "old") == DONE && run(&stage) == 0);
+    check(backend_look(scene.kind, scene.backend, "/d/f", &entry, &report) == DONE &&
+        entry.size == 3);
+    end();
+}
+
 static const struct test tests[] = {
+    { "a durable PUT replaces a file only after its sync",
+        a_durable_put_replaces_a_file_only_after_its_sync },
     { "a change during a flush needs the next flush",
         a_change_during_a_flush_needs_the_next_flush },
     { "a second flush fails with the first", a_second_flush_fails_with_the_first },

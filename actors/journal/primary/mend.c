@@ -123,6 +123,8 @@ write_fetched(struct fetch *self)
                                         .size = size,
                                         .mode = self->mode,
                                         .mtime_ns = copy_mtime_ns(mtime_ns),
+                                        .is_durable = step->content_id ==
+                                            0, /* the old file may be the only copy */
                                         .hash = is_recorded ? self->wanted.hash : NULL,
                                         .attributes = attributes_view(&self->attributes) } };
     upload_start(&self->upload, step->place);

@@ -124,7 +124,28 @@ what_the_primary_refused_is_told_when_that_is_durable(void)
     journal_end();
 }
 
+static void
+a_slow_checkpoint_limits_the_log(void)
+{
+    struct gate_call *flush, *change;
+    uint64_t request = 1;
+
+    journal_begin();
+    journal_send((struct message){ .tag = ARRANGE, .arrange.begin = true });
+    flush = gate_flush();
+    do {
+        commit(request, PUT, "/f");
+        change = gate_next(TRIES_MS);
+        gate_pass(change ? change : flush);
+        if (!change)
+            gate_pass(hear_apply());
+        check(hear_answer(request) == CAUSE_NONE && ++request < 2 * PUTS_MAX);
+    } while (change);
+    journal_end();
+}
+
 static const struct test tests[] = {
+    { "a slow checkpoint limits the log", a_slow_checkpoint_limits_the_log },
     { "writes go on when there is space again", writes_go_on_when_there_is_space_again },
     { "what the primary refused is told when that is durable",
         what_the_primary_refused_is_told_when_that_is_durable },

@@ -81,9 +81,8 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
     gate_pass(gate_change());
     flush = gate_flush(); /* the second rename waits */
     journal_send((struct message){ .tag = FINISH });
-    journal_send((struct message){ .tag = SURVEY });
-    while (journal_receive(to_router)->tag != SURVEYED)
-        ;
+    journal_send((struct message){ .tag = LOCATE, .locate.path = view_of("/c") });
+    journal_receive(to_reader); /* comes at the end of a turn */
     gate_pass(flush);
     gate_flush(); /* of the checkpoint, which has begun before the record of the rename */
     journal_end();
