@@ -395,6 +395,19 @@ later_page(struct search *self, struct view after)
     return outcome == DONE ? walk_on(self) : outcome;
 }
 
+static bool
+is_below_file(struct search *self)
+{
+    struct report untold;
+    struct file parent;
+
+    do
+        self->path[path_parent(view_of(self->path)).length] = '\0';
+    while (files_find(self->sources->catalog, self->fiber, self->path, &parent, NULL, &untold) ==
+        REFUSED);
+    return parent.entry.version != 0 && !parent.entry.is_directory;
+}
+
 /* A GREP may start at a file. */
 static enum outcome
 fill_page(struct search *self, struct view after)
@@ -403,12 +416,12 @@ fill_page(struct search *self, struct view after)
     const enum outcome outcome =
         files_find(self->sources->catalog, self->fiber, self->start, &start, NULL, self->report);
 
-    if (outcome != DONE)
+    strcpy(self->path, self->start);
+    if (outcome == RETRY || (outcome == REFUSED && (self->grep || !is_below_file(self))))
         return outcome;
     if (!start.entry.is_directory && !self->grep)
         return report_set(self->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
             self->start);
-    strcpy(self->path, self->start);
     if (after.length > 0 && (self->args->kind != SEARCH_DETAILS || after.at[0] == BEHIND_DETAILS))
         return later_page(self, after);
     if (after.length > NAME_BYTES_MAX)

@@ -305,7 +305,7 @@ is_empty(struct request *r)
                 "Directory is not empty: %.400s", r->uri),
             &report);
     else if (report.cause == CAUSE_NOT_FOUND)
-        request_answer(r, DONE, &report);
+        request_answer(r, parents_fit(r, r->path, &report), &report);
     else
         request_failed(r, outcome, &report);
     return false;
