@@ -145,6 +145,28 @@ takes_tree(const struct op *op)
     return op->kind == RENAME ? op->inode != 0 : op->kind == REMOVE_TREE && op->inode == 0;
 }
 
+/* The file is unchanged. But a crash may have undone the work of settle.c, which needs the file. */
+static void
+complete_released(struct journal *self, const struct op *op)
+{
+    struct attributes attributes;
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, op->path, &row) && !row.is_doubted &&
+        content_hash_view(row.hash).length > 0)
+        return;
+    op_decrypt_attributes(self, op, &attributes);
+    row = (struct catalog_row){ .path = op->path,
+        .seq = row.is_doubted ? op->seq : row.seq,
+        .kind = PUT,
+        .size = op->size,
+        .mtime_ns = op->mtime_ns,
+        .mode = op->mode,
+        .attributes = attributes_view(&attributes) };
+    memcpy(row.hash, op->hash, sizeof row.hash);
+    rows_renew(self, row);
+}
+
 void
 rows_note(struct journal *self, const struct op *op)
 {
@@ -152,8 +174,10 @@ rows_note(struct journal *self, const struct op *op)
     struct attributes attributes;
     struct catalog_row row;
 
-    if (op->kind == RELEASE)
-        return; /* the file is unchanged */
+    if (op->kind == RELEASE) {
+        complete_released(self, op);
+        return;
+    }
     if (!removes) {
         op_decrypt_attributes(self, op, &attributes);
         row = changed_row(self, op, attributes_view(&attributes));

@@ -13,6 +13,8 @@
 #include "base/memory.h"
 #include "transport/commit.h"
 
+#include <string.h>
+
 /* Every read of a damaged file reports the damage again. */
 static bool
 is_being_mended(const struct router *self, struct view path)
@@ -95,6 +97,8 @@ granted_offload(struct request *r)
     else /* a failed change has taken the file away */
         r->old = (struct entry){ .size = SIZE_UNKNOWN };
     r->mode = r->old.mode;
+    r->has_hash = true;
+    memcpy(r->hash, r->file.recorded.hash, sizeof r->hash);
     change_commit(r, RELEASE, 0);
 }
 
