@@ -505,6 +505,13 @@ replay_all(struct manifest *self, struct blocking place, struct segment *segment
         if (segment->is_valid)
             replay(self, segment);
         self->head.number = numbers[i];
+        /* The listing of a bucket may lag behind its objects, above all after a crash of the service. */
+        while (outcome == DONE && i + 1 < count && self->head.number + 1 < numbers[i + 1]) {
+            outcome = read_segment(place, self->head.number + 1, segment, report);
+            if (!continues(self, segment))
+                break;
+            replay(self, segment);
+        }
         if (i % TURN_FILES == 0)
             fiber_pause(place.fiber);
     }

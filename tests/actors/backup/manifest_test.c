@@ -156,6 +156,33 @@ a_lost_index_is_built_again(void)
     end();
 }
 
+static enum outcome
+list_without_second(struct backend *backend, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *why)
+{
+    const enum outcome outcome =
+        backend_kind_find("local")->list(backend, fiber, listing, names, why);
+
+    check(names->count == 3);
+    free(names->at[1].name);
+    names->at[1] = names->at[--names->count];
+    return outcome;
+}
+
+static void
+a_segment_that_the_listing_lacks_is_no_gap(void)
+{
+    struct backend_kind lagging = *backend_kind_find("local");
+
+    begin();
+    write_segments(1, 3);
+    lagging.list = list_without_second;
+    place.kind = &lagging;
+    reopen_after("rm index/*");
+    check(ends_at(3));
+    end();
+}
+
 static void
 a_torn_last_segment_is_written_again(void)
 {
@@ -306,6 +333,7 @@ an_illegal_path_is_dropped_despite_a_right_checksum(void)
 }
 
 static const struct test tests[] = {
+    { "a segment that the listing lacks is no gap", a_segment_that_the_listing_lacks_is_no_gap },
     { "a start with an index reads only the later segments",
         a_start_with_an_index_reads_only_the_later_segments },
     { "a lost index is built again", a_lost_index_is_built_again },
