@@ -6,7 +6,7 @@
  *
  *     receives  COMMIT AWAIT RETRY_PATHS      from the router
  *               SURVEY ROUTE RECALL           from the router
- *               STAGE DATA UNSTAGE      from the router
+ *               STAGE DATA UNSTAGE            from the router
  *               FOLLOW PROGRESS RESEND        from the backups
  *               LOCATE INSPECTED, content     from the reader
  *               RETURNED                      from the hub

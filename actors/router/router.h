@@ -10,14 +10,14 @@
  *               STAGED STAGE_ROOM                       from the journal
  *               READ_RESPONSE                           from the reader
  *               BACKUP_RESPONSE                         from the prover
- *               SURVEYED                              from the supervisor
+ *               SURVEYED                                from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
  *               COMMIT AWAIT RECONFIGURED               to the policy, for the journal
  *               RECALL RETRY_PATHS SURVEY ROUTE         to the journal
- *               STAGE DATA                        to the journal
+ *               STAGE DATA                              to the journal
  *               READ_REQUEST                            to the reader
  *               READ_BACKUP                             to the prover
- *               RELOAD ACCEPT                    to the supervisor
+ *               RELOAD ACCEPT                           to the supervisor
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                             large: STAGE before or after the lock

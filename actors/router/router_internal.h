@@ -17,7 +17,7 @@
  *     lookups.c        searches and queries of clients
  *     reads.c          the content of files, from the primary or from a backup
  *     copies.c         selects the next backup for a read
- *     recalls.c          redirected files: content that leaves the primary, or comes back
+ *     recalls.c        redirected files: content that leaves the primary, or comes back
  *     reload.c         a reload of the configuration
  */
 

@@ -2,7 +2,7 @@
  * uploads - bodies that arrive in many pieces, or build on an existing file.
  *
  *     client ──WRITE DATA──▶ router ──STAGE DATA──▶ the journal
- *            ◀──────GO──────        ◀──────STAGE_ROOM────
+ *            ◀──────GO──────        ◀──STAGE_ROOM──
  *
  * The router forwards each piece at once, unless the upload builds on a file. Then the router keeps
  * the pieces until the path is locked and the journal has copied the bytes before them. The client

@@ -4,7 +4,7 @@
  * The scan runs at the end of a recovery, before the first client, and reads no content. settle.c
  * adds the hashes later. A row without a file always stays: the file is missing, not removed.
  *
- *     after                                        a file with another size or time than its row
+ *     after                                         a file with another size or time than its row
  *     ------------------------------------------    ---------------------------------------------
  *     a takeover (takeover.c)                       keeps the row
  *     a restore; a crash with durability "process"  gets a new row
