@@ -203,8 +203,11 @@ struct catalog_tree {
 void catalog_tree_remove(struct catalog *, const struct catalog_tree *);
 /* Doubt the rows. With `to`, also doubt the paths that the rename would have made. */
 void catalog_tree_doubt(struct catalog *, const struct catalog_tree *);
-/* Released files keep their rows, without seq and hash: no scan could find their attributes. */
-void catalog_rows_clear(struct catalog *);
+/*
+ * Released files keep their rows: no scan could find their attributes. These rows lose seq and hash,
+ * unless they are pending: after the cursor, or failed.
+ */
+void catalog_rows_clear(struct catalog *, uint64_t cursor);
 
 /* files.h shows the rows at and below these paths only before or after the change. `to` may be NULL. */
 void catalog_change_begin(struct catalog *, const char *path, const char *to);

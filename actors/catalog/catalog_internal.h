@@ -61,7 +61,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT * FROM file INDEXED BY file_unsettled"                                             \
         " WHERE path > ?1 AND " IS_UNSETTLED " ORDER BY path")                                     \
     STATEMENT(FILE_CLEAR, "DELETE FROM file WHERE NOT " IS_RELEASED)                               \
-    STATEMENT(FILE_UNHASH, "UPDATE file SET seq = 0, hash = NULL")                                 \
+    STATEMENT(FILE_UNHASH,                                                                         \
+        "UPDATE file SET seq = 0, hash = NULL"                                                     \
+        " WHERE position <= ?1 AND path NOT IN (SELECT path FROM failed)")                         \
     STATEMENT(FILE_CERTAIN,                                                                        \
         "SELECT 1 FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE                   \
         " AND (NOT is_doubted OR " IS_RELEASED ")")                                                \

@@ -345,10 +345,14 @@ catalog_tree_doubt(struct catalog *self, const struct catalog_tree *tree)
 }
 
 void
-catalog_rows_clear(struct catalog *self)
+catalog_rows_clear(struct catalog *self, uint64_t cursor)
 {
+    sqlite3_stmt *statement;
+
     catalog_run_untold(self, catalog_begin(self, FILE_CLEAR));
-    catalog_run_untold(self, catalog_begin(self, FILE_UNHASH));
+    statement = catalog_begin(self, FILE_UNHASH);
+    catalog_bind_number(statement, 1, cursor);
+    catalog_run_untold(self, statement);
 }
 
 /* ---- the past ---------------------------------------------------------------------------- */

@@ -96,8 +96,9 @@ enum outcome feed_name(struct journal *, unsigned backup, struct report *); /* s
 /* At the end of a recovery, and at a reload. The caller commits, and then calls feed_assign(). */
 enum outcome feed_load(struct journal *, unsigned backup, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);
-void feeds_compare_all(struct catalog *); /* no cursor in any place is valid any longer */
-void feeds_save(struct journal *);        /* before a checkpoint commits */
+void feeds_compare_all(struct catalog *);       /* no cursor in any place is valid any longer */
+uint64_t feeds_lowest_cursor(struct journal *); /* in the catalog; new backups do not count */
+void feeds_save(struct journal *);              /* before a checkpoint commits */
 void feed_assign(struct journal *, unsigned backup);
 void feed_end_session(struct journal *, unsigned backup);
 void feed_fini(struct feed *);

@@ -119,6 +119,23 @@ is_valid(struct journal *self, unsigned b, uint64_t series)
     return series != 0 && series >> PASS_BITS == series_of(self, b) >> PASS_BITS;
 }
 
+uint64_t
+feeds_lowest_cursor(struct journal *self)
+{
+    uint64_t lowest = INT64_MAX;
+    char name[NAME_BYTES];
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const uint64_t cursor =
+            catalog_number(self->catalog, number_name(self->ids[b], CURSOR, name));
+
+        if (self->backups[b].receives && !self->backups[b].is_fresh && cursor > 0 &&
+            cursor < lowest)
+            lowest = cursor;
+    }
+    return lowest;
+}
+
 bool
 journal_is_pending(struct catalog *catalog, const char *name, const char *path,
     struct catalog_row *row)

@@ -210,7 +210,7 @@ take_over(struct journal *journal, const struct metafile_home *primary, uint64_t
     if (is_complete && !has_run && !journal->redo->is_restored)
         return DONE;
     if (has_run) /* the recorded hashes would make OpenViking's changes look like damage */
-        catalog_rows_clear(journal->catalog);
+        catalog_rows_clear(journal->catalog, feeds_lowest_cursor(journal));
     if (journal_expect_scan(journal->catalog, SCAN_ADDS, report) != DONE)
         return RETRY;
     return run(&self, has_run || is_foreign || since == 0, report); /* 0: no change of knarr yet */

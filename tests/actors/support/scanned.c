@@ -15,7 +15,7 @@ scan_into(struct catalog **catalog, const char *kind_name, const char *place)
     check(kind->open(&backend,
               &(struct backend_args){ .name = "primary", .place = place, .is_reader = true },
               &report) == DONE);
-    catalog_rows_clear(*catalog);
+    catalog_rows_clear(*catalog, INT64_MAX);
     walk_init(&walk, kind, backend, "/", view_of(""));
     while (walk_next(&walk) == WALK_ENTRY)
         catalog_row_put(*catalog,
