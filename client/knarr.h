@@ -147,6 +147,7 @@ struct knarr_entry {
      */
     uint64_t version;
     const char *attributes;
+    char hash[65]; /* as in knarr_result; only with the three fields above */
 };
 
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,

@@ -4,6 +4,7 @@
 
 #include "client/list.h"
 
+#include "base/hex.h"
 #include "client/confine.h"
 #include "client/pages.h"
 
@@ -45,6 +46,8 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .version = message->entry.version,
         .attributes = add_detail(texts, message->entry.attributes),
     };
+    if (message->entry.hash.length == sizeof entry.hash / 2)
+        hex_write(entry.hash, (const uint8_t *) message->entry.hash.at, message->entry.hash.length);
     is_wanted = finder->found(finder->context, &entry);
     return is_wanted && ++finder->count != finder->limit ? READ_ON : READ_NO_MORE;
 }

@@ -237,6 +237,10 @@ add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struc
         return true;
     memcpy(child->name, into->after, name.length + 1);
     if (into->attributes) {
+        struct attributes hash;
+
+        catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
+        content_hash_from(child->hash, attributes_view(&hash));
         child->is_settled = !catalog_column_number(row, DOUBTED) &&
             (child->entry.is_directory || catalog_column_bytes(row, HASH).length > 0);
         catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES),

@@ -49,7 +49,8 @@ struct children {
     struct child {
         char name[NAME_BYTES_MAX + 1];
         struct entry entry;
-        bool is_settled; /* only with `attributes`; false: ask files_lookup() */
+        bool is_settled;                  /* only with `attributes`; false: ask files_lookup() */
+        uint8_t hash[CONTENT_HASH_BYTES]; /* only if settled */
     } at[CHILDREN_MAX];
     size_t count;
     bool has_more; /* also possible without a name */

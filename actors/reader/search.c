@@ -250,6 +250,7 @@ visit_for_details(struct search *self, const struct child *child, struct attribu
     message = entry_message(uri, &file.entry);
     entry_add_details(&message, self->path, &file.entry, attributes);
     message.entry.name = relative_path(self);
+    message.entry.hash = content_hash_view(child->is_settled ? child->hash : file.recorded.hash);
     if (!page_add(self, &message))
         return end_page_behind(self);
     deal_with(self, relative_path(self));

@@ -73,6 +73,8 @@ answer_stat(struct request *r)
     message = entry_message(r->tag == STAT ? uri : r->path, &entry);
     if (r->is_detailed)
         entry_add_details(&message, r->path, &entry, &attributes);
+    if (r->is_detailed && r->tag == STAT)
+        message.entry.hash = content_hash_view(r->file.recorded.hash);
     length = message_pack(&message, packed, sizeof packed);
     body_copy(&body, (struct view){ packed, length });
     request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);

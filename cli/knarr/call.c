@@ -47,6 +47,16 @@ call_failed(const char *format, ...)
     return EXIT_FAILED;
 }
 
+void
+call_notice(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print_line(format, args);
+    va_end(args);
+}
+
 enum exit_code
 call_refused(const struct knarr_result *result)
 {

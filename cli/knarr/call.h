@@ -72,6 +72,9 @@ enum exit_code call_usage(const struct call *, const char *format, ...)
 /* Prints "knarr: " and the sentence on stderr; for errors that do not come from the server. */
 enum exit_code call_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Like call_failed, for news that is no error. */
+void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
 /* Prints the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 

@@ -1,13 +1,17 @@
 #include "cli/knarr/local.h"
 
+#include "base/memory.h"
 #include "base/mtime.h"
 #include "base/outcome.h"
 
+#include <dirent.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 enum knarr_outcome
 local_failed(struct knarr_result *result, const char *file, const char *act, int error)
@@ -63,6 +67,43 @@ local_is_directory(const char *path)
     struct stat about;
 
     return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+}
+
+bool
+local_exists(const char *path)
+{
+    struct stat about;
+
+    return lstat(path, &about) == 0;
+}
+
+bool
+local_is_alias(const char *path)
+{
+    const char *name = local_name(path);
+    char *parent = memory_print("%.*s.", (int) (name - path), path);
+    DIR *stream = local_exists(path) ? opendir(parent) : NULL;
+    const struct dirent *entry;
+    bool is_alias;
+
+    free(parent);
+    if (!stream)
+        return false;
+    do {
+        entry = readdir(stream);
+    } while (entry && strcmp(entry->d_name, name) != 0);
+    is_alias = !entry;
+    closedir(stream);
+    return is_alias;
+}
+
+uint64_t
+local_stamp(const struct stat *found)
+{
+    const uint64_t parts[] = { found->st_ino, (uint64_t) found->st_size, mtime_of(&found->st_mtim),
+        mtime_of(&found->st_ctim) };
+
+    return XXH3_64bits(parts, sizeof parts) | 1;
 }
 
 /* ---- interrupts ------------------------------------------------------------------------------ */

@@ -184,7 +184,7 @@ main(int argc, char **argv)
     if (read_options(context, &no_call))
         code = run(context);
     poptFreeContext(context);
-    if (fflush(stdout) && code == EXIT_DONE)
+    if ((fflush(stdout) || ferror(stdout)) && code == EXIT_DONE)
         code = call_failed("standard output cannot be written");
     return (int) code;
 }

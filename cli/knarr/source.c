@@ -1,21 +1,66 @@
 #include "cli/knarr/source.h"
 
+#include "base/clock.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
-#include "cli/knarr/repair/checked.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
+
+enum {
+    BLOCK_BYTES = 1 << 16,
+    TICK_MS = 20, /* two writes within a tick of the kernel's clock may get the same time */
+    COARSE_TICK_MS = 2000, /* of a file system with whole seconds */
+    WRITEBACK_MS = 60000,  /* after this time, a write through mmap() sets the time again */
+};
+
+/* True if the next write changes the stamp. Only a file without a writer grants a lease. */
+static bool
+is_at_rest(int fd, const struct stat *about)
+{
+    const int64_t age_ms = (int64_t) (clock_wall_ns() - mtime_of(&about->st_ctim)) / 1000000;
+
+    if (age_ms > WRITEBACK_MS)
+        return true;
+    return age_ms > (about->st_ctim.tv_nsec ? TICK_MS : COARSE_TICK_MS) &&
+        fcntl(fd, F_SETSIG, SIGURG) == 0 && /* the default, SIGIO, would end the program */
+        fcntl(fd, F_SETLEASE, F_RDLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+/* Files in /proc and /sys may give other bytes at each read. Their file systems have no blocks. */
+static bool
+is_generated(int fd, const struct stat *about)
+{
+    struct statfs system;
+
+    return about->st_blocks == 0 && fstatfs(fd, &system) == 0 && system.f_blocks == 0;
+}
+
+static XXH3_state_t *
+sum_new(void)
+{
+    XXH3_state_t *sum = XXH3_createState();
+
+    if (!sum)
+        abort();
+    XXH3_64bits_reset(sum);
+    return sum;
+}
 
 bool
 source_open(struct source *self, const char *name)
 {
-    struct stat about;
+    struct stat about = { .st_mode = 0 };
     bool is_stdin = strcmp(name, "-") == 0;
 
     *self = (struct source){ .name = name, .size = KNARR_SIZE_UNKNOWN };
@@ -26,6 +71,11 @@ source_open(struct source *self, const char *name)
         source_close(self);
         errno = EISDIR;
         return false;
+    }
+    if (S_ISREG(about.st_mode) && !is_generated(self->fd, &about)) {
+        self->stamp = is_at_rest(self->fd, &about) ? local_stamp(&about) : 0;
+        self->start = self->offset = lseek(self->fd, 0, SEEK_CUR);
+        self->sum = sum_new();
     }
     if (!is_stdin && S_ISREG(about.st_mode)) {
         if (about.st_size > KNARR_BATCH_FILE_BYTES)
@@ -42,24 +92,84 @@ source_close(struct source *self)
     if (self->fd != STDIN_FILENO)
         close(self->fd);
     self->fd = STDIN_FILENO;
+    XXH3_freeState(self->sum);
+    self->sum = NULL;
+    content_hash_free(&self->hash);
+}
+
+static size_t
+block_of(uint64_t left)
+{
+    return left < BLOCK_BYTES ? (size_t) left : BLOCK_BYTES;
+}
+
+static bool
+reads_the_same(const struct source *self)
+{
+    XXH3_state_t *sum = sum_new();
+    char bytes[BLOCK_BYTES];
+    ssize_t got = 1;
+    bool is_same;
+
+    for (off_t at = self->start; at < self->offset && got > 0; at += got) {
+        got = pread(self->fd, bytes, block_of((uint64_t) (self->offset - at)), at);
+        XXH3_64bits_update(sum, bytes, got > 0 ? (size_t) got : 0);
+    }
+    is_same = XXH3_64bits_digest(sum) == XXH3_64bits_digest(self->sum);
+    XXH3_freeState(sum);
+    return is_same;
+}
+
+/* After the last read. */
+static bool
+is_torn(const struct source *self)
+{
+    struct stat now;
+
+    if (fstat(self->fd, &now) != 0 ||
+        (self->size != KNARR_SIZE_UNKNOWN && self->size != (uint64_t) self->offset))
+        return true;
+    if (local_stamp(&now) == self->stamp)
+        return false;
+    if (!reads_the_same(self))
+        return true;
+    if (now.st_size > self->offset)
+        call_notice("%s grew while it was read; the copy ends after %jd bytes", self->name,
+            (intmax_t) self->offset);
+    return false;
+}
+
+static ssize_t
+read_next(struct source *self, void *into, size_t room)
+{
+    ssize_t got;
+
+    do {
+        got = read(self->fd, into, room);
+    } while (got < 0 && errno == EINTR);
+    if (got < 0) {
+        self->error = errno;
+        return got;
+    }
+    self->offset += got;
+    if (self->sum)
+        XXH3_64bits_update(self->sum, into, (size_t) got);
+    if (self->hash)
+        content_hash_add(self->hash, into, (size_t) got);
+    return got;
 }
 
 static ssize_t
 more(void *context, void *into, size_t room)
 {
     struct source *self = context;
-    ssize_t got;
+    const ssize_t got = read_next(self, into, room);
 
-    do {
-        got = read(self->fd, into, room);
-    } while (got < 0 && errno == EINTR);
-    if (got < 0)
-        self->error = errno;
-    else
+    if (got > 0)
         progress_add(&self->progress, (uint64_t) got);
-    if (got > 0 && self->hash)
-        content_hash_add(self->hash, into, (size_t) got);
-    return got;
+    if (self->sum && (got == 0 || (uint64_t) self->offset == self->size))
+        self->is_torn = is_torn(self);
+    return self->is_torn ? -1 : got;
 }
 
 void *
@@ -77,42 +187,46 @@ enum knarr_outcome
 source_put(struct source *self, struct knarr *knarr, const char *uri, const struct knarr_wish *wish,
     struct knarr_result *result)
 {
-    enum knarr_outcome outcome;
+    const uint64_t left =
+        self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
 
-    progress_begin(&self->progress, local_name(self->name), self->size);
+    progress_begin(&self->progress, local_name(self->name), left);
     self->progress.whole = self->whole;
-    outcome = knarr_put(knarr, uri, self->size, more, self, wish, result);
+    knarr_put(knarr, uri, left, more, self, wish, result);
     progress_end(&self->progress);
     if (self->error)
         return local_failed(result, self->name, "read", self->error);
-    return outcome;
-}
-
-/* Reads the first `size` bytes. */
-static bool
-starts_with(struct source *self, uint64_t size, const uint8_t *hash)
-{
-    char bytes[1 << 16];
-
-    for (ssize_t got; size > 0; size -= (uint64_t) got) {
-        got = read(self->fd, bytes, size < sizeof bytes ? (size_t) size : sizeof bytes);
-        if (got <= 0)
-            return false;
-        content_hash_add(self->hash, bytes, (size_t) got);
+    if (self->is_torn) {
+        snprintf(result->code, sizeof result->code, "%s", cause_code(CAUSE_CONFLICT));
+        snprintf(result->reason, sizeof result->reason,
+            "%s changed while it was read, and is not sent; stop the program that writes the file, "
+            "or send a snapshot",
+            self->name);
     }
-    return content_hash_is(self->hash, hash);
+    return result->outcome;
 }
 
-/* The version comes first: a change between the two requests makes the server refuse the tail. */
 static bool
-find_head(struct knarr *knarr, const char *uri, struct knarr_entry *head, uint8_t *hash)
+has_hash(const struct source *self, const char *wanted)
 {
-    struct knarr_result result;
-    const bool is_there = knarr_describe(knarr, uri, call_keep_entry, head, &result) == KNARR_DONE;
-    uint64_t size;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char text[2 * sizeof hash + 1];
 
-    knarr_result_clear(&result);
-    return is_there && checked_hash(knarr, uri, &size, hash) && size == head->size;
+    content_hash_result(self->hash, hash);
+    hex_write(text, hash, sizeof hash);
+    return strcmp(text, wanted) == 0;
+}
+
+bool
+source_starts_with(struct source *self, uint64_t size, const char *hash)
+{
+    char bytes[BLOCK_BYTES];
+
+    self->hash = content_hash_new();
+    while ((uint64_t) self->offset < size)
+        if (!*hash || read_next(self, bytes, block_of(size - (uint64_t) self->offset)) <= 0)
+            return false;
+    return has_hash(self, hash);
 }
 
 /* The server's file may differ from its record, so the receipt must have our hash. */
@@ -121,17 +235,11 @@ put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knar
     const struct knarr_wish *wish, struct knarr_result *result)
 {
     struct knarr_wish append = *wish;
-    uint8_t hash[CONTENT_HASH_BYTES];
-    char text[sizeof result->hash];
 
     append.how = KNARR_APPEND;
     append.version = head->version;
-    self->size -= head->size;
     source_put(self, knarr, uri, &append, result);
-    self->size += head->size;
-    content_hash_result(self->hash, hash);
-    hex_write(text, hash, sizeof hash);
-    if (result->seq > 0 && strcmp(text, result->hash) == 0)
+    if (result->seq > 0 && has_hash(self, result->hash))
         return true;
     knarr_result_clear(result);
     return false;
@@ -141,20 +249,22 @@ enum knarr_outcome
 source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
     const struct knarr_wish *wish, struct knarr_result *result)
 {
-    uint8_t hash[CONTENT_HASH_BYTES];
     struct knarr_entry head = { .size = 0 };
     bool is_sent;
 
-    if (self->size == KNARR_SIZE_UNKNOWN || !find_head(knarr, uri, &head, hash) ||
-        head.size >= self->size)
+    knarr_describe(knarr, uri, call_keep_entry, &head, result);
+    knarr_result_clear(result);
+    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size)
         return source_put(self, knarr, uri, wish, result);
-    self->hash = content_hash_new();
-    is_sent = starts_with(self, head.size, hash) && put_tail(self, &head, knarr, uri, wish, result);
+    is_sent = source_starts_with(self, head.size, head.hash) &&
+        put_tail(self, &head, knarr, uri, wish, result);
     content_hash_free(&self->hash);
     if (is_sent && self->whole)
         progress_add(self->whole, head.size);
     if (is_sent)
         return result->outcome;
-    lseek(self->fd, 0, SEEK_SET); /* a regular file */
+    self->offset = lseek(self->fd, 0, SEEK_SET);
+    self->is_torn = false;
+    XXH3_64bits_reset(self->sum);
     return source_put(self, knarr, uri, wish, result);
 }

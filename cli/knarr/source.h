@@ -6,11 +6,17 @@
  *
  * The user's own files may be pipes and are not part of the storage, so plain system calls read
  * them, not base/disk.
+ *
+ * Another program may write to a regular file during the read. Unless the file's stamp rules that
+ * out, a second read must give the same bytes. Else the upload ends before its last bytes, so the
+ * server keeps the earlier version. A file that only grows passes this check.
  */
 
 #include "base/content_hash.h"
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
+
+#include <xxhash.h>
 
 struct source {
     const char *name;
@@ -18,11 +24,15 @@ struct source {
     int error; /* errno of the failed read, or 0 */
     /* KNARR_SIZE_UNKNOWN unless a large regular file: files in /proc and /sys have wrong sizes */
     uint64_t size;
-    uint32_t mode;          /* permission bits of a regular file, else 0 */
-    uint64_t mtime_ns;      /* of a regular file before the first read, else 0 */
+    uint32_t mode;       /* permission bits of a regular file, else 0 */
+    uint64_t mtime_ns;   /* of a regular file before the first read, else 0 */
+    uint64_t stamp;      /* local_stamp() before the first read; 0: the stamp may miss a write */
+    off_t start, offset; /* of the first byte and the next byte */
+    XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */
+    bool is_torn;
     struct progress *whole; /* the progress of many files, set by the caller; or NULL */
     struct progress progress;
-    struct content_hash *hash; /* of the bytes so far, during source_put_grown(); else NULL */
+    struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };
 
 /* "-" is standard input.  False: see errno; a directory is EISDIR. */
@@ -34,6 +44,9 @@ void source_close(struct source *);
  * KNARR_BATCH_FILE_BYTES.
  */
 void *source_read_small(struct source *, size_t *length);
+
+/* Reads the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
+bool source_starts_with(struct source *, uint64_t size, const char *hash);
 
 /* Sends the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,

@@ -245,10 +245,10 @@ drafts_sync(const struct draft *drafts, size_t count)
 
 /* A network file system may report a failed write only at close(). */
 static bool
-draft_publish(struct draft *self, const char *target, bool is_synced)
+draft_publish(struct draft *self, const char *target, bool is_allowed)
 {
     const bool is_published = self->fd >= 0 && close(self->fd) == 0 && self->is_whole &&
-        is_synced && rename(self->path, target) == 0;
+        is_allowed && rename(self->path, target) == 0;
 
     if (self->fd >= 0 && !is_published)
         unlink(self->path);
@@ -257,8 +257,8 @@ draft_publish(struct draft *self, const char *target, bool is_synced)
 }
 
 void
-target_store_batch(const struct knarr_file *files, char *const targets[], size_t count,
-    bool is_stored[])
+target_store_batch(const struct knarr_file *files, char *const targets[], const bool is_new[],
+    size_t count, bool is_stored[])
 {
     struct draft drafts[KNARR_BATCH_FILES];
     sigset_t all, before;
@@ -270,7 +270,8 @@ target_store_batch(const struct knarr_file *files, char *const targets[], size_t
         drafts[i] = draft_write(&files[i], targets[i]);
     is_synced = drafts_sync(drafts, count);
     for (size_t i = 0; i < count; i++)
-        is_stored[i] = draft_publish(&drafts[i], targets[i], is_synced);
+        is_stored[i] = draft_publish(&drafts[i], targets[i],
+            is_synced && !(is_new[i] && local_exists(targets[i])));
     sigprocmask(SIG_SETMASK, &before, NULL);
 }
 

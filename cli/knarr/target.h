@@ -26,9 +26,10 @@ enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, const
 /*
  * Stores the files of a batch that was read, with a single sync for all files.  Sets is_stored[i]
  * for each new target.  After any problem, target_copy() can try the file again and name the reason.
+ * With is_new[i], the file replaces nothing.
  */
-void target_store_batch(const struct knarr_file *, char *const targets[], size_t count,
-    bool is_stored[]);
+void target_store_batch(const struct knarr_file *, char *const targets[], const bool is_new[],
+    size_t count, bool is_stored[]);
 
 /* Prints bytes [offset, offset + length) on standard output. */
 enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,

@@ -140,7 +140,7 @@ class Place:
         return os.path.join(self.directory, *parts)
 
     def environment(self):
-        return dict(os.environ, OPENVIKING_CONFIG_FILE=self.conf, HOME=self.directory,
+        return dict(os.environ, OPENVIKING_CONFIG_FILE=self.conf, HOME=self.directory, XDG_CACHE_HOME="",
                     PATH=self.programs + os.pathsep + os.environ["PATH"])
 
     def endpoint(self):

@@ -2,6 +2,7 @@
  * write, read, cat, truncate: the content of one file.
  */
 
+#include "cli/knarr/line/several.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/source.h"
@@ -66,8 +67,11 @@ run_write(struct call *call)
         return EXIT_USAGE;
     if (!options.content && !source_open(&source, file))
         return call_failed("%s cannot be read: %s", file, strerror(errno));
-    if (!call_connect(call))
+    if (!call_connect(call)) {
+        source_close(&source);
         return call->status;
+    }
+    several_announce_bucket(call, uri);
     if (options.content)
         knarr_write(call->knarr, uri, options.content, strlen(options.content), &wish, &result);
     else

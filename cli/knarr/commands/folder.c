@@ -42,6 +42,8 @@ folder_has_options(void)
 struct batch {
     struct knarr_file files[KNARR_BATCH_FILES];
     char *uris[KNARR_BATCH_FILES], *paths[KNARR_BATCH_FILES];
+    uint64_t stamps[KNARR_BATCH_FILES]; /* of an upload */
+    bool is_new[KNARR_BATCH_FILES];     /* of a download */
     size_t count;
 };
 
@@ -52,7 +54,7 @@ struct direction {
     const char *done, *planned; /* words for the last line */
     /* Creates a missing directory, or prepares an existing directory.  False: a printed error. */
     bool (*enter)(struct folder *, struct item *, const char *path, const char *uri);
-    void (*copy)(struct folder *, const struct item *, const char *path, const char *uri);
+    void (*copy)(struct folder *, struct item *, const char *path, const char *uri);
     void (*copy_batch)(struct folder *);
     /* Sets the mode, and the time of a directory. */
     void (*finish)(struct folder *, const struct item *, const char *path, const char *uri);
@@ -95,12 +97,14 @@ batch_run(struct folder *self)
 
 /* The batch takes `bytes`. */
 static void
-batch_add(struct folder *self, const char *path, struct knarr_file file)
+batch_add(struct folder *self, const struct item *item, const char *path, struct knarr_file file)
 {
     struct batch *batch = self->batch;
 
     file.uri = batch->uris[batch->count] = memory_copy(file.uri, strlen(file.uri));
     batch->paths[batch->count] = memory_copy(path, strlen(path));
+    batch->stamps[batch->count] = item->stamp;
+    batch->is_new[batch->count] = item->is_new;
     batch->files[batch->count++] = file;
     if (batch->count == KNARR_BATCH_FILES)
         batch_run(self);
@@ -109,8 +113,9 @@ batch_add(struct folder *self, const char *path, struct knarr_file file)
 /* ---- to the server ----------------------------------------------------------------------- */
 
 static void
-end_put(struct folder *self, const char *uri, struct knarr_result *result)
+end_put(struct folder *self, const char *uri, uint64_t stamp, struct knarr_result *result)
 {
+    proofs_add(&self->plan.proofs, stamp, result->hash);
     if (options.json || options.receipt)
         progress_end(&self->plan.progress);
     receipt_print(uri, result, true);
@@ -134,7 +139,7 @@ put_alone(struct folder *self, const char *path, const char *uri, bool has_grown
     source.whole = &self->plan.progress;
     (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &wish, &result);
     source_close(&source);
-    end_put(self, uri, &result);
+    end_put(self, uri, source.stamp, &result);
 }
 
 static void
@@ -151,18 +156,19 @@ put_batch(struct folder *self)
             continue;
         }
         progress_add(&self->plan.progress, file->length);
-        end_put(self, file->uri, &file->result);
+        end_put(self, file->uri, batch->stamps[i], &file->result);
     }
 }
 
 /* False: the file is too large for a batch, or cannot be read. */
 static bool
-read_small(const char *path, struct knarr_file *file)
+read_small(struct item *item, const char *path, struct knarr_file *file)
 {
     struct source source;
 
     if (!source_open(&source, path))
         return false;
+    item->stamp = source.stamp;
     file->mode = source.mode;
     file->mtime_ns = source.mtime_ns;
     file->bytes = source_read_small(&source, &file->length);
@@ -171,12 +177,12 @@ read_small(const char *path, struct knarr_file *file)
 }
 
 static void
-put_file(struct folder *self, const struct item *item, const char *path, const char *uri)
+put_file(struct folder *self, struct item *item, const char *path, const char *uri)
 {
     struct knarr_file file = { .uri = uri };
 
-    if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(path, &file))
-        batch_add(self, path, file);
+    if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(item, path, &file))
+        batch_add(self, item, path, file);
     else
         put_alone(self, path, uri, item->has_grown);
 }
@@ -282,6 +288,17 @@ static const struct direction upload = { "sent", "to send", put_directory, put_f
 
 /* ---- from the server --------------------------------------------------------------------- */
 
+/* A name that exists, although the listing lacked the name, leads to the entry of another name. */
+static bool
+refuses_alias(struct folder *self, bool is_new, const char *path, const char *uri)
+{
+    if (!is_new || !local_exists(path))
+        return false;
+    progress_end(&self->plan.progress);
+    self->plan.code = call_failed(LOCAL_ALIAS, uri, path);
+    return true;
+}
+
 static void
 get_alone(struct folder *self, const struct knarr_entry *entry, const char *path)
 {
@@ -299,7 +316,7 @@ get_batch(struct folder *self)
     bool is_stored[KNARR_BATCH_FILES];
 
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, &need);
-    target_store_batch(batch->files, batch->paths, batch->count, is_stored);
+    target_store_batch(batch->files, batch->paths, batch->is_new, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];
         const struct knarr_entry entry = { .uri = file->uri,
@@ -309,23 +326,24 @@ get_batch(struct folder *self)
         if (is_stored[i]) {
             progress_add(&self->plan.progress, file->length);
             count_file(self, true);
-        } else if (!self->plan.is_over) {
+        } else if (!self->plan.is_over &&
+            !refuses_alias(self, batch->is_new[i], batch->paths[i], file->uri)) {
             get_alone(self, &entry, batch->paths[i]);
         }
     }
 }
 
 static void
-get_file(struct folder *self, const struct item *item, const char *path, const char *uri)
+get_file(struct folder *self, struct item *item, const char *path, const char *uri)
 {
     if (item->size <= KNARR_BATCH_FILE_BYTES)
-        batch_add(self, path,
+        batch_add(self, item, path,
             (struct knarr_file){ .uri = uri,
                 .bytes = memory_new((size_t) item->size + 1),
                 .length = (size_t) item->size,
                 .mode = item->mode,
                 .mtime_ns = item->mtime_ns });
-    else
+    else if (!refuses_alias(self, item->is_new, path, uri))
         get_alone(self,
             &(struct knarr_entry){ .uri = uri, .mode = item->mode, .mtime_ns = item->mtime_ns },
             path);
@@ -337,7 +355,8 @@ get_directory(struct folder *self, struct item *item, const char *path, const ch
 {
     const mode_t mode = item->mode | S_IRWXU;
 
-    (void) uri;
+    if (refuses_alias(self, item->is_new, path, uri))
+        return false;
     if (item->is_missing && mkdir(path, mode) != 0 && (errno != EEXIST || item->is_blocked)) {
         copy_note_errno(&self->plan, path, "made");
         return false;
@@ -436,6 +455,7 @@ copy_all(struct folder *self)
     batch_run(self);
     visit(self, true, finish_item);
     progress_end(&plan->progress);
+    proofs_save(&plan->proofs);
     if (plan->is_upload && plan->files_there > 0 && !plan->is_over)
         await_earlier_files(self);
     free(self->batch);

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/line/several.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -54,6 +55,7 @@ put_file(struct call *call, const char *file, const char *uri, struct knarr_wish
         source_close(&source);
         return call->status;
     }
+    several_announce_bucket(call, uri);
     wish->mode = source.mode;
     source_put(&source, call->knarr, uri, wish, &result);
     source_close(&source);
@@ -71,10 +73,14 @@ run_put(struct call *call)
     if (!option_wish(call, &wish))
         return EXIT_USAGE;
     uri = uri_for(call->arguments[1], file);
-    if (!options.recursive || !local_is_directory(file))
+    if (!options.recursive || !local_is_directory(file)) {
         code = put_file(call, file, uri, &wish);
-    else
-        code = call_connect(call) ? folder_put(call->knarr, file, uri, &wish) : call->status;
+    } else if (call_connect(call)) {
+        several_announce_bucket(call, uri);
+        code = folder_put(call->knarr, file, uri, &wish);
+    } else {
+        code = call->status;
+    }
     free(uri);
     return code;
 }
@@ -101,11 +107,17 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     char *target = local_is_directory(file) ? memory_print("%s/%s", file, name)
                                             : memory_copy(file, strlen(file));
     struct knarr_result result;
+    enum exit_code code;
 
-    target_get(call->knarr, entry, target, need, &result);
+    if (local_is_directory(file) && local_is_alias(target)) {
+        code = call_failed(LOCAL_ALIAS, entry->uri, target);
+    } else {
+        target_get(call->knarr, entry, target, need, &result);
+        code = receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
+    }
     free(target);
     free(name);
-    return receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
+    return code;
 }
 
 static enum exit_code
@@ -121,6 +133,10 @@ get_found(struct call *call, const struct knarr_entry *found, const struct knarr
         return get_file(call, found, file, need);
     if (!options.recursive)
         return call_failed("%s is a directory; get it with -r", found->uri);
+    if (options.has_several && local_is_alias(file))
+        return call_failed(LOCAL_ALIAS, found->uri, file);
+    if (strcmp(found->uri, "viking://") == 0)
+        call_notice("viking:// does not include buckets; get these from " URI_S3);
     return folder_get(call->knarr, found->uri, file, need);
 }
 

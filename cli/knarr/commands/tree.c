@@ -22,7 +22,8 @@ run_mkdir(struct call *call)
     if (!call_connect(call))
         return call->status;
     knarr_mkdir(call->knarr, uri, &wish, &result);
-    if (options.parents && strcmp(result.cause, "already_exists") == 0) {
+    if (options.parents && strcmp(result.cause, "already_exists") == 0 &&
+        several_is_directory(call, uri)) {
         knarr_result_clear(&result);
         return EXIT_DONE;
     }
@@ -43,13 +44,14 @@ run_rm(struct call *call)
     return receipt_end(call->arguments[0], &result);
 }
 
-/* "mv a dir/" moves into the directory, if the directory exists. */
+/* "mv a dir/" moves into the directory. Only a directory takes the name "dir" if that name is free. */
 static char *
 target_of_move(struct call *call)
 {
     const char *to = call->arguments[1];
 
-    return *to && to[strlen(to) - 1] == '/' && several_is_directory(call, to)
+    return *to && to[strlen(to) - 1] == '/' &&
+            (several_is_directory(call, to) || !several_is_directory(call, call->arguments[0]))
         ? several_join(to, call->arguments[0])
         : memory_print("%s", to);
 }
@@ -67,8 +69,13 @@ run_mv(struct call *call)
     if (!call_connect(call))
         return call->status;
     to = target_of_move(call);
-    knarr_move(call->knarr, call->arguments[0], to, &wish, &result);
-    code = receipt_end(to, &result);
+    /* Without a slash, the bucket is the new name of a directory. */
+    if (several_lacks_bucket(call, to) && strchr(to + strlen(URI_S3), '/')) {
+        code = several_refuse_bucket(to);
+    } else {
+        knarr_move(call->knarr, call->arguments[0], to, &wish, &result);
+        code = receipt_end(to, &result);
+    }
     free(to);
     return code;
 }

@@ -18,6 +18,7 @@
 #include <string.h>
 
 struct copying {
+    struct call *call;
     struct knarr *reader, *writer;
     struct knarr_wish wish;
     struct knarr_entry source; /* with the server's spelling of the URI, on the heap */
@@ -82,7 +83,8 @@ copy_entry(void *context, const struct knarr_entry *entry)
     else
         copy_file(self, entry, to, &result);
     has_failed = result.outcome != KNARR_DONE &&
-        !(entry->is_directory && strcmp(result.cause, "already_exists") == 0);
+        !(entry->is_directory && strcmp(result.cause, "already_exists") == 0 &&
+            (!*below || several_is_directory(self->call, to)));
     if (has_failed)
         self->code = call_refused(&result);
     knarr_result_clear(&result);
@@ -105,6 +107,11 @@ copy_source(struct copying *self, struct call *call)
         return call_failed("%s is a directory; copy it with -r", source->uri);
     if (is_within(self->target, source->uri))
         return call_failed("%s cannot be copied to or into itself", source->uri);
+    if (several_lacks_bucket(call, self->target))
+        return several_refuse_bucket(self->target);
+    if (strcmp(local_name(self->target), "~") == 0 && (goes_into || options.has_several) &&
+        is_within("viking://~", self->target))
+        return call_failed("%s is not copied: %s is your own directory", source->uri, self->target);
     copy_entry(self, source);
     if (!source->is_directory || self->code != EXIT_DONE)
         return self->code;
@@ -120,7 +127,7 @@ static enum exit_code
 run_cp(struct call *call)
 {
     struct call second = { .command = call->command };
-    struct copying self = { .code = EXIT_DONE };
+    struct copying self = { .call = call, .code = EXIT_DONE };
     struct knarr_result result;
     enum exit_code code;
 

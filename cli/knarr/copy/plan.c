@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/path.h"
 #include "base/names/uri.h"
 #include "cli/knarr/local.h"
 
@@ -90,8 +91,10 @@ items_add(struct items *self, struct item item)
 static void
 items_fini(struct items *self)
 {
-    for (size_t i = 0; i < self->count; i++)
+    for (size_t i = 0; i < self->count; i++) {
         free(self->at[i].path);
+        free(self->at[i].hash);
+    }
     free(self->at);
 }
 
@@ -106,6 +109,7 @@ item_of_stat(const struct stat *found)
 {
     return (struct item){ .size = (uint64_t) found->st_size,
         .mtime_ns = local_mtime_ns(found),
+        .stamp = local_stamp(found),
         .mode = found->st_mode & 0777,
         .is_directory = S_ISDIR(found->st_mode),
         .is_special = !S_ISDIR(found->st_mode) && !S_ISREG(found->st_mode) };
@@ -197,6 +201,7 @@ add_remote(void *context, const struct knarr_entry *entry)
         pass_over(list->plan, memory_print("%s", entry->uri), "it has no place here");
     } else {
         take_entry(&item, entry);
+        item.hash = memory_print("%s", entry->hash);
         item.path = join(list->directory->path, name);
         items_add(list->into, item);
     }
@@ -210,7 +215,7 @@ list_remote(struct copy_plan *self, const struct item *directory, struct items *
     char *uri = copy_uri(self, directory);
     struct knarr_result result;
 
-    knarr_list(self->knarr, uri, 1, true, add_remote,
+    knarr_list_names(self->knarr, uri, "", 0, add_remote,
         &(struct remote_list){ self, directory, into }, &result);
     free(uri);
     if (strcmp(result.cause, "not_found") == 0) /* removed in the meantime */
@@ -247,6 +252,56 @@ is_excluded(const struct copy_plan *self, const struct item *item)
     return false;
 }
 
+/* ---- knarr's own directories ----------------------------------------------------------------- */
+
+/* The marker shows a primary or a backup under any path, and without a configuration. */
+static bool
+is_place(struct view directory)
+{
+    char *marker = memory_print("%.*s/" INTERNAL_PREFIX "-place", VIEW(directory));
+    const bool has_marker = local_exists(marker);
+
+    free(marker);
+    return has_marker;
+}
+
+/* True, with a notice, for a place and for the state of a server or of this command. */
+static bool
+leaves_out(struct copy_plan *self, const struct item *item)
+{
+    const struct view name = view_of(local_name(item->path));
+    char *path;
+    bool is_own;
+
+    if (!self->is_upload || !item->is_directory)
+        return false;
+    path = copy_path(self, item);
+    is_own = is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
+        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, PROOFS_DIRECTORY);
+    if (is_own) {
+        progress_end(&self->progress);
+        call_notice("%s is left out: the directory belongs to knarr", path);
+    }
+    free(path);
+    return is_own;
+}
+
+/* The user may name a directory inside a place, unless the copy would arrive below that directory. */
+static bool
+contains_target(const struct copy_plan *self)
+{
+    char *top = realpath(self->directory, NULL), target[PATH_BYTES_MAX + 1];
+    struct report report;
+    bool contains = false;
+
+    if (top && call_path(self->uri, target, &report) == DONE)
+        for (struct view above = view_of(top); above.length > 1; above = path_parent(above))
+            contains |= is_place(above) &&
+                (!top[above.length] || path_is_under(view_of(target), view_of(top + above.length)));
+    free(top);
+    return contains;
+}
+
 /* ---- the comparison -------------------------------------------------------------------------- */
 
 /* Linux rounds down, so a later time in the target is another time. */
@@ -267,37 +322,33 @@ copy_has_time(struct copy_plan *self, const struct item *item)
     return is_same_time(item->mtime_ns, there.mtime_ns);
 }
 
+static bool
+is_same_content(struct copy_plan *self, const struct item *item, const struct item *there)
+{
+    const struct item *local = self->is_upload ? item : there,
+                      *remote = self->is_upload ? there : item;
+    char *path = copy_path(self, item);
+    const bool is_same = proofs_check(&self->proofs, path, local->stamp, local->size, remote->hash);
+
+    free(path);
+    return is_same;
+}
+
 /* `there` is the target's entry, or NULL.  For the server, mode 0 means the default. */
 static void
-compare(const struct copy_plan *self, struct item *item, const struct item *there)
+compare(struct copy_plan *self, struct item *item, const struct item *there)
 {
     item->has_other_time = !there || !is_same_time(item->mtime_ns, there->mtime_ns);
     item->is_blocked = there && item->is_directory != there->is_directory;
     item->is_missing = !there || item->is_blocked ||
         (!item->is_directory &&
-            (there->is_special || item->size != there->size || item->has_other_time));
+            (there->is_special || item->size != there->size || item->has_other_time ||
+                !is_same_content(self, item, there)));
+    item->is_new &= !there;
     item->has_grown = there && !item->is_blocked && there->size < item->size;
     item->has_other_mode =
         !item->is_missing && item->mode != there->mode && (item->mode != 0 || !self->is_upload);
     item->is_fixed = !item->is_missing && there->is_fixed;
-}
-
-/*
- * The listing of a bucket has default modes, and the times of the uploads in whole milliseconds.
- * So such a time needs a look at the entry.  After an error, the file is copied.
- */
-static void
-complete_remote(struct copy_plan *self, struct item *item)
-{
-    struct knarr_result result;
-
-    if (mtime_magnitude(item->mtime_ns) % 1000000 != 0 || self->is_over)
-        return;
-    if (look_remote(self, item, &result) == KNARR_DONE || strcmp(result.cause, "network") == 0)
-        copy_note(self, &result);
-    else
-        item->mtime_ns = 0;
-    knarr_result_clear(&result);
 }
 
 static void
@@ -315,16 +366,12 @@ consider(struct copy_plan *self, struct item *item, const struct items *target)
     struct item *there =
         target->count ? bsearch(item, target->at, target->count, sizeof *item, by_path) : NULL;
 
-    if (is_excluded(self, item))
+    if (is_excluded(self, item) || leaves_out(self, item))
         return;
     if (item->is_special) {
         refuse_special(self, item);
         return;
     }
-    if (!self->is_upload)
-        complete_remote(self, item);
-    else if (there && (item->is_directory || there->size == item->size))
-        complete_remote(self, there);
     compare(self, item, there);
     if (!item->is_directory) {
         self->files++;
@@ -335,6 +382,8 @@ consider(struct copy_plan *self, struct item *item, const struct items *target)
     self->items.at[item->parent].has_other_time |= item->is_missing;
     if (!item->is_directory && !item->is_missing && !item->has_other_mode)
         return;
+    free(item->hash);
+    item->hash = NULL;
     items_add(&self->items, *item);
     item->path = NULL;
 }
@@ -354,12 +403,14 @@ compare_directory(struct copy_plan *self, size_t index)
 {
     const struct item directory = self->items.at[index]; /* the array moves when it grows */
     struct items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
+    bool knows_target = true;
 
     if (list_sorted(self, self->is_upload, &directory, &source) && source.count > 0 &&
         !directory.is_missing)
-        list_sorted(self, !self->is_upload, &directory, &target);
+        knows_target = list_sorted(self, !self->is_upload, &directory, &target);
     for (size_t i = 0; i < source.count; i++) {
         source.at[i].parent = index;
+        source.at[i].is_new = knows_target;
         consider(self, &source.at[i], &target);
     }
     items_fini(&source);
@@ -389,6 +440,10 @@ compare_tops(struct copy_plan *self)
         self->code = call_failed("%s is not a directory", self->directory);
     else if (has_remote && !remote.is_directory)
         self->code = call_failed("%s is not a directory", self->uri);
+    else if (self->is_upload && contains_target(self))
+        self->code = call_failed(
+            "%s is in a place of knarr, and would get its own copy; use knarr cp or knarr restore",
+            self->directory);
     self->is_over = self->code != EXIT_DONE;
     if (self->is_over)
         return;
@@ -403,6 +458,7 @@ void
 copy_plan_make(struct copy_plan *self)
 {
     progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    proofs_init(&self->proofs, self->directory);
     compare_tops(self);
     for (size_t i = 0; i < self->items.count && !self->is_over; i++)
         if (self->items.at[i].is_directory)
@@ -414,4 +470,5 @@ void
 copy_plan_fini(struct copy_plan *self)
 {
     items_fini(&self->items);
+    proofs_fini(&self->proofs);
 }

@@ -4,7 +4,7 @@
 /*
  * plan - compares a source tree with a target tree, and lists the work.  Changes nothing.
  *
- * A file with equal size and modification time is already there, so a second run continues an
+ * A file with equal size, time and hash is already there, so a second run continues an
  * interrupted copy without any saved state.  The plan lists both trees one directory at a time, and
  * keeps only the directories and the files with work.  A directory comes before its entries.
  *
@@ -14,16 +14,20 @@
  */
 
 #include "cli/knarr/call.h"
+#include "cli/knarr/copy/proofs.h"
 #include "cli/knarr/output/progress.h"
 
 struct item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
-    uint32_t mode; /* permission bits */
+    uint64_t stamp; /* of a local file */
+    char *hash;     /* of a file on the server, during the comparison */
+    uint32_t mode;  /* permission bits */
     bool is_directory;
     bool is_special; /* a link, a device, a pipe or a socket */
     bool is_missing; /* create the directory, or copy the file */
+    bool is_new;     /* the listing of the target lacks the name */
     bool is_blocked; /* the target has a file instead of the directory, or the reverse */
     bool has_grown;  /* the target has a shorter file */
     bool has_other_mode;
@@ -45,6 +49,7 @@ struct copy_plan {
     char *const *excludes; /* ends with NULL; or NULL */
 
     struct items items;
+    struct proofs proofs;
     uint64_t files, files_there, bytes_missing; /* without excluded files */
     struct progress progress;
     enum exit_code code;

@@ -58,6 +58,43 @@ several_is_directory(struct call *call, const char *uri)
     return is_directory;
 }
 
+/* "s3://photos" of "s3://photos/a". */
+static struct view
+bucket_of(const char *uri)
+{
+    return (struct view){ uri, strlen(URI_S3) + strcspn(uri + strlen(URI_S3), "/") };
+}
+
+bool
+several_lacks_bucket(struct call *call, const char *uri)
+{
+    struct knarr_result result;
+    struct knarr_entry entry;
+    char *bucket;
+
+    if (!view_begins(view_of(uri), URI_S3))
+        return false;
+    bucket = view_dup(bucket_of(uri));
+    knarr_stat(call->knarr, bucket, call_keep_entry, &entry, &result);
+    knarr_result_clear(&result);
+    free(bucket);
+    return strcmp(result.cause, "not_found") == 0;
+}
+
+enum exit_code
+several_refuse_bucket(const char *uri)
+{
+    return call_failed("there is no bucket %.*s; knarr mkdir creates a bucket",
+        VIEW(bucket_of(uri)));
+}
+
+void
+several_announce_bucket(struct call *call, const char *uri)
+{
+    if (several_lacks_bucket(call, uri))
+        call_notice("%.*s is a new bucket", VIEW(bucket_of(uri)));
+}
+
 /* Removes the last name of the URI.  False: the URI has no parent. */
 static bool
 go_up(char *uri)

@@ -216,6 +216,7 @@ def commands(place):
     has(place.knarr("du", "s3://") + place.knarr("tree", "s3://pics"), "8 files", "%=a")
     same(place.entries("s3://pics/a/b")[0]["uri"], "s3://pics/a/b")
     place.knarr("sync", "retry", "s3://pics")
+    place.knarr("mkdir", "s3://copy")
     place.knarr("cp", "-r", "s3://pics", "s3://copy")
     place.knarr("get", "-r", "s3://pics", "got")
     place.knarr("import", "got", "s3://again")

@@ -2,6 +2,7 @@
 """import, put -r and get -r: a directory goes to the server and comes back. Progress on a terminal."""
 
 import json
+import mmap
 import os
 import pty
 import re
@@ -9,9 +10,10 @@ import select
 import signal
 import stat
 import subprocess
+import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, LeftOut, content_of, flaky, has, main, same, tree, until
+from support import LeftOut, PATIENCE_SECONDS, content_of, flaky, has, main, needs_root, same, tree, until
 
 URI = "viking://resources/copy"
 MIB = 1 << 20
@@ -191,6 +193,141 @@ def names(place):
     same(tree(on(place, "primary")), {})
 
 
+# ---- no claim without a look ---------------------------------------------------------------------------
+
+
+def edit_secretly(path):
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        file.write(b"new")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def hidden_edits(place):
+    make(place, {"small": b"old", "large": b"o" * MIB, "one/f": b"1", "two/f": b"2", "same": b"x"})
+    for name in ("one/f", "two/f"):
+        os.utime(place.path("source", name), ns=(0, LONG_AGO_NS))
+    serve(place)
+    place.knarr("import", "source", URI)
+    place.knarr("get", "-r", URI, "got")
+    place.knarr("get", "-r", URI, "got")
+    for name in ("source/small", "source/large"):
+        edit_secretly(place.path(name))
+    for old, new in (("one", "three"), ("two", "one"), ("three", "two")):  # no time of a file changes
+        os.rename(place.path("source", old), place.path("source", new))
+    place.knarr("chmod", "644", URI + "/small")  # the row is newer than the edit
+    same(place.knarr("import", "source", URI), "5 files: 4 sent, 1 was there\n")
+    same(place.knarr("get", "-r", URI, "got"), "5 files: 4 fetched, 1 was there\n")
+    same(tree(place.path("got")) == tree(place.path("source")), True)
+
+
+def bytes_read(client):
+    return int(content_of("/proc/%d/io" % client.pid).split()[1])
+
+
+def reads_once(place):
+    def reads_the_file():
+        time.sleep(0.05)  # longer than a tick of the kernel's clock
+        client = place.begin("import", "source", URI)
+        os.waitid(os.P_PID, client.pid, os.WEXITED | os.WNOWAIT)
+        return bytes_read(client) // (8 * MIB), client.stdout.read().split()[2]
+
+    needs_root()  # for the counters of a process that has ended
+    make(place, {"large": b"o" * 8 * MIB})
+    serve(place)
+    same([reads_the_file(), reads_the_file()], [(1, b"1"), (0, b"0")])
+    os.link(place.path("source/large"), place.path("second name"))
+    same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
+    make(place, {name: b"damaged proofs" for name in os.listdir(place.path(".cache/.knarr-proofs"))}, ".cache/.knarr-proofs")
+    same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
+
+
+def during_the_read(place, words, act):
+    """Stops the command in the first half of a file of 64 MiB. Returns the exit status and the errors."""
+    client = place.begin(*words)
+    while bytes_read(client) < 2 * MIB:
+        client.send_signal(signal.SIGCONT)
+        place.servers[-1].send_signal(signal.SIGSTOP)  # without credit, the client cannot hurry to the end
+        time.sleep(0.002)
+        client.send_signal(signal.SIGSTOP)
+        place.servers[-1].send_signal(signal.SIGCONT)
+        time.sleep(0.002)
+    act()
+    client.send_signal(signal.SIGCONT)
+    return client.wait(PATIENCE_SECONDS), client.stderr.read().decode()
+
+
+def files_in_use(place):
+    def write_through_map():  # only the first write to a page changes the file's time
+        mapped[0] = mapped[-1] = mapped[0] + 1
+
+    make(place, {"db": bytes(64 * MIB)})
+    serve(place)
+    place.write(URI + "/db", "good")
+    importing, putting = ("import", "source", URI), ("put", "source/db", URI + "/db")
+    with open(place.path("source/db"), "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+        write_through_map()
+        time.sleep(0.05)
+        same(during_the_read(place, importing, write_through_map)[0], 1)
+    for words, act in ((putting, lambda: edit_secretly(file.name)),
+                       (("write", URI + "/db", "--from-file", "source/db"), lambda: os.truncate(file.name, 60 * MIB))):
+        code, said = during_the_read(place, words, act)
+        same(code, 1, said)
+        has(said, "source/db changed while it was read")
+    same(place.knarr("cat", URI + "/db"), "good")
+    code, said = during_the_read(place, importing, lambda: os.truncate(file.name, 61 * MIB))
+    same((code, os.path.getsize(on(place, "primary", "db"))), (0, 60 * MIB), said)
+    has(said, "source/db grew while it was read")
+
+
+def own_places(place):
+    make(place, {"mine": b"x"}, "data")
+    serve(place)
+    place.write("first", "x", "--wait")
+    os.symlink(".", place.path("link"))
+    for top, more in ((".", ()), ("link", ("--endpoint", place.endpoint()))):
+        done = place.run("import", top, URI, "--exclude", "link", "--wait", *more)
+        same(done.returncode, 0, done.stderr)
+        has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
+    same(sorted(place.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
+    for top in ("link/b1", "data/viking/default/resources"):
+        has(place.refused("import", top, URI), "is in a place of knarr")
+    has(place.knarr("import", on(place, "b1", "data"), "rescued"), "1 sent")
+
+
+def names_on_exfat(place):
+    needs_root()
+    make(place, {"A": b"1", "a": b"2", "D/f": b"3", "d/f": b"4", "L": b"5" * MIB, "l": b"6" * MIB, "\u00c4": b"7", "\u00e4": b"8"})
+    place.disk("exfat", place.path("stick"))
+    serve(place)
+    place.knarr("import", "source", URI)
+    os.mkdir(place.path("stick/several"))
+    several = [URI + "/" + name for name in sorted(os.listdir(place.path("source")))]
+    for words in 2 * [(URI, "stick/all"), (*several, "stick/several")]:
+        said = place.refused("get", "-r", *words)
+        same(sorted(re.findall(r"copy/(.) is not fetched: the local disk cannot tell", said)), ["a", "d", "l", "\u00e4"], said)
+        same(len(said.splitlines()), 4, said)
+        same(sorted(content[:1] for content in tree(place.path(words[-1])).values() if content), [b"1", b"3", b"5", b"7"])
+
+
+def other_commands(place):
+    serve(place)
+    for name in ("a", "b", "to/empty", "d/~/x"):
+        place.write(name, name)
+    place.knarr("mkdir", "from/empty")
+    has(place.refused("mkdir", "-p", "a") + place.refused("cp", "-r", "from", "to"), "resources/a", "to/empty")
+    has(place.refused("cp", "-r", "d/~", "viking://"), "is your own directory")
+    for words in (("cp", "a", "s3://typo/a"), ("cp", "a", "b", "s3://typo/"), ("cp", "-r", "d", "s3://typo"),
+                  ("cp", "-r", "from", "s3://"), ("mv", "a", "s3://typo/a"), ("mv", "d", "s3://typo/")):
+        has(place.refused(*words), "there is no bucket s3://")
+    same(place.knarr("ls", "s3://"), "")
+    same([place.run("put", "ov.conf", "s3://new/").stderr for _ in range(2)], [b"knarr: s3://new is a new bucket\n", b""])
+    for name in "ab":
+        place.knarr("mv", name, "folder/")
+    same(place.knarr("cat", "folder/a", "folder/b"), "ab")
+    has(place.run("get", "-r", "viking://", "all").stderr.decode(), "does not include buckets")
+
+
 # ---- progress ----------------------------------------------------------------------------------------
 
 
@@ -265,6 +402,12 @@ stories = [
     ("a file with a wrong size is read to its end", unknown_size),
     ("holes take no space in any place", holes),
     ("names that a URI forbids are stored, listed, fetched and removed", names),
+    ("an edit that keeps size and time is copied, there and back", hidden_edits),
+    ("import reads an unchanged file only once", reads_once),
+    ("a file that changes during the read replaces nothing, but a file may grow", files_in_use),
+    ("import leaves out the places of knarr, by any path", own_places),
+    ("get names the files that exFAT cannot tell apart, and overwrites none", names_on_exfat),
+    ("cp, mv and mkdir do what was meant, or fail", other_commands),
     ("sync wait shows its progress, on a terminal only", progress_of_waits),
     ("import shows files, bytes, rate and remaining time", progress_of_import),
     ("verify shows its progress", progress_of_verify),

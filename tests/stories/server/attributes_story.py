@@ -74,7 +74,7 @@ def page(place, *request):
     same(msgpack.unpackb(frames[0])[0], "PAGE", frames[0])
     entries = msgpack.Unpacker()
     entries.feed(b"".join(frames[1:]))
-    return [(entry[6], entry[7], b"".join(entry[8:]).decode()) for entry in entries]
+    return [(entry[6], entry[7], b"".join(entry[8:9]).decode()) for entry in entries]
 
 
 def version(place, name):

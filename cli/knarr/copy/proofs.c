@@ -1,0 +1,111 @@
+#include "cli/knarr/copy/proofs.h"
+
+#include "base/memory.h"
+#include "cli/knarr/call.h"
+#include "cli/knarr/source.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static int
+by_value(const void *a, const void *b)
+{
+    const uint64_t *one = a, *other = b;
+
+    return (*one > *other) - (*one < *other);
+}
+
+void
+proofs_init(struct proofs *self, const char *top)
+{
+    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    const bool has_cache = cache && *cache == '/';
+    char *real = realpath(top, NULL), block[BUFSIZ];
+    FILE *file;
+
+    *self = (struct proofs){ .path = memory_print("%s%s/" PROOFS_DIRECTORY "/%016" PRIx64,
+                                 has_cache  ? cache
+                                     : home ? home
+                                            : "",
+                                 has_cache ? "" : "/.cache",
+                                 XXH3_64bits(real, real ? strlen(real) : 0)) };
+    free(real);
+    file = fopen(self->path, "re");
+    while (file && !feof(file) && !ferror(file))
+        bytes_add(&self->earlier, (struct view){ block, fread(block, 1, sizeof block, file) });
+    if (file)
+        fclose(file);
+}
+
+static bool
+write_file(char *path, struct view content)
+{
+    FILE *file;
+    bool is_written;
+
+    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        mkdir(path, 0700);
+        *slash = '/';
+    }
+    file = fopen(path, "we");
+    is_written = file && fwrite(content.at, content.length, 1, file) == 1;
+    return file && fclose(file) == 0 && is_written;
+}
+
+void
+proofs_save(struct proofs *self)
+{
+    if (self->present.length == 0)
+        return;
+    qsort(self->present.at, self->present.length / sizeof(uint64_t), sizeof(uint64_t), by_value);
+    if (!write_file(self->path, bytes_view(&self->present)) && self->has_read)
+        call_notice("%s cannot be written: %s. So each run reads all files; set XDG_CACHE_HOME",
+            self->path, strerror(errno));
+}
+
+void
+proofs_fini(struct proofs *self)
+{
+    bytes_free(&self->earlier);
+    bytes_free(&self->present);
+    free(self->path);
+}
+
+static uint64_t
+proof_of(uint64_t stamp, const char *hash)
+{
+    return XXH3_64bits_withSeed(hash, strlen(hash), stamp);
+}
+
+void
+proofs_add(struct proofs *self, uint64_t stamp, const char *hash)
+{
+    const uint64_t proof = proof_of(stamp, hash);
+
+    if (stamp != 0 && *hash)
+        bytes_add(&self->present, (struct view){ (const char *) &proof, sizeof proof });
+}
+
+bool
+proofs_check(struct proofs *self, const char *path, uint64_t stamp, uint64_t size, const char *hash)
+{
+    const uint64_t proof = proof_of(stamp, hash);
+    const size_t count = self->earlier.length / sizeof proof;
+    bool is_equal = count > 0 && bsearch(&proof, self->earlier.at, count, sizeof proof, by_value);
+    struct source source;
+
+    if (!is_equal && source_open(&source, path)) {
+        self->has_read = true;
+        is_equal = source_starts_with(&source, size, hash);
+        stamp = source.stamp == stamp ? stamp : 0;
+        source_close(&source);
+    }
+    if (is_equal)
+        proofs_add(self, stamp, hash);
+    return is_equal;
+}
