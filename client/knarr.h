@@ -281,6 +281,7 @@ struct knarr_lag {
     uint64_t missing; /* files that disappeared from the primary without a request from a client */
     uint64_t set_aside; /* files that a repair has replaced, and keeps until a prune */
     uint64_t left_out;  /* files older than the backup, excluded by "history": false */
+    uint64_t whole_ms;  /* age of the last whole point; 0: the present state; UINT64_MAX: none */
     const char *gap;    /* why the backup is no complete copy, such as "is only in memory"; or "" */
 };
 

@@ -57,6 +57,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .set_aside = m->set_aside,
         .missing = m->missing,
         .left_out = m->left_out,
+        .whole_ms = m->whole_ms,
         .gap = texts_add(texts, m->gap),
     };
 

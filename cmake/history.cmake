@@ -1,7 +1,7 @@
 # The checker of histories (tests/history/), its programs and its own tests.
 file(GLOB sources CONFIGURE_DEPENDS tests/history/*.c tests/history/replay/*.c)
 add_library(knarr_history STATIC ${sources})
-target_link_libraries(knarr_history PUBLIC knarr_base PkgConfig::XXHASH)
+target_link_libraries(knarr_history PUBLIC knarr_transport PkgConfig::XXHASH)
 
 file(GLOB programs CONFIGURE_DEPENDS tests/history/main/*.c)
 foreach(source ${programs})

@@ -292,6 +292,7 @@ keep_file(struct job *job, const struct occupant *here, struct report *report)
     return DONE;
 }
 
+/* An append in place needs no prior. */
 static enum outcome
 bring_content(struct job *job, const struct occupant *here, struct report *report)
 {
@@ -301,6 +302,9 @@ bring_content(struct job *job, const struct occupant *here, struct report *repor
         return content_write_inlined(job, report);
     if (job->offer.appended && here->kind == A_FILE && was_applied(job) && !is_comparison(job) &&
         content_extend(job, &here->entry, &outcome, report))
+        return outcome;
+    outcome = job->offer.appended ? prior_keep_content(job, false, report) : DONE;
+    if (outcome != DONE)
         return outcome;
     return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
 }
@@ -476,7 +480,8 @@ apply_row(struct job *job, struct report *report)
         here.found = job->old.copy;
     else if (here.kind == A_FILE && needs_proof(job, &here))
         outcome = examine(job, &here, report);
-    if (outcome == DONE && job->offer.moved && is_unrecorded(job, &here))
+    if (outcome == DONE && (job->offer.moved || job->old.row.state == ITEM_ANNOUNCED) &&
+        is_unrecorded(job, &here))
         outcome = moved_identify(job, &here.entry, report);
     if (outcome == DONE && row->kind == PUT)
         outcome = (row->excluded ? apply_excluded : apply_file)(job, &here, report);

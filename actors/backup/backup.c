@@ -102,6 +102,8 @@ end_session(struct backup *self)
     prefixes_forget(&self->prefixes, NULL);
     bytes_free(&self->rounds.results);
     self->rounds = (struct rounds){ .fibers = self->rounds.fibers };
+    bytes_free(&self->whole.moments);
+    self->whole = (struct whole){ .newest_seq = 0 };
     free(self->retries.probed);
     self->retries = (struct retries){ .probed = NULL };
     self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &untold);
@@ -289,10 +291,9 @@ on_feed(void *arg, struct envelope *envelope)
 
     if (self->phase != OPENING || m->session != self->session)
         return;
-    if (head->series != m->series) {
+    whole_begin(self, m->series);
+    if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;
-        head->complete_seq = 0;
-    }
     head->series = m->series;
     head->since = m->since;
     head->cursor = m->cursor;

@@ -21,6 +21,9 @@
  *     3. A copy in the place replaces a transfer only if the copy has the row's hash.     content.c
  *     4. Content stays in the place while a pending row needs the content.                moved.c
  *
+ * A cursor is no state of the primary, because the rows are not in the order of the changes. So the
+ * place also keeps its last whole point (whole.c), with the files that have changed since (prior.c).
+ *
  * The actor has no key and no rule: rows and content arrive in the form that the place stores. So
  * the same actor runs in the server and in knarr-worker.
  */
@@ -52,10 +55,15 @@ extern const struct actor_kind backup_actor;
 const char *backup_mailbox(const struct conf_backend *, char name[MAILBOX_NAME_BYTES]);
 bool backup_has_worker(const struct conf_backend *);
 
-/* The path at which content waits for its row; see moved.c. */
-#define MOVED_DIRECTORY "/" INTERNAL_PREFIX "-moved"
-enum { MOVED_PATH_BYTES = sizeof MOVED_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
-const char *moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES]);
+/* The path of content that was replaced or removed; see prior.c. */
+#define PRIOR_DIRECTORY "/" INTERNAL_PREFIX "-prior"
+enum { PRIOR_PATH_BYTES = sizeof PRIOR_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
+const char *prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES]);
+
+/* The second name on the primary of a row's content; see actors/journal/feed/pins.c. */
+enum { PIN_PATH_BYTES = sizeof STAGE_DIRECTORY + 40 + 2 * CONTENT_HASH_BYTES };
+const char *pin_path(uint64_t backup, const char *path, uint64_t position,
+    char pin[PIN_PATH_BYTES]);
 
 /* ---- values in the messages ---- */
 

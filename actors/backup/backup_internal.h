@@ -10,7 +10,9 @@
  *     apply.c     makes one path equal to its row
  *     content.c   proves, reuses and writes files
  *     pulls.c     content from the server, within the window and the rate
- *     moved.c     content that another row still needs
+ *     moved.c     content that a renamed file still needs
+ *     whole.c     whole points
+ *     prior.c     earlier rows and content, until the next whole point
  *     retries.c   failed paths
  *     tasks.c     redirected content, prunes, and the search for extra files
  *     access.c    reads and listings for the server
@@ -73,7 +75,7 @@ struct job {
 
 struct jobs {
     struct job *all;     /* in the order of arrival */
-    struct job *by_path; /* the newest row of each path, from its lock to its end */
+    struct job *by_path; /* the newest row of each path, from its announcement to its end */
     struct job *offered, *new, *announced, *locking, *small, *large, *running, *ended, *sealed;
     struct path_locks *locks;
     struct fibers fibers;
@@ -99,7 +101,26 @@ struct rounds {
     bool is_urgent;       /* a job waits for the next segment */
     bool is_full;         /* the place had no room for the last segment */
     uint64_t list_ms;     /* when the search for extra files may begin; UINT64_MAX: never */
-    uint64_t release_ms;  /* when moved.c looks for content to release */
+};
+
+/* A state of the primary: the backup has got all rows up to the end of the catalog. */
+struct moment {
+    uint64_t seq, wall_ns; /* as in OFFERED */
+};
+
+struct whole {
+    struct bytes moments;         /* that may become whole points, the oldest first */
+    uint64_t newest_seq;          /* of all offered rows */
+    uint64_t least_seq;           /* of a new moment */
+    uint64_t pinned_seq;          /* of the last OFFERED with `pins` */
+    struct message_segment saved; /* the last durable head */
+    bool is_reached, is_saved;    /* a whole point of this session: in the head; durable */
+    bool lacks_room;              /* since the last whole point */
+
+    /* prior.c */
+    bool has_priors, has_old_rows;
+    bool is_release_due, is_listed;
+    uint64_t release_ms; /* the earliest time for a release; UINT64_MAX: a release runs */
 };
 
 struct claim {
@@ -152,6 +173,7 @@ struct backup {
 
     struct jobs jobs;
     struct rounds rounds;
+    struct whole whole;
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
@@ -211,8 +233,9 @@ void on_offered(void *, struct envelope *);
 void on_task(void *, struct envelope *);
 struct job *job_of_path(const struct backup *, const char *path); /* or NULL */
 void job_move(struct job *, enum job_state);
-void jobs_release(struct backup *); /* the announced jobs */
-bool jobs_start(struct backup *);   /* true: call again soon */
+void jobs_announce(struct backup *); /* the new jobs */
+void jobs_release(struct backup *);  /* the announced jobs */
+bool jobs_start(struct backup *);    /* true: call again soon */
 /* Run the backup's own work as a job without a path and without a RESULT. */
 void job_start_own(struct backup *, enum outcome (*)(struct job *, struct report *));
 void jobs_drop(struct backup *);                                    /* before the handle closes */
@@ -223,6 +246,7 @@ void jobs_wake(struct backup *);
 bool job_await_index(struct job *); /* call before a change of the index; false: cancelled */
 void job_hold_source(struct job *, const char *path);
 void job_drop_source(struct job *);
+void job_await_source(struct job *, const char *path); /* until no job holds the path */
 enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
 /* Give the row up for now, without a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);
@@ -281,7 +305,28 @@ enum outcome moved_identify(struct job *, const struct entry *,
     struct report *);                                      /* sets both copies */
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
-void moved_release(struct backup *);
+
+/* whole.c */
+void whole_begin(struct backup *, uint64_t series); /* before the head gets this series */
+void whole_note_offered(struct backup *, const struct message_offered *);
+void whole_note_row(struct backup *, const struct item *old,
+    const struct item *new); /* is announced */
+bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
+void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);
+void whole_advance(struct backup *); /* in the head, for the next segment */
+/* The head after all jobs, if the place is whole then. */
+bool whole_after_jobs(struct backup *, struct message_segment *);
+bool whole_has_news(const struct backup *);
+void whole_note_saved(struct backup *);                     /* the head is durable */
+bool whole_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
+void whole_note_full(struct backup *);
+void whole_give_up(struct backup *); /* a prior goes too early */
+
+/* prior.c */
+void prior_keep_row(struct backup *, const struct item *old, uint64_t until);
+/* Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file. */
+enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
+uint64_t priors_release(struct backup *); /* returns the next due time */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -359,12 +359,12 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         item_copy(&job->item, (struct fingerprint){ .size = job->item.row.size });
     struct bytes found = { NULL, 0, 0 };
     struct item other = { .path = NULL };
-    char moved[MOVED_PATH_BYTES];
+    char prior[PRIOR_PATH_BYTES];
 
     manifest_find(&self->manifest, &wanted, 0, CANDIDATES_MAX, &found);
-    if (self->rounds.release_ms != UINT64_MAX)
+    if (self->whole.has_priors)
         catalog_items(self->manifest.index,
-            &(struct item_search){ ITEMS_AT, moved_path(wanted.hash, moved), .limit = 1 }, &found);
+            &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
     *outcome = REFUSED;
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
         if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||

@@ -181,14 +181,19 @@ intake_add(struct intake *intake, const struct message_item *row, struct view co
 }
 
 enum outcome
-intake_commit(struct intake *intake, struct report *report)
+intake_commit(struct intake *intake, const struct message_segment *head, struct report *report)
 {
     const uint64_t now = clock_ms();
+    char end[HEADER_ROOM];
+    const size_t length =
+        message_pack(&(struct message){ .tag = SEGMENT, .segment = *head }, end, sizeof end);
 
     if (intake->records++ == 0)
         intake->first_ms = now; /* even a failed commit may survive a crash */
     intake->last_ms = now;
-    if (wal_commit(intake->wal, report) == DONE)
+    if (wal_append(intake->wal, INTAKE_WHOLE, ++intake->seq, (struct view){ end, length },
+            view_of(""), report) == DONE &&
+        wal_commit(intake->wal, report) == DONE)
         return DONE;
     return give_up(intake, report);
 }

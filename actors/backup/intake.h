@@ -16,7 +16,8 @@
  *
  * The log is the directory /.knarr-intake of the place. The first use creates the directory, and a
  * clean stop removes it. The log has the format of base/wal/wal.h. A record is an ITEM with its content,
- * or "flushed".
+ * or "flushed". A SEGMENT with the new whole point ends each
+ * group. A group without its end was never applied, and is not redone.
  *
  * A redo must never return a place to an older state. So rounds.c follows these rules:
  *
@@ -65,7 +66,7 @@ uint64_t intake_due_ms(const struct intake *);
  */
 enum outcome intake_add(struct intake *, const struct message_item *, struct view content,
     struct report *);
-enum outcome intake_commit(struct intake *, struct report *);
+enum outcome intake_commit(struct intake *, const struct message_segment *head, struct report *);
 
 /*
  * Call when every applied change is durable in the place. DONE: the log has recorded the flush, or

@@ -16,19 +16,23 @@
 
 #include <errno.h>
 #include <uthash.h>
+#include <utlist.h>
 
 enum { NO_EPOCH = 2, SMALL_BYTES = 8192 }; /* placeholders: a redo writes no records */
 
 /* The last record of a path. uthash keeps the insertion order. */
 struct record {
     UT_hash_handle hh;
-    struct message_item item; /* its views point into `data` */
+    struct record *prev, *next; /* in `group` */
+    struct message_item item;   /* its views point into `data` */
     struct view content;
     char *data;
 };
 
 struct redoing {
     struct record *records;
+    struct record *group; /* whose end is not read yet */
+    struct bytes redone;  /* the end of the last group, and then the items */
     const struct backend_kind *kind;
     struct backend *backend;
     char path[PATH_BYTES_MAX + 1];
@@ -74,7 +78,7 @@ is_change(const struct message *message)
 static enum outcome
 keep(struct redoing *self, struct view data, struct report *report)
 {
-    struct record *record = memory_new(sizeof *record), *before;
+    struct record *record = memory_new(sizeof *record);
     struct message message;
 
     record->data = memory_copy(data.at, data.length);
@@ -85,11 +89,25 @@ keep(struct redoing *self, struct view data, struct report *report)
         return is_unknown(report);
     }
     record->item = message.item;
-    HASH_FIND(hh, self->records, message.item.path.at, message.item.path.length, before);
-    if (before)
-        forget(self, before);
-    HASH_ADD_KEYPTR(hh, self->records, record->item.path.at, record->item.path.length, record);
+    DL_APPEND(self->group, record);
     return DONE;
+}
+
+static void
+end_group(struct redoing *self, struct view end)
+{
+    while (self->group) {
+        struct record *record = self->group, *before;
+        const struct view path = record->item.path;
+
+        DL_DELETE(self->group, record);
+        HASH_FIND(hh, self->records, path.at, path.length, before);
+        if (before)
+            forget(self, before);
+        HASH_ADD_KEYPTR(hh, self->records, path.at, path.length, record);
+    }
+    self->redone.length = 0;
+    bytes_add(&self->redone, end);
 }
 
 static enum outcome
@@ -97,9 +115,11 @@ on_record(void *context, const struct wal_record *record, struct report *report)
 {
     if (record->type == INTAKE_CHANGE)
         return keep(context, record->data, report);
-    if (record->type != INTAKE_FLUSHED)
+    if (record->type != INTAKE_FLUSHED && record->type != INTAKE_WHOLE)
         return is_unknown(report);
-    forget_all(context);
+    end_group(context, record->data);
+    if (record->type == INTAKE_FLUSHED)
+        forget_all(context);
     return DONE;
 }
 
@@ -130,6 +150,25 @@ is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
     return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* refused before, too */
 }
 
+/* The manifest may lack the item. */
+static void
+add_item(struct redoing *self, const struct record *record, bool is_applied)
+{
+    struct fingerprint stored = { .size = record->content.length };
+    struct view end = bytes_view(&self->redone);
+    struct item item = { .row = record->item };
+    struct message head;
+
+    if (is_applied && message_next(&end, &head)) {
+        item.row.state = ITEM_APPLIED;
+        item.row.series = head.segment.series;
+        content_hash_of(record->content, stored.hash);
+        item.copy = item_copy(&item, stored);
+        item.copy.exists = item.row.kind == PUT;
+    }
+    item_pack(&item, &self->redone);
+}
+
 static enum outcome
 redo_one(struct redoing *self, const struct record *record, struct report *report)
 {
@@ -148,33 +187,14 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
     memcpy(self->path, m->path.at, m->path.length);
     self->path[m->path.length] = '\0';
     outcome = backend_do(self->kind, self->backend, &change, record->content.at, report);
+    add_item(self, record, outcome == DONE);
     return outcome == DONE || is_moot(m->kind, outcome, report->cause) ? DONE : RETRY;
-}
-
-/* The manifest may lack these rows. */
-static enum outcome
-leave_rows(struct redoing *self, struct report *report)
-{
-    struct bytes rows = { NULL, 0, 0 };
-    enum outcome outcome;
-
-    for (const struct record *record = self->records; record; record = record->hh.next)
-        message_append(&(struct message){ .tag = ITEM, .item = record->item }, &rows);
-    outcome = backend_do(self->kind, self->backend,
-        &(struct change){ .kind = PUT,
-            .path = MANIFEST_REDONE,
-            .seq = 1,
-            .size = rows.length,
-            .mode = 0600 },
-        rows.at, report);
-    bytes_free(&rows);
-    return outcome;
 }
 
 static enum outcome
 redo_all(struct redoing *self, const char *name, struct report *report)
 {
-    enum outcome outcome = self->records ? leave_rows(self, report) : DONE;
+    enum outcome outcome = DONE;
     struct record *record, *next;
 
     HASH_ITER(hh, self->records, record, next)
@@ -182,6 +202,14 @@ redo_all(struct redoing *self, const char *name, struct report *report)
         if (outcome == DONE)
             outcome = redo_one(self, record, report);
     }
+    if (outcome == DONE && self->records)
+        outcome = backend_do(self->kind, self->backend,
+            &(struct change){ .kind = PUT,
+                .path = MANIFEST_REDONE,
+                .seq = 1,
+                .size = self->redone.length,
+                .mode = 0600 },
+            self->redone.at, report);
     if (outcome != DONE)
         return outcome;
     if (self->records)
@@ -236,7 +264,9 @@ intake_redo(const struct backend_kind *kind, struct backend *backend,
     self->kind = kind;
     self->backend = backend;
     outcome = redo(self, root, directory, args, report);
+    end_group(self, view_of(""));
     forget_all(self);
+    bytes_free(&self->redone);
     free(self);
     disk->close(directory);
     return outcome == DONE ? DONE : RETRY;

@@ -2,6 +2,7 @@
 
 #include "actors/backup/backup.h"
 #include "base/memory.h"
+#include "base/outcome.h"
 
 #include <stdlib.h>
 
@@ -48,7 +49,8 @@ read_copy(struct item *self)
 static bool
 is_valid(const struct message_item *m)
 {
-    return !path_flaw(m->path) && m->kind <= NO_ROW && m->state <= ITEM_FAILED &&
+    return !path_flaw(m->path) && (m->origin.length == 0 || !path_flaw(m->origin)) &&
+        m->kind <= NO_ROW && m->state <= ITEM_FAILED &&
         m->attributes.length <= ATTRIBUTES_STORED_BYTES && m->reason.length < REPORT_TEXT_BYTES &&
         (m->hash.length == 0 || m->hash.length == CONTENT_HASH_BYTES);
 }
@@ -104,4 +106,43 @@ item_fini(struct item *self)
 {
     free(self->path);
     *self = (struct item){ .row = { .kind = NO_ROW, .state = ITEM_APPLIED } };
+}
+
+/* ---- whole points -------------------------------------------------------------------------- */
+
+struct view
+item_origin(const struct item *self)
+{
+    return self->row.origin.length > 0 ? self->row.origin : self->row.path;
+}
+
+/* Until a new series has a whole point, the rows of the last whole point count, too. */
+bool
+item_is_valid_row(const struct item *self, const struct message_segment *head)
+{
+    const struct message_item *row = &self->row;
+
+    return row->kind != NO_ROW &&
+        (row->state == ITEM_ANNOUNCED || head->series == 0 || row->series == head->series ||
+            row->series == head->whole_series);
+}
+
+bool
+item_is_in_whole(const struct item *self, const struct message_segment *head)
+{
+    const struct message_item *row = &self->row;
+
+    return head->whole_ns > 0 && item_is_valid_row(self, head) && row->kind != REMOVE &&
+        row->seq <= head->whole_seq && (row->until == 0 || head->whole_seq < row->until);
+}
+
+/* ALREADY_EXISTS: the place cannot tell the name from another name. */
+bool
+item_is_lacking(const struct item *self)
+{
+    const struct message_item *row = &self->row;
+
+    return row->state != ITEM_APPLIED && row->kind == PUT && !row->excluded &&
+        !view_is(row->cause, cause_name(CAUSE_INVALID_PATH)) &&
+        !view_is(row->cause, cause_name(CAUSE_ALREADY_EXISTS));
 }

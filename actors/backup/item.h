@@ -35,4 +35,13 @@ void item_fini(struct item *);
 struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
 
+/* The path of the row for clients. A prior row has another path in the manifest. */
+struct view item_origin(const struct item *);
+/* False for an item that only describes a file, such as a row of an earlier series. */
+bool item_is_valid_row(const struct item *, const struct message_segment *head);
+/* True for the files and directories of the last whole point, also for excluded files. */
+bool item_is_in_whole(const struct item *, const struct message_segment *head);
+/* The place lacks the file of the row, and could take the file. */
+bool item_is_lacking(const struct item *);
+
 #endif

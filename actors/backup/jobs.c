@@ -194,6 +194,7 @@ on_offered(void *arg, struct envelope *envelope)
 
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
+    whole_note_offered(self, m);
     jobs->read.position = m->position;
     if (m->is_last && !jobs->has_all) { /* rows may have waited for this moment */
         self->retries.mended |= UINT64_C(1) << CAUSE_NONE;
@@ -239,6 +240,10 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
 
     self->manifest.has_secrets |= outcome == DONE && is_encrypting(&self->args.backend.encrypted) &&
         copy_has(&job->old.copy, content_hash_view(job->old.copy.stored.hash));
+    if (item_is_lacking(&job->old))
+        whole_note_skipped(self, &job->old, item);
+    if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
+        whole_note_full(self);
     item->row.series = self->manifest.head.series;
     manifest_put(&self->manifest, item, due_ms);
     if (outcome == DONE && item->row.seq > self->claim->highest && !item->row.excluded)
@@ -272,6 +277,7 @@ supersede(struct job *old, struct job *new)
 {
     struct jobs *jobs = &old->backup->jobs;
 
+    whole_note_skipped(old->backup, &old->item, &new->item);
     new->floor = old->floor;
     new->offer.awaited |= old->offer.awaited;
     new->offer.checks |= old->offer.checks;
@@ -284,18 +290,36 @@ supersede(struct job *old, struct job *new)
     job_free(old);
 }
 
+/* A repeated row may be part of the whole point, so even a skipped row becomes a prior. */
 static void
-note_newest(struct job *job)
+announce(struct job *job)
 {
-    struct jobs *jobs = &job->backup->jobs;
-    struct job *old = job_of_path(job->backup, job->item.path);
+    struct backup *self = job->backup;
+    struct job *earlier = job_of_path(self, job->item.path);
+    const struct item *old = earlier ? &earlier->item : &job->old;
 
-    if (old)
-        HASH_DEL(jobs->by_path, old);
-    if (old && old->state < JOB_RUNNING && old->item.row.kind == PUT && job->item.row.kind == PUT &&
-        !job->item.row.excluded)
-        supersede(old, job);
-    HASH_ADD_KEYPTR(hh, jobs->by_path, job->item.path, job->item.row.path.length, job);
+    if (earlier)
+        HASH_DEL(self->jobs.by_path, earlier);
+    else
+        manifest_get(&self->manifest, job->item.path, &job->old);
+    HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
+    whole_note_row(self, old, &job->item);
+    prior_keep_row(self, old, job->item.row.seq);
+    manifest_announce(&self->manifest, &job->item);
+    if (earlier && earlier->state < JOB_RUNNING && old->row.kind == PUT &&
+        job->item.row.kind == PUT && !job->item.row.excluded &&
+        whole_may_skip(self, old, &job->item))
+        supersede(earlier, job);
+}
+
+void
+jobs_announce(struct backup *self)
+{
+    while (self->jobs.new) {
+        if (self->jobs.new->run == apply_row)
+            announce(self->jobs.new);
+        job_move(self->jobs.new, JOB_ANNOUNCED);
+    }
 }
 
 void
@@ -306,8 +330,6 @@ jobs_release(struct backup *self)
     while (self->jobs.announced) {
         struct job *job = self->jobs.announced;
 
-        if (job->run == apply_row)
-            note_newest(job);
         if (job->task.content_id)
             kept_path(kept, job->task.content_id);
         job_move(job, JOB_LOCKING);
@@ -431,6 +453,26 @@ job_drop_source(struct job *job)
     job->backup->jobs.source_count--;
     if (job->is_awaited_source)
         jobs_wake(job->backup);
+}
+
+static bool
+is_in_use(const struct job *job, const char *path)
+{
+    const struct jobs *jobs = &job->backup->jobs;
+
+    for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
+        if (other->source && strcmp(other->source, path) == 0) {
+            other->is_awaited_source = true;
+            return true;
+        }
+    return false;
+}
+
+void
+job_await_source(struct job *job, const char *path)
+{
+    while (is_in_use(job, path) && job_await_news(job))
+        ;
 }
 
 enum outcome

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 enum {
-    FORMAT = 1,
+    FORMAT = 2,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     FIRST_READ_BYTES = 1 << 20,
     SEGMENT_BYTES_MAX = 256 << 20,
@@ -69,6 +69,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
 
         entry.wanted = number_of(item->row.hash);
         entry.due_ms = due_ms;
+        entry.lack = item_is_lacking(item) ? 1 + item->row.seq : 0;
         entry.position = item->row.position;
         cause_find(cause, &entry.cause);
         free(cause);
@@ -149,6 +150,16 @@ manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
 }
 
 void
+manifest_put_now(struct manifest *self, const struct item *item)
+{
+    const size_t begin = self->ready.length;
+
+    item_pack(item, &self->ready);
+    index_put(self, item, view_after(bytes_view(&self->ready), begin), 0);
+    self->fresh_count++;
+}
+
+void
 manifest_put_copy(struct manifest *self, const char *path, const struct copy *copy)
 {
     struct item item = { .path = view_dup(view_of(path)),
@@ -175,6 +186,13 @@ manifest_flushed(struct manifest *self)
 {
     bytes_add(&self->ready, bytes_view(&self->sealed));
     self->sealed.length = 0;
+}
+
+void
+manifest_logged(struct manifest *self)
+{
+    bytes_add(&self->ready, bytes_view(&self->fresh));
+    self->fresh.length = 0;
 }
 
 bool
@@ -265,7 +283,7 @@ manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struc
     if (ends_sweep)
         head.segment.first = self->sweep.first;
     else if (self->has_gap)
-        head.segment.series = 0;
+        head.segment.series = head.segment.whole_ns = 0;
     message_append(&head, &file);
     bytes_add(&file, bytes_view(&self->ready));
     content_hash_of(bytes_view(&file), checksum);
@@ -537,10 +555,30 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
             numbers.length / sizeof(uint64_t), report);
     if (outcome == DONE && self->has_gap) {
         LOG(WARN, "manifest_damaged", "segments=%zu", numbers.length / sizeof(uint64_t));
-        self->head.series = 0;
+        self->head.series = self->head.whole_ns = 0;
     }
     bytes_free(&numbers);
     return outcome;
+}
+
+/* The round that writes the next segment also empties the log. So the file is older than any later segment. */
+static void
+replay_redone(struct manifest *self, struct view items)
+{
+    struct message logged;
+
+    self->has_redone = items.length > 0;
+    if (!self->has_redone || !message_next(&items, &logged) || logged.tag != SEGMENT ||
+        self->head.number > logged.segment.number + 1)
+        return;
+    items.length = replay_items(self, items);
+    bytes_add(&self->ready, items);
+    if (logged.segment.series != self->head.series ||
+        logged.segment.whole_seq < self->head.whole_seq)
+        return;
+    self->head.whole_seq = logged.segment.whole_seq;
+    self->head.whole_ns = logged.segment.whole_ns;
+    self->head.whole_series = logged.segment.whole_series;
 }
 
 enum outcome
@@ -562,9 +600,7 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     self->has_gap |= self->head.number > 0 && self->head.series == 0;
     if (outcome == DONE && place.kind->directory) {
         outcome = read_file(place, MANIFEST_REDONE, &segment.file, report);
-        segment.file.length = replay_items(self, bytes_view(&segment.file));
-        self->has_redone = segment.file.length > 0;
-        bytes_add(&self->ready, bytes_view(&segment.file));
+        replay_redone(self, bytes_view(&segment.file));
     }
     bytes_free(&segment.file);
     return outcome;

@@ -21,8 +21,9 @@
 #define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
 
 struct manifest {
-    struct catalog *index;       /* NULL: closed */
-    struct message_segment head; /* of the last segment; the owner sets series and cursor */
+    struct catalog *index; /* NULL: closed */
+    struct message_segment
+        head; /* of the last segment; the owner sets series, cursor and whole point */
     bool has_segments;
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
 
@@ -63,10 +64,13 @@ bool manifest_wants(struct manifest *, struct view hash, const char *except);
 void manifest_announce(struct manifest *, const struct item *);
 /* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */
 void manifest_put(struct manifest *, const struct item *, uint64_t due_ms);
+/* An item without a file needs no flush, and goes into the next segment. */
+void manifest_put_now(struct manifest *, const struct item *);
 /* Record a file under an internal name. NULL: the file is gone. */
 void manifest_put_copy(struct manifest *, const char *path, const struct copy *);
 void manifest_seal(struct manifest *);
 void manifest_flushed(struct manifest *);
+void manifest_logged(struct manifest *); /* instead of these two: the intake log has the files */
 bool manifest_has_news(const struct manifest *);
 
 /* Call before a write. True: a sweep begins, so announce all unfinished rows again. */

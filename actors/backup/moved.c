@@ -8,27 +8,14 @@
  *     the row of the old name    while the content may be needed
  *     -----------------------    ------------------------------------------------
  *     a tombstone                waits among the failed paths
- *     any other row              first links the content to /.knarr-moved/HASH
+ *     any other row              first keeps the content as a prior
  *
  * Content is not needed when the backup has seen all rows, and no unfinished row has its hash.
  * A client may also have changed the renamed file, as a log rotation does. The copy is then the last
- * good version until the newer files have arrived, and waits in /.knarr-moved, too.
+ * good version until the newer files have arrived, and is kept, too. Unlike other priors,
+ * moved content also stays in a bucket and in a full place.
  */
 #include "actors/backup/backup_internal.h"
-
-#include "backends/place/aside.h"
-#include "base/clock.h"
-#include "base/hex.h"
-
-enum { RELEASE_MS = 1000, FAILED_ITEMS = 256 };
-
-const char *
-moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
-{
-    memcpy(path, MOVED_DIRECTORY "/", sizeof MOVED_DIRECTORY);
-    hex_write(path + sizeof MOVED_DIRECTORY, hash, CONTENT_HASH_BYTES);
-    return path;
-}
 
 /* A crash has come between a file and its item. Unreadable bytes could serve no other row. */
 enum outcome
@@ -53,47 +40,13 @@ may_be_needed(const struct job *job, const struct copy *copy)
     struct backup *self = job->backup;
 
     if (!self->jobs.has_all ||
-        manifest_wants(&self->manifest, content_hash_view(copy->hash),
-            job->item.path ? job->item.path : ""))
+        manifest_wants(&self->manifest, content_hash_view(copy->hash), job->item.path))
         return true;
     for (const struct job *other = self->jobs.all; other; other = other->newer)
         if (other != job && other->run == apply_row && other->state < JOB_ENDED &&
             copy_has(copy, other->item.row.hash))
             return true;
     return false;
-}
-
-static bool
-is_newer_file(const struct job *job, const struct item *other, const struct copy *copy)
-{
-    return other->row.kind == PUT && other->row.seq > copy->seq &&
-        !view_equal(other->row.path, job->item.row.path);
-}
-
-static bool
-has_newer_failed(const struct job *job, const struct copy *copy)
-{
-    struct bytes found = { NULL, 0, 0 };
-    struct item failed = { .path = NULL };
-    bool is_found = catalog_items(job->backup->manifest.index,
-                        &(struct item_search){ ITEMS_FAILED, "/", .limit = FAILED_ITEMS },
-                        &found) == FAILED_ITEMS;
-
-    for (struct view rest = bytes_view(&found); item_next(&rest, &failed);)
-        is_found |= is_newer_file(job, &failed, copy);
-    bytes_free(&found);
-    return is_found;
-}
-
-/* The backup keeps no list of renames, so any newer file may be the renamed file. */
-static bool
-may_lack_successor(const struct job *job, const struct copy *copy)
-{
-    for (const struct job *other = job->backup->jobs.all; other; other = other->newer)
-        if (other->run == apply_row && other->state < JOB_ENDED &&
-            is_newer_file(job, &other->item, copy))
-            return true;
-    return has_newer_failed(job, copy);
 }
 
 /* Both rows of a rename have the same number. */
@@ -130,93 +83,25 @@ is_in_the_way(const struct job *job)
     return is_found;
 }
 
-static bool
-is_in_use(const struct job *job, const char *path)
-{
-    const struct jobs *jobs = &job->backup->jobs;
-
-    for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
-        if (other->source && strcmp(other->source, path) == 0) {
-            other->is_awaited_source = true;
-            return true;
-        }
-    return false;
-}
-
-static void
-await_unused(struct job *job, const char *path)
-{
-    while (is_in_use(job, path) && job_await_news(job))
-        ;
-}
-
-/*
- * After a crash, the job's path may already have its new file. The first link then stays. A crash
- * during a release leaves an item without a file.
- */
-static enum outcome
-link_content(struct job *job, struct item *moved, struct report *report)
-{
-    struct item known = { .path = NULL };
-    const bool is_known = manifest_get(&job->backup->manifest, moved->path, &known);
-    enum outcome outcome;
-
-    moved->copy = known.copy;
-    item_fini(&known);
-    if (is_known) {
-        outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = moved->path }, report);
-        if (!is_absent(outcome, report))
-            return outcome;
-    }
-    moved->copy = job->old.copy;
-    outcome = job_change(job,
-        (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
-    if (outcome != DONE)
-        return outcome;
-    return job_change(job,
-        (struct change){ .kind = LINK, .path = job->item.path, .to = moved->path, .mode = 0600 },
-        report);
-}
-
-static enum outcome
-keep_content(struct job *job, struct report *report)
-{
-    struct backup *self = job->backup;
-    char path[MOVED_PATH_BYTES];
-    struct item moved = { .path = path,
-        .row = { .path = view_of(moved_path(job->old.copy.hash, path)),
-            .position = job->item.row.position,
-            .seq = job->item.row.seq,
-            .kind = NO_ROW,
-            .state = ITEM_APPLIED,
-            .series = self->manifest.head.series } };
-    enum outcome outcome;
-
-    await_unused(job, path);
-    job_hold_source(job, path);
-    outcome = link_content(job, &moved, report);
-    if (outcome == DONE && job_await_index(job))
-        manifest_put(&self->manifest, &moved, 0);
-    job_drop_source(job);
-    if (outcome != DONE)
-        return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
-                                                                                       : outcome;
-    self->rounds.release_ms = clock_ms() + RELEASE_MS;
-    return job_await_flush(job, true, report);
-}
-
+/* After an append, the copy also stands for earlier versions, which have only the old name. */
 static enum outcome
 protect(struct job *job, const struct copy *copy, struct report *report)
 {
-    const struct rounds *rounds = &job->backup->rounds;
+    const struct backup *self = job->backup;
     const bool is_there = has_arrived(job);
     const bool is_needed = !is_there && may_be_needed(job, copy);
+    enum outcome outcome = DONE;
 
     if (is_needed && job->item.row.kind == REMOVE && !is_in_the_way(job))
         return job_defer(job, "stays until the file has arrived under its new name", report);
-    if (is_needed || (!is_there && job->offer.moved && may_lack_successor(job, copy)))
-        return keep_content(job, report);
-    return rounds->placed > rounds->flushed ? job_await_flush(job, false, report) : DONE;
+    if (is_needed || (!is_there && job->offer.moved && !whole_has_passed(self, job->item.row.seq)))
+        return prior_keep_content(job, true, report);
+    if (self->rounds.placed > self->rounds.flushed)
+        outcome = job_await_flush(job, false, report);
+    if (outcome != DONE ||
+        (is_there && (copy->seq <= self->whole.saved.whole_seq || !backup_has(self, EXTENDS))))
+        return outcome;
+    return prior_keep_content(job, false, report);
 }
 
 /* The catalog forgets renames that only a place of an earlier series has missed. */
@@ -236,90 +121,14 @@ moved_protect(struct job *job, struct report *report)
     enum outcome outcome = DONE;
 
     if (copy->exists)
-        await_unused(job, job->item.path);
+        job_await_source(job, job->item.path);
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
         moved_is_possible(job))
         outcome = protect(job, copy, report);
+    else if (!job->offer.appended || job->item.row.excluded) /* see bring_content() */
+        outcome = prior_keep_content(job, false, report);
     if (outcome == DONE && copy->exists)
-        await_unused(job, job->item.path);
+        job_await_source(job, job->item.path);
     job->is_replacing = outcome == DONE;
     return outcome;
-}
-
-/* ---- release ------------------------------------------------------------------------------- */
-
-/* Content from before a restore may belong to a row that the catalog has lost. */
-static enum outcome
-release(struct job *job, const struct item *item, struct report *report)
-{
-    struct backup *self = job->backup;
-    const struct proof lost = { .path = item->path,
-        .entry = { .size = item->copy.stored.size, .mode = 0600 } };
-    enum outcome outcome = item->row.series == self->manifest.head.series
-        ? DONE
-        : content_set_aside(job, &lost, false, report);
-
-    if ((outcome == DONE || is_absent(outcome, report)) &&
-        self->rounds.placed > self->rounds.flushed)
-        outcome = job_await_flush(job, false, report);
-    if (outcome == DONE || is_absent(outcome, report))
-        outcome = job_change(job, (struct change){ .kind = REMOVE, .path = item->path }, report);
-    if (outcome == DONE && job_await_index(job))
-        manifest_put_copy(&self->manifest, item->path, NULL);
-    return outcome;
-}
-
-static enum outcome
-release_all(struct job *job, struct report *report)
-{
-    struct backup *self = job->backup;
-    char after[MOVED_PATH_BYTES] = "";
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
-
-    while (
-        catalog_items(self->manifest.index,
-            &(struct item_search){ ITEMS_BELOW, MOVED_DIRECTORY, after, .limit = 1 }, &found) > 0 &&
-        item_next(&(struct view){ found.at, found.length }, &item) &&
-        strlen(item.path) < sizeof after) {
-        strcpy(after, item.path);
-        found.length = 0;
-        self->rounds.release_ms = clock_ms() + RELEASE_MS;
-        if ((item.row.position <= self->rounds.cursor.complete.position ||
-                item.row.series != self->manifest.head.series) &&
-            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy) &&
-            !is_in_use(job, item.path)) {
-            job_hold_source(job, item.path);
-            release(job, &item, report);
-            job_drop_source(job);
-        }
-        fiber_pause(job->fiber);
-    }
-    item_fini(&item);
-    bytes_free(&found);
-    return DONE;
-}
-
-/* In a bucket, each further removal of a key in doubt would prolong the doubt. */
-static bool
-is_releasing(const struct backup *self)
-{
-    for (const struct job *job = self->jobs.running; job; job = job->next)
-        if (job->run == release_all)
-            return true;
-    return false;
-}
-
-void
-moved_release(struct backup *self)
-{
-    struct bytes found = { NULL, 0, 0 };
-
-    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all || is_releasing(self))
-        return;
-    self->rounds.release_ms = UINT64_MAX;
-    if (catalog_items(self->manifest.index,
-            &(struct item_search){ ITEMS_BELOW, MOVED_DIRECTORY, .limit = 1 }, &found) > 0)
-        job_start_own(self, release_all);
-    bytes_free(&found);
 }

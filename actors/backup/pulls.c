@@ -10,6 +10,10 @@
 
 #include "base/clock.h"
 #include "base/crypto/cipher.h"
+#include "base/hex.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 enum {
     GRANT_PARTS = 4, /* of the window: the least credit for a large file */
@@ -31,6 +35,18 @@ struct pull {
     struct report report;
 };
 
+/* The name depends on the path, so a hostile worker cannot name the content of another file. */
+const char *
+pin_path(uint64_t backup, const char *path, uint64_t position, char pin[PIN_PATH_BYTES])
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    content_hash_of(view_of(path), hash);
+    hex_write(pin + sprintf(pin, STAGE_DIRECTORY "/%" PRIx64 "-%" PRIx64 "-", backup, position),
+        hash, sizeof hash);
+    return pin;
+}
+
 static struct pull *
 pull_new(struct backup *self, struct fiber *fiber, const struct item *item)
 {
@@ -51,7 +67,9 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
 
     if (pull->item)
         item_pack(&(struct item){ .row = { .path = pull->item->row.path,
+                                      .position = pull->item->row.position,
                                       .size = pull->item->row.size,
+                                      .mtime_ns = pull->item->row.mtime_ns,
                                       .hash = pull->item->row.hash } },
             &item);
     pull->item = NULL;

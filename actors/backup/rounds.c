@@ -11,7 +11,8 @@
  *
  * Small rows that a client waits for take a shorter way on a disk that has no other work. The rows
  * go into the log with their content (intake.h), and are applied and reported without a flush. The
- * next round empties the log. Every other row needs a round first, so the rules of the log hold.
+ * next round empties the log. Every other row needs a round first, so the rules of the log hold. A
+ * logged group leads from one whole point to the next, and needs no priors.
  *
  * If the place has no room for a segment, the rows go on without the segment. Otherwise no removal
  * could make room.
@@ -52,7 +53,10 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .saved = self->rounds.saved,
                 .complete = cursor->complete.position,
                 .complete_seq = cursor->complete.seq,
-                .complete_ms = cursor->complete.at_ms } },
+                .complete_ms = cursor->complete.at_ms,
+                .whole_seq = self->whole.saved.whole_seq,
+                .whole_ns = self->whole.saved.whole_ns,
+                .lacks_room = self->whole.lacks_room } },
         &body);
 }
 
@@ -96,7 +100,7 @@ seal_jobs(struct backup *self)
 }
 
 static void
-report_sealed(struct backup *self, struct bytes *take_results)
+end_sealed(struct backup *self)
 {
     const struct job *oldest;
 
@@ -105,6 +109,12 @@ report_sealed(struct backup *self, struct bytes *take_results)
     for (oldest = self->jobs.all; oldest && oldest->run != apply_row;)
         oldest = oldest->newer;
     self->rounds.cursor = oldest ? oldest->floor : self->jobs.read;
+    whole_advance(self);
+}
+
+static void
+report_results(struct backup *self, struct bytes *take_results)
+{
     if (take_results->length > 0)
         fault_point("ack");
     send_progress(self, PLACE_OPEN, take_results);
@@ -125,7 +135,8 @@ segment_due_ms(const struct backup *self)
 {
     const struct rounds *rounds = &self->rounds;
 
-    if (!manifest_has_news(&self->manifest) && rounds->saved == rounds->cursor.position)
+    if (!manifest_has_news(&self->manifest) && !whole_has_news(self) &&
+        rounds->saved == rounds->cursor.position)
         return UINT64_MAX;
     return rounds->written_ms + (rounds->is_full ? FULL_MS : SEGMENT_MS);
 }
@@ -138,14 +149,13 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
 
     if (manifest_begin_sweep(&self->manifest) || rounds->is_saving)
         announce_again(self);
-    while (self->jobs.new) {
-        if (self->jobs.new->run == apply_row)
-            manifest_announce(&self->manifest, &self->jobs.new->item);
-        job_move(self->jobs.new, JOB_ANNOUNCED);
-    }
+    whole_advance(self);
+    jobs_announce(self);
     outcome = manifest_write(&self->manifest, backup_place(self, fiber), ++self->number, report);
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
+    if (rounds->is_full)
+        whole_note_full(self);
     if (outcome == DONE)
         manifest_sweep(&self->manifest, !self->jobs.all && rounds->is_quiet);
     return rounds->is_full ? DONE : outcome;
@@ -190,13 +200,16 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
     manifest_flushed(&self->manifest);
     if (rounds->flushed++ > 2) /* not in a session that fails at its first rows */
         self->outages = 0;
-    if (writes && !rounds->is_full)
+    if (writes && !rounds->is_full) {
         rounds->saved = head->cursor;
+        whole_note_saved(self);
+    }
     self->down.text[0] = '\0';
-    report_sealed(self, &results);
+    end_sealed(self);
+    report_results(self, &results);
     head->cursor = rounds->cursor.position;
     if (rounds->cursor.complete.seq > 0 && catalog_items_due_ms(self->manifest.index) == UINT64_MAX)
-        head->complete_seq = self->claim->complete = rounds->cursor.complete.seq;
+        self->claim->complete = rounds->cursor.complete.seq;
     jobs_release(self);
     jobs_wake(self);
     return DONE;
@@ -282,21 +295,26 @@ may_log(struct backup *self)
 static void
 log_and_apply(struct backup *self)
 {
-    enum outcome outcome = DONE;
+    struct message_segment head;
+    enum outcome outcome = whole_after_jobs(self, &head) ? DONE : RETRY;
     struct report report;
     struct bytes results;
 
     for (struct job *job = self->jobs.new; job &&outcome == DONE; job = job->next)
         outcome = intake_add(self->intake, &job->item.row, body_view(&job->body), &report);
-    if (outcome != DONE || intake_commit(self->intake, &report) != DONE ||
+    if (outcome != DONE || intake_commit(self->intake, &head, &report) != DONE ||
         claim_check_path(self, &report) != DONE)
         return;
-    while (self->jobs.new &&apply_simply(self->jobs.new, &report) == DONE) {
-        manifest_announce(&self->manifest, &self->jobs.new->item);
+    while (self->jobs.new &&apply_simply(self->jobs.new, &report) == DONE)
         job_record(self->jobs.new, DONE, NULL);
-    }
+    if (self->jobs.new && self->jobs.ended)
+        whole_give_up(self);
+    manifest_logged(&self->manifest);
     results = seal_jobs(self);
-    report_sealed(self, &results);
+    end_sealed(self);
+    if (!self->jobs.new)
+        whole_note_saved(self);
+    report_results(self, &results);
     self->rounds.waiting = self->jobs.new != NULL;
 }
 
@@ -367,7 +385,7 @@ start_own_work(struct backup *self)
         rounds->list_ms = UINT64_MAX;
         job_start_own(self, task_list_extras);
     }
-    moved_release(self);
+    host_wake_at(self->host, priors_release(self));
 }
 
 uint64_t

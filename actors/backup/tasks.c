@@ -100,7 +100,8 @@ remove_file(struct job *job, const char *path, struct report *report)
         job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
 
     if (outcome == DONE && job_await_index(job) &&
-        manifest_get(&job->backup->manifest, path, &job->old) && job->old.row.kind >= REMOVE &&
+        manifest_get(&job->backup->manifest, path, &job->old) &&
+        (job->old.row.kind >= REMOVE || job->old.row.series != job->backup->manifest.head.series) &&
         job->old.row.state == ITEM_APPLIED)
         manifest_put_copy(&job->backup->manifest, path, NULL);
     return outcome;
@@ -211,32 +212,6 @@ task_run(struct job *job, struct report *report)
     }
 }
 
-/* Rows of an earlier series describe files, but no longer say that the files should exist. */
-static void
-retire_old_rows(struct job *job)
-{
-    struct manifest *manifest = &job->backup->manifest;
-    char after[PATH_BYTES_MAX + 1] = "";
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
-
-    for (bool has_more = true; has_more && job_await_index(job); fiber_pause(job->fiber)) {
-        has_more = false;
-        found.length = 0;
-        catalog_items(manifest->index,
-            &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_NAMES }, &found);
-        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
-            strcpy(after, item.path);
-            if (item.row.state != ITEM_APPLIED || item.row.kind == NO_ROW ||
-                item.row.series == manifest->head.series)
-                continue;
-            item.row.kind = NO_ROW;
-            manifest_put(manifest, &item, 0);
-        }
-    }
-    bytes_free(&found);
-}
-
 static void
 on_aside(void *context, const char *path, uint64_t size)
 {
@@ -294,7 +269,6 @@ task_list_extras(struct job *job, struct report *report)
             self->rounds.list_ms = clock_ms() + self->tune.probe_max_ms;
             return RETRY;
         }
-        retire_old_rows(job);
     }
     report_extra(self, RESULT_LISTED, "/", 0);
     return DONE;

@@ -53,10 +53,11 @@ static const char common_schema[] =
 
 static const char index_schema[] =
     "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
-    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB) WITHOUT ROWID;"
+    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB, lack INTEGER) WITHOUT ROWID;"
     "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
     "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
     "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"
+    "CREATE INDEX item_lack ON item (lack) WHERE lack > 0;"
     "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;";
 
 static const char schema[] =

@@ -83,6 +83,7 @@ struct catalog_item {
     const char *path;
     uint64_t content, seq;             /* of the copy */
     uint64_t wanted, due_ms, position; /* of a failed path */
+    uint64_t lack;                     /* of a failed path that delays a whole point: 1 + its seq */
     enum cause cause;
     struct view packed;
 };
@@ -259,6 +260,7 @@ enum item_query {
     ITEMS_DUE,     /* at `number`, the earliest first */
     ITEMS_WITH,    /* the content `number`, from `seq` on, in that order */
     ITEMS_WANTING, /* the content `number` */
+    ITEMS_LACKING, /* with a `lack`, the lowest first */
 };
 
 struct item_search {

@@ -125,7 +125,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FAILED_COUNT, "SELECT count(*) FROM failed WHERE backup = ?1")                       \
     STATEMENT(FAILED_BELOW,                                                                        \
         "SELECT * FROM failed WHERE path > ?1 AND path < ?2 AND backup = ?3 ORDER BY path")        \
-    STATEMENT(ITEM_PUT, "INSERT OR REPLACE INTO item VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")     \
+    STATEMENT(ITEM_PUT, "INSERT OR REPLACE INTO item VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)") \
     STATEMENT(ITEM_GET, "SELECT packed FROM item WHERE path = ?1")                                 \
     STATEMENT(ITEM_BELOW, "SELECT packed FROM item WHERE path > ?1 AND path < ?2 ORDER BY path")   \
     STATEMENT(ITEM_FAILED,                                                                         \
@@ -137,6 +137,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT packed FROM item WHERE content <> 0 AND content = ?1 AND seq >= ?2 ORDER BY seq")  \
     STATEMENT(ITEM_WANTING,                                                                        \
         "SELECT packed FROM item INDEXED BY item_wanted WHERE due > 0 AND wanted = ?1")            \
+    STATEMENT(ITEM_LACKING, "SELECT packed FROM item WHERE lack > 0 AND lack >= ?1 ORDER BY lack") \
     STATEMENT(ITEM_DELETE, "DELETE FROM item WHERE path = ?1")                                     \
     STATEMENT(ITEM_DELAY, "UPDATE item SET due = ?2 WHERE path = ?1 AND due > 0")                  \
     STATEMENT(ITEM_HURRY,                                                                          \
@@ -202,7 +203,7 @@ struct held_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 8 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 9 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {

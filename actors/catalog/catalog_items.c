@@ -9,7 +9,8 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         [ITEMS_FAILED] = ITEM_FAILED,
         [ITEMS_DUE] = ITEM_DUE,
         [ITEMS_WITH] = ITEM_WITH,
-        [ITEMS_WANTING] = ITEM_WANTING };
+        [ITEMS_WANTING] = ITEM_WANTING,
+        [ITEMS_LACKING] = ITEM_LACKING };
     sqlite3_stmt *statement = catalog_begin(self, statements[search->query]);
     struct catalog_range range;
     size_t count = 0;
@@ -40,6 +41,7 @@ catalog_item_put(struct catalog *self, const struct catalog_item *item)
     catalog_bind_number(statement, 5, item->due_ms);
     catalog_bind_number(statement, 6, item->position);
     catalog_bind_number(statement, 7, item->cause);
+    catalog_bind_number(statement, 9, item->lack);
     sqlite3_bind_blob(statement, 8, item->packed.at, (int) item->packed.length, SQLITE_STATIC);
     catalog_run_untold(self, statement);
 }

@@ -136,6 +136,7 @@ move_feeds(struct journal *self, const struct conf *next)
             continue;
         if (backup_has_worker(&self->conf->backups[b]))
             feed_post(self, b, (struct message){ .tag = ASSIGN }, NULL);
+        pins_end(self, b);
         feed_fini(&self->feeds[b]);
         self->feeds[b].down.text[0] = '\0';
     }

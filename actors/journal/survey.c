@@ -199,6 +199,7 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->excluded = feed->counts.excluded;
     lag->promised = known + lag->superseded + lag->excluded;
     lag->failures = feed->counts.failures;
+    lag->whole_ms = feed_whole_age_ms(self, b);
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
     lag->left_out = feed->standing.older_files;

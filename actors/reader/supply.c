@@ -31,7 +31,7 @@ struct supply {
     uint64_t offset, end; /* in the bytes that are read */
     uint64_t size;        /* of the stored file */
     uint64_t credit;
-    bool has_news, is_cancelled, may_read;
+    bool has_news, is_cancelled, may_read, is_pinned;
     struct entry entry;
     struct content_hash *plain, *stored; /* or NULL */
     struct decryptor *decryptor;         /* if the primary's bytes pass */
@@ -129,6 +129,32 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     return outcome;
 }
 
+/* The pin is there before the path changes. So the path comes first. */
+static enum outcome
+read_wanted(struct supply *self, struct reading *reading, struct report *report)
+{
+    const struct blocking primary = source_primary(self->all->sources, self->fiber);
+    const struct message_item *row = &self->wanted.row;
+    enum outcome outcome = self->is_pinned ? RETRY : read_in_turn(self, reading, report);
+    char pin[PIN_PATH_BYTES];
+
+    if (self->conf->primary.bucket || self->kind != PULL_CONTENT ||
+        (outcome == DONE && reading->entry.size == row->size &&
+            reading->entry.mtime_ns == row->mtime_ns))
+        return outcome;
+    pin_path(self->key.backup, reading->path, row->position, pin);
+    if (!self->is_pinned &&
+        blocking_lookup(primary, &(struct lookup){ .path = pin },
+            &(struct report){ CAUSE_NONE, "" }) != DONE)
+        return outcome;
+    self->is_pinned = true;
+    reading->owner = self->wanted.path;
+    reading->path = pin;
+    outcome = blocking_read(primary, reading, report);
+    reading->path = self->wanted.path;
+    return outcome;
+}
+
 /* The hash decides, so damage in the head keeps no right tail away. A proof asks no backup. */
 static enum outcome
 read_next(struct supply *self, struct reading *reading, struct bytes *into, struct report *report)
@@ -141,7 +167,7 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
     into->length = 0;
     reading->into = bytes_more(into, reading->length + 1);
-    outcome = read_in_turn(self, reading, report);
+    outcome = read_wanted(self, reading, report);
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,

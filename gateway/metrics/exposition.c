@@ -2,6 +2,7 @@
 
 #include "gateway/text.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -57,6 +58,7 @@ exposition_sample(struct bytes *out, const char *name, double value, ...)
         between = ",";
     }
     va_end(labels);
-    snprintf(number, sizeof number, "%s %.15g\n", *between == ',' ? "}" : "", value);
+    snprintf(number, sizeof number, isinf(value) ? "%s +Inf\n" : "%s %.15g\n",
+        *between == ',' ? "}" : "", value);
     add(out, number);
 }

@@ -13,6 +13,7 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/routes.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,6 +29,8 @@ static const struct {
 } numbers[] = {
     { "knarr_backup_lag_seconds", "gauge", OF(lag_ms), 1e-3, "backup",
         "Age of the oldest change that the backup lacks; 0: none." },
+    { "knarr_backup_whole_point_age_seconds", "gauge", OF(whole_ms), 1e-3, "backup",
+        "Age of the last state for which the backup has every file; +Inf: no such state." },
     { "knarr_backup_pending_changes", "gauge", OF(pending), 1, "backup",
         "Changes that the backup lacks." },
     { "knarr_backup_pending_bytes", "gauge", OF(pending_bytes), 1, "backup",
@@ -111,7 +114,9 @@ static const char *const states[] = { "idle", "filling", "syncing", "behind", "s
 static double
 number_at(const struct knarr_lag *lag, size_t at)
 {
-    return (double) *(const uint64_t *) ((const char *) lag + at);
+    const uint64_t number = *(const uint64_t *) ((const char *) lag + at);
+
+    return number == UINT64_MAX ? INFINITY : (double) number;
 }
 
 static void

@@ -2,6 +2,7 @@
 
 #include "base/crypto/cipher.h"
 #include "tests/history/history.h"
+#include "tests/history/whole.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define MOVED ".knarr-moved"
+#define PRIOR ".knarr-prior"
 
 void
 hash_print(const void *bytes, size_t length, char hash[33])
@@ -74,19 +75,19 @@ snapshot_skips(const char *name)
     for (size_t i = 0; i < sizeof whole / sizeof *whole; i++)
         if (strcmp(name, whole[i]) == 0)
             return true;
-    return strncmp(name, ".knarr", 6) == 0 && strcmp(name, MOVED) != 0;
+    return strncmp(name, ".knarr", 6) == 0 && strcmp(name, PRIOR) != 0;
 }
 
 bool
-snapshot_is_moved(const char *path)
+snapshot_is_prior(const char *path)
 {
-    return strncmp(path, "/" MOVED, sizeof MOVED) == 0;
+    return strncmp(path, "/" PRIOR, sizeof PRIOR) == 0;
 }
 
 const char *
 snapshot_owner(const char *path)
 {
-    return snapshot_is_moved(path) ? "/default/resources" : path;
+    return snapshot_is_prior(path) ? "/default/resources" : path;
 }
 
 static bool
@@ -190,6 +191,7 @@ snapshot_take(struct snapshot *self, const char *directory)
         return complain(directory);
     if (!walk(self, fd, ""))
         return false;
+    whole_add_directory(self, directory);
     snapshot_sort(self);
     return true;
 }

@@ -7,7 +7,7 @@
  *
  *     KIND MODE SIZE HASH PATH        one line of a snapshot file; KIND is f or d
  *
- * The server's internal names are omitted, except content that waits for its new name.
+ * The server's internal names are omitted, except a backup's prior content and whole point.
  */
 
 #include <stdbool.h>
@@ -38,7 +38,7 @@ void snapshot_print(const struct snapshot *, FILE *);
 /* True for the server's internal names. */
 bool snapshot_skips(const char *name);
 /* True for a backup's directory of such content, and for its files. */
-bool snapshot_is_moved(const char *path);
+bool snapshot_is_prior(const char *path);
 /* A path in the account whose key encrypts the file. */
 const char *snapshot_owner(const char *path);
 void snapshot_add(struct snapshot *, const struct found *); /* takes the path */

@@ -19,6 +19,7 @@ const char *const rule_names[RULES] = {
     [RULE_STALE] = "I4 stale",
     [RULE_COUNTERS] = "I10 counters",
     [RULE_DESTROYED] = "I13 destroyed",
+    [RULE_NOT_WHOLE] = "I14 not whole",
 };
 
 void

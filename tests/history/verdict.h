@@ -25,6 +25,7 @@ enum rule {
     RULE_STALE,     /* I4: a read returned an older version than allowed */
     RULE_COUNTERS,  /* I10: counters do not add up */
     RULE_DESTROYED, /* I13: a backup has lost content that no client has replaced or removed */
+    RULE_NOT_WHOLE, /* I14: a whole point is no state of the primary, or lacks a file */
     RULES
 };
 

@@ -236,7 +236,10 @@ do_fault(const struct client *client, const struct deed *deed)
         device->failed_syncs_per_mille = (unsigned) deed->amount;
         break;
     case DEED_SHORT: device->short_per_mille = (unsigned) deed->amount; break;
-    case DEED_FILL: device->room_bytes = deed->device == 0 ? 1 : device->used_bytes + 1; break;
+    case DEED_FILL:
+        world->filled |= 1u << deed->device;
+        device->room_bytes = deed->device == 0 ? 1 : device->used_bytes + 1;
+        break;
     default: return;
     }
     if (device->slow_ns < world->settings.fault_ns)

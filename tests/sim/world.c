@@ -98,8 +98,10 @@ see(unsigned place, struct snapshot *kept)
     struct snapshot seen = { 0 };
 
     look_at(place, &seen);
-    if (place > 0)
+    if (place > 0) {
         drop_set_aside(&seen);
+        look_at_whole(place, &seen);
+    }
     world_keep(kept, &seen);
 }
 

@@ -39,6 +39,7 @@ struct simulation {
     bool is_interrupted;      /* the server was killed while moving files to the new key */
     bool is_damaged;          /* backups may have content that never should exist */
     unsigned rotten;          /* a bit for each backup that rot has struck */
+    unsigned filled;          /* a bit for each disk that has been full */
     size_t next_deed;
     struct random random; /* for every choice outside the script */
     char *history;        /* lines, see tests/history/history.h */

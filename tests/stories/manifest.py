@@ -8,8 +8,10 @@ import msgpack
 
 from support import content_of, same
 
-SEGMENT = "tag format number first previous series since compares cursor complete_seq".split()
-ITEM = "tag path position seq changed_ns kind size mode mtime_ns hash attributes label excluded state".split()
+SEGMENT = "tag format number first previous series since compares cursor whole_seq whole_ns whole_series".split()
+ITEM = "tag path position seq changed_ns kind size mode mtime_ns hash attributes label excluded state series"
+ITEM = (ITEM + " copy stored_size stored_hash copy_seq copy_hash copy_mtime_ns copy_label failures refused cause reason"
+        " until origin").split()
 FILE, DIRECTORY, TOMBSTONE, NO_ROW = range(4)
 ANNOUNCED, APPLIED, FAILED = range(3)
 
@@ -26,8 +28,8 @@ def records_of(file):
     return list(msgpack.Unpacker(io.BytesIO(content[:-32])))
 
 
-def rows_of(place):
-    """{path: row} for the files and directories. The backup must be paused."""
+def items_of(place):
+    """{path: item}. The backup must be paused."""
     files = segment_files(place)
     first = dict(zip(SEGMENT, records_of(files[-1])[0]))["first"]
     rows, checksum = {}, None
@@ -42,4 +44,23 @@ def rows_of(place):
                 continue
             if old["state"] != ANNOUNCED or old["position"] <= new["position"] or new["kind"] == NO_ROW:
                 rows[new["path"]] = new
-    return {path: row for path, row in rows.items() if row["kind"] in (FILE, DIRECTORY)}
+    return rows
+
+
+def rows_of(place):
+    """{path: row} for the files and directories."""
+    return {path: row for path, row in items_of(place).items() if row["kind"] in (FILE, DIRECTORY) and "origin" not in row}
+
+
+def whole_of(place):
+    """{path: content} at the whole point of a plain backup. Content that the place lacks is None."""
+    head = dict(zip(SEGMENT, records_of(segment_files(place)[-1])[0]))
+    files = [content_of(os.path.join(top, name)) for top, _, names in os.walk(place) for name in names]
+    assert head["whole_ns"] > 0
+
+    def content(row):
+        heads = (file[:row["size"]] for file in files)
+        return next((found for found in heads if hashlib.sha256(found).digest() == row["hash"]), None)
+
+    return {row.get("origin", path): content(row) for path, row in items_of(place).items()
+            if row["kind"] == FILE and row["seq"] <= head["whole_seq"] < row.get("until", 2 ** 64)}

@@ -9,6 +9,7 @@
  *     pending.c    what follows from these two: is a path pending, and how many are
  *     waits.c      clients that wait until a path is not pending
  *     reads.c      backups that may answer a read
+ *     pins.c       old content that a backup needs for its next whole point
  *
  * The journal remembers only the last report. It repeats no row by itself, and has no timer for a
  * backup (actors/backup/backup.h).
@@ -20,6 +21,7 @@
 
 struct journal;
 struct op;
+struct step;
 
 enum { AHEAD_MAX = 32768 }; /* applied rows after the cursor that the journal remembers */
 
@@ -45,6 +47,7 @@ struct standing {
     uint64_t series;                                /* of the following numbers */
     uint64_t since;                                 /* as in SEGMENT */
     uint64_t cursor, saved, complete, complete_seq; /* as in PROGRESS */
+    uint64_t whole_seq, whole_ns;    /* the same, but the time goes on while no change follows */
     uint64_t listed;                 /* the series in which the extra files were reported */
     uint64_t seen_s;                 /* the last time with an open place */
     uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
@@ -67,6 +70,8 @@ struct feed_session {
     struct offer *offers;
     uint64_t in_turn, out_of_turn, bytes; /* without a result */
     uint64_t checks;                      /* offered suspects */
+    uint64_t pinned;                      /* the rows up to this position; 0: none */
+    struct bytes pins;                    /* their paths, each with a NUL */
 };
 
 enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LIMIT_NUMBERS };
@@ -80,6 +85,7 @@ struct feed {
     uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t heard_ms, probe_ms;
     bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
+    bool lacks_room;                      /* as in PROGRESS */
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     struct backlog backlog;
@@ -120,6 +126,14 @@ bool feed_offer_now(struct journal *, unsigned backup, const struct catalog_row 
 void feed_suspect(struct journal *, unsigned backup, const char *path);
 void feeds_work(struct journal *); /* at the end of each turn */
 void on_resend(void *, struct envelope *);
+
+/* pins.c */
+uint64_t feed_whole_age_ms(struct journal *, unsigned backup); /* as in LAG */
+bool pins_begin(struct journal *,
+    unsigned backup); /* at the end of the catalog. True: a new moment is pinned */
+void pins_keep(struct journal *, struct step *); /* before a client's change */
+void pins_review(struct journal *, unsigned backup);
+void pins_end(struct journal *, unsigned backup);
 
 /* progress.c */
 void feed_log_state(struct journal *, unsigned backup);

@@ -262,6 +262,7 @@ feed_work(struct journal *self, unsigned b)
     struct page page = { self, b,
         .is_last = session->offered >= head || has_window(self, &self->feeds[b]) };
 
+    pins_review(self, b);
     offer_suspects(self, b);
     if (page.is_last && session->offered < head)
         catalog_rows_after(self->catalog, session->offered, offer_in_turn, &page);
@@ -281,7 +282,9 @@ feed_work(struct journal *self, unsigned b)
                     .position = session->offered,
                     .is_last = page.is_last,
                     .seq = seq,
-                    .at_ms = clock_ms() } },
+                    .at_ms = clock_ms(),
+                    .wall_ns = self->feeds[b].standing.older_files > 0 ? 0 : clock_wall_ns(),
+                    .pins = page.is_last && pins_begin(self, b) } },
             NULL);
     session->has_batch = false;
 }

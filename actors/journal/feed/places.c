@@ -58,7 +58,8 @@ static const char *
 number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
-        "complete", "complete_seq", "listed", "seen", "older_seq", "older_files", "accepted" };
+        "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
+        "older_files", "accepted" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -429,6 +430,7 @@ forget_offers(struct feed *feed)
     }
     for (struct suspect *suspect = feed->suspects; suspect; suspect = suspect->hh.next)
         suspect->is_offered = false;
+    bytes_free(&feed->session.pins);
     feed->session = (struct feed_session){ .number = 0 };
 }
 
@@ -450,6 +452,7 @@ feed_end_session(struct journal *self, unsigned b)
 {
     if (self->feeds[b].session.is_open)
         self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    pins_end(self, b);
     forget_offers(&self->feeds[b]);
     offload_lose_backup(self, b);
 }

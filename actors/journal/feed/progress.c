@@ -216,6 +216,10 @@ take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
             journal_touch(self);
     }
     standing->cursor = m->cursor;
+    if (m->whole_seq != standing->whole_seq || m->whole_ns == 0 || m->whole_ns > standing->whole_ns)
+        standing->whole_ns = m->whole_ns;
+    standing->whole_seq = m->whole_seq;
+    feed->lacks_room = m->lacks_room;
     if (m->complete_ms == 0)
         return;
     standing->complete = m->complete;

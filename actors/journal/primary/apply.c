@@ -289,6 +289,7 @@ op_apply(struct journal *self, struct step *step)
     const struct op *op = step->op;
     enum outcome outcome;
 
+    pins_keep(self, step);
     if (op->content_id != 0)
         return op->kind == CHMOD ? DONE : apply_to_released(self, step, op);
     outcome = apply_to_stored(self, step, op);

@@ -112,7 +112,7 @@ read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
     const struct view paths = body_view(&task->other_paths);
     enum outcome outcome = read_copy(self, fiber, task, reading, report);
     struct fingerprint version = task->wanted;
-    char moved[MOVED_PATH_BYTES];
+    char prior[PRIOR_PATH_BYTES];
     struct report untold;
 
     for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
@@ -124,7 +124,7 @@ read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
     if (outcome != REFUSED || paths.length == 0)
         return outcome;
     form_hash(&self->form, task->path, &version);
-    reading->path = moved_path(version.hash, moved);
+    reading->path = prior_path(version.hash, prior);
     reading->got = 0;
     outcome = read_copy(self, fiber, task, reading, &untold) == DONE ? DONE : outcome;
     reading->path = task->path;

@@ -65,19 +65,27 @@ status_tally(void *context, const struct knarr_tally *tally)
     return true;
 }
 
+static const char *
+whole_text(const struct knarr_lag *lag, char text[TEXT_SIZE_BYTES])
+{
+    snprintf(text, TEXT_SIZE_BYTES, "%.1f s ago", (double) lag->whole_ms / 1000);
+    return lag->whole_ms == UINT64_MAX ? "none" : text;
+}
+
 bool
 status_lag(void *context, const struct knarr_lag *lag)
 {
     struct status *self = context;
-    char bytes[TEXT_SIZE_BYTES];
+    char bytes[TEXT_SIZE_BYTES], whole[TEXT_SIZE_BYTES];
 
     if (!self->has_begun)
-        puts("STATE       PENDING        BYTES        LAG  QUARANTINED     DEAD  BACKUP");
+        puts("STATE       PENDING        BYTES        LAG  QUARANTINED     DEAD     WHOLE POINT  "
+             "BACKUP");
     self->has_begun = true;
     colour_print(stdout, lag->state, 8);
-    text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 "  %s (%s)",
+    text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
         lag->pending, text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
-        lag->quarantined, lag->dead, lag->backup, lag->kind);
+        lag->quarantined, lag->dead, whole_text(lag, whole), lag->backup, lag->kind);
     print_oldest(lag);
     print_others(lag);
     return true;

@@ -72,6 +72,8 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_number(json, "pending", lag->pending);
     json_number(json, "pending_bytes", lag->pending_bytes);
     json_number(json, "lag_ms", lag->lag_ms);
+    if (lag->whole_ms != UINT64_MAX)
+        json_number(json, "whole_ms", lag->whole_ms);
     json_text(json, "oldest_uri", lag->oldest_uri);
     json_text(json, "reason", lag->reason);
     json_number(json, "quarantined", lag->quarantined);

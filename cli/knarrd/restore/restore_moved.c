@@ -52,7 +52,7 @@ restore_content(struct manifest *manifest, struct copier *copier, const struct i
     struct item item = { .path = NULL };
     bool has_name = false, is_copied = true;
 
-    if (moved->row.seq <= manifest->head.complete_seq)
+    if (!moved->row.moved || moved->row.until <= manifest->head.whole_seq)
         return true; /* the backup has completed the rename */
     manifest_find_wanting(manifest, content_hash_view(moved->copy.hash), SIZE_MAX, &found);
     manifest_find(manifest, &moved->copy, 0, SIZE_MAX, &found);
@@ -71,7 +71,7 @@ static void
 restore_listed(struct restore *self, const struct conf_backend *backup, struct copier *copier,
     struct manifest *manifest, const char *name)
 {
-    char *path = memory_print(MOVED_DIRECTORY "/%s", name);
+    char *path = memory_print(PRIOR_DIRECTORY "/%s", name);
     struct item moved = { .path = NULL };
 
     if (!manifest_get(manifest, path, &moved) || !restore_content(manifest, copier, &moved)) {
@@ -88,7 +88,7 @@ enum outcome
 restore_moved(struct restore *self, const struct conf_backend *backup, struct copier *copier,
     struct report *report)
 {
-    const struct listing listing = { .path = MOVED_DIRECTORY, .limit = 256 };
+    const struct listing listing = { .path = PRIOR_DIRECTORY, .limit = 256 };
     struct manifest manifest = { .index = NULL };
     struct names names = { .has_more = true };
     struct copier_side stored = { NULL, NULL };

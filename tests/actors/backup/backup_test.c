@@ -153,7 +153,11 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
     m.item = bytes_view(&packed);
     say((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
     say((struct message){ .tag = OFFERED,
-            .offered = { .session = heard.session, .position = row.position, .is_last = true } },
+            .offered = { .session = heard.session,
+                .position = row.position,
+                .is_last = true,
+                .seq = row.seq,
+                .wall_ns = 1 } },
         view_of(""));
     bytes_free(&packed);
 }
@@ -488,9 +492,9 @@ an_item_without_its_file_keeps_no_content(void)
     begin();
     check(!pulls(2, "/b", "old") && !pulls(3, "/a/blocked", "old") && result_of(3) == RETRY);
     offer(4, "/a", "new", moved);
-    check(result_of(4) == DONE && shell("rm .knarr-moved/*"));
+    check(result_of(4) == DONE && shell("rm .knarr-prior/*"));
     offer(5, "/b", "new", moved);
-    check(result_of(5) == DONE && shell("grep -qx old .knarr-moved/*"));
+    check(result_of(5) == DONE && shell("grep -qx old .knarr-prior/*"));
     end();
 }
 
@@ -503,7 +507,7 @@ needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
     start();
     check(!pulls(2, "/a/blocked", "old") && result_of(2) == RETRY);
     offer(3, "/a", "new", inlined);
-    check(result_of(3) == DONE && shell("grep -qx old .knarr-moved/*"));
+    check(result_of(3) == DONE && shell("grep -qx old .knarr-prior/*"));
     end();
 }
 

@@ -77,11 +77,17 @@ add(unsigned what, const char *path, const char *content)
     check(intake_add(intake, &row, view_of(content), &report) == DONE);
 }
 
+static enum outcome
+commit(void)
+{
+    return intake_commit(intake, &(struct message_segment){ .number = 0 }, &report);
+}
+
 static void
 log_put(const char *path, const char *content)
 {
     add(PUT, path, content);
-    check(intake_commit(intake, &report) == DONE);
+    check(commit() == DONE);
 }
 
 static const char *
@@ -142,7 +148,7 @@ the_last_of_each_path_is_redone(void)
     add(MKDIR, "/d", "");
     add(PUT, "/d/f", "first");
     add(PUT, "/gone", "gone");
-    check(intake_commit(intake, &report) == DONE);
+    check(commit() == DONE);
     add(REMOVE, "/gone", "");
     log_put("/d/f", "second");
     check(!stands("/d") && !intake_is_empty(intake));
@@ -194,7 +200,7 @@ a_removed_directory_may_have_been_filled(void)
     add(REMOVE, "/d", "");
     add(MKDIR, "/d", "");
     add(REMOVE, "/e", "");
-    check(intake_commit(intake, &report) == DONE);
+    check(commit() == DONE);
     check(mkdir(full("/d"), 0755) == 0 && mkdir(full("/e"), 0755) == 0);
     check(mkdir(full("/e/below"), 0755) == 0);
     check(reopen() == DONE && stands("/d") && stands("/e/below"));
@@ -246,7 +252,7 @@ what_a_newer_program_logged_is_left_to_it(void)
     set_up();
     log_put("/f", "x");
     add(RENAME, "/f", "");
-    check(intake_commit(intake, &report) == DONE);
+    check(commit() == DONE);
     check(reopen() == RETRY && report.cause == CAUSE_UNSUPPORTED);
     check(!stands("/f") && stands("/.knarr-intake"));
     tear_down();
@@ -287,7 +293,7 @@ a_log_that_refuses_is_removed(void)
     check(intake_has_room(intake));
     fault_plan("call=datasync path=/.knarr-intake do=EIO");
     add(PUT, "/g", "y");
-    check(intake_commit(intake, &report) == RETRY && !intake_has_room(intake));
+    check(commit() == RETRY && !intake_has_room(intake));
     check(intake_due_ms(intake) == 0);
     fault_plan("call=rename path=/.knarr~ do=EIO");
     check(intake_flushed(intake, &report) == RETRY && stands("/.knarr-intake"));

@@ -46,6 +46,9 @@ void replay_see_backups(struct replay *, const struct sighting *, size_t count,
  */
 void replay_see_busy(struct replay *, const char *backup, const struct snapshot *);
 
+/* Check the whole point in a snapshot (whole.h). The replay must have passed that point. */
+void replay_see_whole(struct replay *, const char *backup, const struct snapshot *);
+
 /* Compare an idle backup with the primary. */
 void replay_compare(struct replay *, const struct snapshot *primary, const char *backup,
     const struct snapshot *);

@@ -271,10 +271,12 @@ replay_see_backups(struct replay *self, const struct sighting *seen, size_t coun
         }
         check_acks(self, node, newest, count);
     }
+    for (size_t i = 0; i < count; i++)
+        replay_see_whole(self, seen[i].who, &snapshots[i]);
     for (size_t i = 0; i < count && !seen->is_after_cut; i++)
         for (size_t j = 0; j < snapshots[i].count; j++)
             if (!world_find(&self->world, snapshots[i].at[j].path) &&
-                !snapshot_is_moved(snapshots[i].at[j].path))
+                !snapshot_is_prior(snapshots[i].at[j].path))
                 verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: nothing explains it",
                     snapshots[i].at[j].path, seen[i].who);
 }
@@ -282,11 +284,12 @@ replay_see_backups(struct replay *self, const struct sighting *seen, size_t coun
 void
 replay_see_busy(struct replay *self, const char *backup, const struct snapshot *copy)
 {
+    replay_see_whole(self, backup, copy);
     for (size_t i = 0; i < copy->count; i++) {
         const struct found *found = &copy->at[i];
         const struct node *node = world_find(&self->world, found->path);
 
-        if (snapshot_is_moved(found->path))
+        if (snapshot_is_prior(found->path))
             continue;
         if (!node ||
             (version_find(node, found, (int64_t) node->version_count - 1, 0) < 0 &&
@@ -318,6 +321,6 @@ replay_compare(struct replay *self, const struct snapshot *primary, const char *
             differ(self, backup, a->path, "its mode is another");
     }
     for (size_t i = 0; i < copy->count; i++)
-        if (!snapshot_find(primary, copy->at[i].path) && !snapshot_is_moved(copy->at[i].path))
+        if (!snapshot_find(primary, copy->at[i].path) && !snapshot_is_prior(copy->at[i].path))
             differ(self, backup, copy->at[i].path, "it is there and not on the primary");
 }

@@ -2,10 +2,11 @@
 #define TESTS_HISTORY_REPLAY_REPLAY_INTERNAL_H
 
 /*
- * The two halves of replay:
+ * The parts of replay:
  *
  *     replay.c            runs changes, and compares the primary
  *     replay_backups.c    finds the version of a path that a backup shows
+ *     replay_whole.c      checks the whole point of a backup
  */
 
 #include "tests/history/replay/replay.h"

@@ -83,7 +83,7 @@ a_rename_destroys_no_copy(void)
     for (int is_acked = false; is_acked <= true; is_acked++) {
         check(destroyed_by_rename("/a", is_acked) == 0);
         check(destroyed_by_rename("/b", is_acked) == 0);
-        check(destroyed_by_rename("/.knarr-moved/0123", is_acked) == 0);
+        check(destroyed_by_rename("/.knarr-prior/0123", is_acked) == 0);
         check(destroyed_by_rename(NULL, is_acked) == 1);
     }
 }

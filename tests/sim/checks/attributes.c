@@ -108,7 +108,7 @@ attributes_check_places(void)
             continue;
         look_at(place, &seen);
         for (size_t i = 0; i < seen.count; i++)
-            if (!seen.at[i].is_directory && !snapshot_is_moved(seen.at[i].path) &&
+            if (!seen.at[i].is_directory && !snapshot_is_prior(seen.at[i].path) &&
                 settings_want(settings, place, seen.at[i].path))
                 check_copy(place, &seen.at[i], &primary);
         snapshot_free(&seen);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "tests/history/replay/glances.h"
 #include "tests/history/replay/replay.h"
+#include "tests/history/whole.h"
 #include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/look.h"
 #include "tests/sim/checks/rows.h"
@@ -74,6 +75,24 @@ expect(struct snapshot *expected, unsigned place, const struct snapshot *everyth
     snapshot_sort(expected);
 }
 
+/* A stop does not wait for a bucket or a worker, so only a disk surely has the last point. */
+static void
+check_last_point(struct replay *replay, unsigned place, const char *name, struct snapshot *seen)
+{
+    const struct order *order = &replay->order;
+    const struct found *point;
+
+    look_at_whole(place, seen);
+    point = snapshot_find(seen, WHOLE);
+    if (!replay->may_be_half && !world->is_damaged)
+        replay_see_whole(replay, name, seen);
+    if (!settings_is_in_bucket(&world->settings, place) &&
+        !settings_is_far(&world->settings, place) && order->count > 0 &&
+        (!point || point->size < order->ops[order->count - 1]->seq))
+        verdict_add(replay->verdict, RULE_NOT_WHOLE, "%s is idle, but its whole point is old",
+            name);
+}
+
 static void
 compare(struct replay *replay, unsigned place, const struct snapshot *everything)
 {
@@ -88,6 +107,8 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
         look_at(place, &seen);
     expect(&expected, place, everything, there);
     replay_compare(replay, &expected, place == 0 ? "the primary" : name, there);
+    if (place > 0 && there == &seen)
+        check_last_point(replay, place, name, &seen);
     snapshot_free(&expected);
     snapshot_free(&seen);
 }

@@ -67,7 +67,7 @@ last_copy_check(const char *call, const char *path)
         sscanf(path, "/d%u/copy%n", &backup, &root);
     if (root == 0 || settings_encrypts(&world->settings, 0) ||
         settings_is_in_bucket(&world->settings, 0) ||
-        (strstr(path, "/.knarr") && !snapshot_is_moved(path + root)) || strstr(path, "/.knarr~") ||
+        (strstr(path, "/.knarr") && !snapshot_is_prior(path + root)) || strstr(path, "/.knarr~") ||
         world->settings.excludes || world->settings.has_redirected || world->is_disarranged)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&

@@ -4,6 +4,7 @@
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
+#include "tests/history/whole.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/cache.h"
@@ -111,6 +112,42 @@ look_at(unsigned place, struct snapshot *snapshot)
     }
     if (settings_encrypts(&world->settings, place))
         open_all(snapshot, place);
+}
+
+static bool
+read_for_whole(const void *place, const char *path, struct bytes *stored)
+{
+    return read_stored(*(const unsigned *) place, path, stored);
+}
+
+/* The highest name that is a hexadecimal number; or 0. */
+static uint64_t
+last_number(unsigned place, const char *directory)
+{
+    char *path = memory_print("/d%u/copy%s", place, directory);
+    struct snapshot files = { 0 };
+    uint64_t last = 0;
+
+    sim_disk_snapshot(&files, path);
+    for (size_t i = 0; i < files.count; i++)
+        if (files.at[i].path[1] == '0')
+            last = strtoull(files.at[i].path + 1, NULL, 16);
+    for (const struct object *object = objects_first(place); object; object = object->next)
+        if (strstr(object->key, directory) && strrchr(object->key, '/')[1] == '0')
+            last = strtoull(strrchr(object->key, '/') + 1, NULL, 16);
+    snapshot_free(&files);
+    free(path);
+    return last;
+}
+
+void
+look_at_whole(unsigned place, struct snapshot *snapshot)
+{
+    if (!settings_forget(&world->settings, place))
+        whole_add(snapshot,
+            &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
+                settings_is_in_bucket(&world->settings, place),
+                last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
 }
 
 bool

@@ -12,6 +12,7 @@
 
 /* In an encrypted place, a file that cannot be decrypted has the hash "closed". */
 void look_at(unsigned place, struct snapshot *);
+void look_at_whole(unsigned place, struct snapshot *); /* adds as whole_add() */
 /* Does the place have the file with exactly these bytes? */
 bool look_has(unsigned place, const char *path, const void *bytes, size_t length);
 

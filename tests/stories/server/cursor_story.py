@@ -77,7 +77,7 @@ def not_sent_again(place):
     place.knarr("sync", "resume", "b1")
     place.in_sync()
     assert tree(place.path("b1")) == wanted and content_of(on(place, "b1", "a")) == files["b"]
-    until(lambda: not os.listdir(place.path("b1/.knarr-moved")), "the second names go")
+    until(lambda: not os.listdir(place.path("b1/.knarr-prior")), "the second names go")
 
 
 def unreadable(place):
@@ -122,7 +122,7 @@ def junk_on_the_primary(place):
 def rotated(place):
     """The renamed file has another hash than the copy, and is lost before the backup gets that version."""
     def waiting():
-        return sorted(map(content_of, glob.glob(place.path("b1/.knarr-moved/*"))))
+        return sorted(map(content_of, glob.glob(place.path("b1/.knarr-prior/*"))))
 
     place.configure()
     place.start()
@@ -141,7 +141,7 @@ def rotated(place):
     assert waiting() == sorted(good)
     for name in "ab":
         place.write(ROOT + name + ".1", "given up")
-    until(lambda: not os.listdir(place.path("b1/.knarr-moved")), "the old versions go")
+    until(lambda: not os.listdir(place.path("b1/.knarr-prior")), "the old versions go")
 
 
 def built_on_junk(place):
@@ -169,7 +169,7 @@ def restored_in_a_rename(place):
     place.knarr("chmod", "600", ROOT + "b")
     place.knarr("sync", "resume", "b1")
     put(place, "a", b"new", "--wait")
-    same(len(os.listdir(place.path("b1/.knarr-moved"))), 1)
+    same(len(os.listdir(place.path("b1/.knarr-prior"))), 1)
     same(place.stop(), 0)
     shutil.rmtree(place.path("data"))
     place.say("control", "")
@@ -244,12 +244,12 @@ def of_a_later_format(place):
     place.write(ROOT + "a", "1", "--wait")
     pause(place)
     last = manifest.segment_files(place.path("b1"))[-1]
-    content = msgpack.packb(["SEGMENT", 2, *manifest.records_of(last)[0][2:], "a new field"])
+    content = msgpack.packb(["SEGMENT", 3, *manifest.records_of(last)[0][2:], "a new field"])
     with open(last, "wb") as file:
         file.write(content + hashlib.sha256(content).digest())
     place.write(ROOT + "a", "2")
     place.knarr("sync", "resume", "b1")
-    until(lambda: "the manifest has format 2" in place.status().get("reason", ""), "the backup is refused")
+    until(lambda: "the manifest has format 3" in place.status().get("reason", ""), "the backup is refused")
     same((content_of(on(place, "b1", "a")), content_of(last)[:-32]), (b"1", content))
 
 

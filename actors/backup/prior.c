@@ -1,0 +1,312 @@
+/*
+ * prior - a replaced or removed version stays until a whole point has passed its successor (I14).
+ *
+ *     the row       the item /.knarr-prior/rows/UNTIL-POSITION    in the segment with the new row
+ *     the content   the file /.knarr-prior/HASH, and its item     durable before the path changes
+ *
+ * Some versions need no file. After a new mode or a rename, the content is still in the place. After
+ * an append, the version is the head of the longer file. A bucket keeps no overwritten file, because
+ * each write would cost two more requests.
+ *
+ * A full place frees its priors, and gives its whole point up. Content that a renamed or failed file
+ * may need stays even then.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "backends/place/aside.h"
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { RELEASE_MS = 1000, PAGE_NAMES = 256 };
+
+const char *
+prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES])
+{
+    memcpy(path, PRIOR_DIRECTORY "/", sizeof PRIOR_DIRECTORY);
+    hex_write(path + sizeof PRIOR_DIRECTORY, hash, CONTENT_HASH_BYTES);
+    return path;
+}
+
+static void
+note_prior(struct backup *self, uint64_t until)
+{
+    self->whole.has_priors = true;
+    self->whole.is_release_due |= self->whole.lacks_room || whole_has_passed(self, until);
+}
+
+/* ---- keeping ------------------------------------------------------------------------------- */
+
+void
+prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
+{
+    const struct message_segment *head = &self->manifest.head;
+    char path[PRIOR_PATH_BYTES];
+    struct item prior = { .row = old->row, .path = path };
+
+    if (self->anchor || old->row.kind == REMOVE || !item_is_valid_row(old, head) ||
+        until <= old->row.seq || (self->whole.is_reached && until <= head->whole_seq))
+        return;
+    snprintf(path, sizeof path, PRIOR_DIRECTORY "/rows/%016" PRIx64 "-%" PRIx64, until,
+        old->row.position);
+    prior.row.path = view_of(path);
+    prior.row.origin = old->row.path;
+    prior.row.until = until;
+    prior.row.state = ITEM_APPLIED;
+    prior.row.series = old->row.state == ITEM_ANNOUNCED ? head->series : old->row.series;
+    prior.row.reason = view_of("");
+    manifest_put_now(&self->manifest, &prior);
+    note_prior(self, until);
+}
+
+/* After a crash, the job's path may already have its new file. So the first link stays. */
+static enum outcome
+link_content(struct job *job, struct item *prior, struct report *report)
+{
+    struct item known = { .path = NULL };
+    enum outcome outcome =
+        blocking_lookup(job_place(job), &(struct lookup){ .path = prior->path }, report);
+
+    if (manifest_get(&job->backup->manifest, prior->path, &known)) {
+        prior->copy = outcome == DONE ? known.copy : prior->copy;
+        prior->row.moved |= known.row.moved;
+        if (known.row.series == prior->row.series && known.row.until > prior->row.until)
+            prior->row.until = known.row.until;
+    }
+    item_fini(&known);
+    if (!is_absent(outcome, report))
+        return outcome;
+    outcome = !backup_has(job->backup, IS_NEAR)
+        ? DONE
+        : job_change(job,
+              (struct change){ .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE },
+              report);
+    if (outcome != DONE)
+        return outcome;
+    return job_change(job,
+        (struct change){ .kind = LINK, .path = job->item.path, .to = prior->path, .mode = 0600 },
+        report);
+}
+
+/* A restore finds the content by its name. Only a renamed file needs the item. */
+static enum outcome
+keep_content(struct job *job, bool is_moved, struct report *report)
+{
+    struct backup *self = job->backup;
+    char path[PRIOR_PATH_BYTES];
+    struct item prior = { .path = path,
+        .copy = job->old.copy,
+        .row = { .path = view_of(prior_path(job->old.copy.hash, path)),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .series = self->manifest.head.series,
+            .until = job->item.row.seq,
+            .moved = is_moved } };
+    enum outcome outcome;
+
+    job_await_source(job, path);
+    job_hold_source(job, path);
+    outcome = link_content(job, &prior, report);
+    if (outcome == DONE && job_await_index(job))
+        manifest_put(&self->manifest, &prior, 0);
+    job_drop_source(job);
+    if (outcome != DONE)
+        return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
+                                                                                       : outcome;
+    note_prior(self, prior.row.until);
+    return is_moved || backup_has(self, IS_NEAR) ? job_await_flush(job, is_moved, report) : DONE;
+}
+
+static bool
+is_needed(const struct job *job)
+{
+    const struct backup *self = job->backup;
+    const struct message_item *row = &job->item.row;
+
+    return !self->anchor && job->item.copy.exists && row->seq > job->old.copy.seq &&
+        !copy_has(&job->old.copy, row->hash) && !whole_has_passed(self, row->seq) &&
+        (backup_has(self, IS_NEAR) || row->kind != PUT || row->excluded);
+}
+
+enum outcome
+prior_keep_content(struct job *job, bool is_moved, struct report *report)
+{
+    struct backup *self = job->backup;
+    enum outcome outcome;
+
+    if (is_moved)
+        return keep_content(job, true, report);
+    if (!is_needed(job))
+        return DONE;
+    if (!self->whole.lacks_room) {
+        outcome = keep_content(job, false, report);
+        if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
+            whole_note_full(self);
+        else if (outcome != REFUSED)
+            return outcome;
+    }
+    whole_give_up(self);
+    return DONE;
+}
+
+/* ---- release ------------------------------------------------------------------------------- */
+
+static bool
+is_passed(const struct backup *self, const struct item *prior)
+{
+    return whole_has_passed(self,
+        prior->row.series == self->manifest.head.series ? prior->row.until : 0);
+}
+
+/* Rows alone take little room, so they go only after the whole point. */
+static bool
+may_release(struct backup *self, const struct item *prior)
+{
+    if (prior->copy.exists &&
+        manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""))
+        return false;
+    return is_passed(self, prior) ||
+        (self->whole.lacks_room && !prior->row.moved &&
+            (prior->copy.exists || self->manifest.head.whole_ns == 0));
+}
+
+/* Moved content from before a restore may belong to a row that the catalog has lost. */
+static enum outcome
+remove_content(struct job *job, const struct item *prior, struct report *report)
+{
+    struct backup *self = job->backup;
+    const struct proof lost = { .path = prior->path,
+        .entry = { .size = prior->copy.stored.size, .mode = 0600 } };
+    const enum outcome outcome = prior->row.moved && prior->row.series != self->manifest.head.series
+        ? content_set_aside(job, &lost, false, report)
+        : DONE;
+
+    if (outcome != DONE && !is_absent(outcome, report))
+        return outcome;
+    return job_change(job, (struct change){ .kind = REMOVE, .path = prior->path }, report);
+}
+
+/* Another job may have needed the content again, so the item is read anew. */
+static void
+release(struct job *job, struct item *listed)
+{
+    struct backup *self = job->backup;
+    struct item *prior = &job->old;
+    struct report untold;
+    enum outcome outcome;
+
+    job_await_source(job, listed->path);
+    if (!manifest_get(&self->manifest, listed->path, prior) || !may_release(self, prior))
+        return;
+    if (!is_passed(self, prior))
+        whole_give_up(self);
+    job_hold_source(job, prior->path);
+    outcome = prior->copy.exists ? remove_content(job, prior, &untold) : DONE;
+    if (outcome != RETRY && job_await_index(job))
+        manifest_put_copy(&self->manifest, prior->path, NULL);
+    else
+        note_prior(self, prior->row.until);
+    job_drop_source(job);
+}
+
+/* Rows of an earlier series describe files, but no longer say that the files should exist. */
+static void
+retire(struct job *job, struct item *item)
+{
+    struct manifest *manifest = &job->backup->manifest;
+
+    if (item->row.state != ITEM_APPLIED || item->row.kind == NO_ROW ||
+        item->row.series == manifest->head.series)
+        return;
+    item->row.kind = NO_ROW;
+    manifest_put(manifest, item, 0);
+}
+
+/* Returns false if no item is below the directory. */
+static bool
+visit_items(struct job *job, const char *directory, void (*visit)(struct job *, struct item *))
+{
+    char after[PATH_BYTES_MAX + 1] = "";
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    for (bool has_more = true; has_more && job_await_index(job); fiber_pause(job->fiber)) {
+        has_more = false;
+        found.length = 0;
+        catalog_items(job->backup->manifest.index,
+            &(struct item_search){ ITEMS_BELOW, directory, after, .limit = PAGE_NAMES }, &found);
+        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
+            strcpy(after, item.path);
+            visit(job, &item);
+        }
+    }
+    bytes_free(&found);
+    return after[0];
+}
+
+/* A crash may have come between a link and its item. The prior row is there in any case. */
+static void
+remove_unlisted(struct job *job, struct report *report)
+{
+    struct names names = { .has_more = true };
+
+    while (names.has_more &&
+        blocking_list(job_place(job),
+            &(struct listing){ .path = PRIOR_DIRECTORY, .limit = PAGE_NAMES }, &names,
+            report) == DONE)
+        for (size_t i = 0; i < names.count; i++) {
+            char *path = memory_print(PRIOR_DIRECTORY "/%s", names.at[i].name);
+
+            job_await_source(job, path);
+            job_hold_source(job, path);
+            if (!manifest_get(&job->backup->manifest, path, &job->old))
+                job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+            job_drop_source(job);
+            free(path);
+        }
+    names_free(&names);
+}
+
+static enum outcome
+release_all(struct job *job, struct report *report)
+{
+    struct whole *whole = &job->backup->whole;
+
+    if (visit_items(job, PRIOR_DIRECTORY, release) && whole->is_saved && !whole->is_listed) {
+        remove_unlisted(job, report);
+        whole->is_listed = true;
+    }
+    if (whole->has_old_rows) {
+        whole->has_old_rows = false;
+        visit_items(job, "/", retire);
+    }
+    whole->release_ms = clock_ms() + RELEASE_MS;
+    return DONE;
+}
+
+uint64_t
+priors_release(struct backup *self)
+{
+    struct whole *whole = &self->whole;
+    struct bytes found = { NULL, 0, 0 };
+
+    if (!whole->is_release_due || (!whole->has_priors && !whole->has_old_rows))
+        return UINT64_MAX;
+    if (clock_ms() < whole->release_ms)
+        return whole->release_ms;
+    whole->is_release_due = false;
+    whole->has_priors = whole->has_old_rows ||
+        catalog_items(self->manifest.index,
+            &(struct item_search){ ITEMS_BELOW, PRIOR_DIRECTORY, .limit = 1 }, &found) > 0;
+    bytes_free(&found);
+    if (whole->has_priors) {
+        whole->release_ms = UINT64_MAX;
+        job_start_own(self, release_all);
+    }
+    return UINT64_MAX;
+}

@@ -1,0 +1,234 @@
+/*
+ * whole - the last state of the primary for which the place has every file.
+ *
+ * Programs such as restic write data first, and then a file that names the data. A backup applies
+ * rows in any order, and skips versions. So the files of a lagging backup are no state that the
+ * primary ever had. A whole point is such a state.
+ *
+ *     the catalog is read to its end ──▶ a moment ──all its files are durable──▶ the whole point
+ *                                           └─ a version of that moment is skipped: dropped
+ *
+ * Only files delay a whole point. For a directory or a tombstone, the row in the manifest is enough.
+ * So a backup without a lag passes a removal before the file goes, and needs no prior.
+ *
+ * Under constant overwrites, every moment could lose a version. The journal then pins a moment
+ * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
+ *
+ * A place gives its whole point up in three cases: the place is full, the place refuses a prior, or
+ * the rows show another past, as after a restore. The next whole point needs no earlier point.
+ */
+#include "actors/backup/backup_internal.h"
+
+enum {
+    DENSE_MOMENTS = 64, /* further moments keep a distance */
+    DISTANCE_NS = 500000000,
+    MOMENTS_MAX = 8192,
+};
+
+/* ---- moments ------------------------------------------------------------------------------- */
+
+static struct moment *
+moments_of(const struct whole *self, size_t *count)
+{
+    *count = self->moments.length / sizeof(struct moment);
+    return (void *) self->moments.at;
+}
+
+static void
+add_moment(struct whole *self, struct moment new)
+{
+    size_t count;
+    const struct moment *moments = moments_of(self, &count);
+
+    if (count >= MOMENTS_MAX ||
+        (count >= DENSE_MOMENTS && moments[count - 1].seq != self->pinned_seq &&
+            new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS))
+        self->moments.length -= sizeof new;
+    bytes_add(&self->moments, (struct view){ (const char *) &new, sizeof new });
+}
+
+static void
+drop_moments(struct whole *self, uint64_t from_seq, uint64_t before_seq)
+{
+    size_t count, kept = 0;
+    struct moment *moments = moments_of(self, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (moments[i].seq < from_seq || moments[i].seq >= before_seq)
+            moments[kept++] = moments[i];
+    self->moments.length = kept * sizeof *moments;
+}
+
+/* A bucket as the primary ends changes out of order, so a row may be ahead of the OFFERED's seq. */
+void
+whole_note_offered(struct backup *backup, const struct message_offered *m)
+{
+    struct whole *self = &backup->whole;
+
+    for (const struct job *job = backup->jobs.offered; job; job = job->next)
+        if (job->run == apply_row && job->item.row.seq > self->newest_seq)
+            self->newest_seq = job->item.row.seq;
+    if (!backup->jobs.has_all) /* such a row may have replaced a row that was never offered */
+        self->least_seq = self->newest_seq;
+    if (!m->is_last || m->seq < self->least_seq || backup->anchor)
+        return;
+    add_moment(self, (struct moment){ m->seq, m->wall_ns });
+    if (m->pins)
+        self->pinned_seq = m->seq;
+}
+
+bool
+whole_may_skip(const struct backup *self, const struct item *old, const struct item *new)
+{
+    const uint64_t pinned = self->whole.pinned_seq;
+
+    return pinned == 0 || old->row.seq > pinned || new->row.seq <= pinned;
+}
+
+void
+whole_note_skipped(struct backup *self, const struct item *old, const struct item *new)
+{
+    drop_moments(&self->whole, old->row.seq, new->row.seq);
+    if (old->row.seq < new->row.seq && self->whole.least_seq < new->row.seq)
+        self->whole.least_seq = new->row.seq;
+}
+
+/* ---- the next whole point ------------------------------------------------------------------ */
+
+/* The oldest change whose file has failed; or UINT64_MAX. */
+static uint64_t
+first_failed_seq(struct backup *self)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    uint64_t seq = UINT64_MAX;
+
+    catalog_items(self->manifest.index, &(struct item_search){ ITEMS_LACKING, .limit = 1 }, &found);
+    if (item_next(&(struct view){ found.at, found.length }, &item))
+        seq = item.row.seq;
+    item_fini(&item);
+    bytes_free(&found);
+    return seq;
+}
+
+static void
+set_point(struct message_segment *head, struct moment moment)
+{
+    head->whole_seq = moment.seq;
+    head->whole_ns = moment.wall_ns;
+    head->whole_series = head->series;
+}
+
+void
+whole_advance(struct backup *self)
+{
+    size_t count;
+    const struct moment *moments = moments_of(&self->whole, &count);
+    uint64_t lacking = count > 0 ? first_failed_seq(self) : 0;
+
+    for (const struct job *job = self->jobs.all; job && count > 0; job = job->newer)
+        if (job->run == apply_row && job->item.row.kind == PUT && job->item.row.seq < lacking)
+            lacking = job->item.row.seq;
+    while (count > 0 && moments[count - 1].seq >= lacking)
+        count--;
+    if (count == 0)
+        return;
+    set_point(&self->manifest.head, moments[count - 1]);
+    drop_moments(&self->whole, 0, lacking);
+    self->whole.is_reached = true;
+    self->whole.lacks_room = self->rounds.is_full;
+}
+
+bool
+whole_after_jobs(struct backup *self, struct message_segment *head)
+{
+    size_t count;
+    const struct moment *moments = moments_of(&self->whole, &count);
+
+    if (count == 0 || moments[count - 1].seq < self->whole.newest_seq || self->manifest.has_gap ||
+        first_failed_seq(self) != UINT64_MAX)
+        return false;
+    *head = self->manifest.head;
+    head->previous = view_of("");
+    set_point(head, moments[count - 1]);
+    return true;
+}
+
+/* ---- the durable whole point --------------------------------------------------------------- */
+
+/* The rows of only two series count (item_is_valid_row). */
+void
+whole_begin(struct backup *self, uint64_t series)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (series != head->series && head->whole_series != head->series)
+        head->whole_ns = 0;
+    self->whole.saved = *head;
+    self->whole.saved.series = series;
+    self->whole.has_priors = true; /* until the first release has looked */
+}
+
+bool
+whole_has_news(const struct backup *self)
+{
+    const struct message_segment *head = &self->manifest.head, *saved = &self->whole.saved;
+
+    return head->whole_seq != saved->whole_seq || (head->whole_ns == 0) != (saved->whole_ns == 0) ||
+        self->whole.is_reached != self->whole.is_saved;
+}
+
+void
+whole_note_saved(struct backup *backup)
+{
+    const struct message_segment *head = &backup->manifest.head;
+    struct whole *self = &backup->whole;
+
+    self->has_old_rows |= head->whole_series != self->saved.whole_series && head->compares;
+    self->is_release_due |=
+        head->whole_seq != self->saved.whole_seq || self->is_reached != self->is_saved;
+    self->is_saved = self->is_reached;
+    self->saved = *head;
+}
+
+bool
+whole_has_passed(const struct backup *self, uint64_t seq)
+{
+    return self->whole.is_saved && seq <= self->whole.saved.whole_seq;
+}
+
+/* ---- giving up ----------------------------------------------------------------------------- */
+
+void
+whole_give_up(struct backup *self)
+{
+    self->manifest.head.whole_ns = self->whole.saved.whole_ns = 0;
+    self->whole.least_seq = self->whole.newest_seq;
+    drop_moments(&self->whole, 0, self->whole.least_seq);
+}
+
+void
+whole_note_full(struct backup *self)
+{
+    self->whole.lacks_room = self->whole.is_release_due = true;
+}
+
+/* A new key changes the hash of a version, and a lost catalog changes the number. */
+static bool
+is_same_file(const struct message_item *old, const struct message_item *new)
+{
+    return old->kind == new->kind &&
+        ((old->seq == new->seq && old->seq > 0) || view_equal(old->hash, new->hash));
+}
+
+/* A row from before the whole point must fit that point. */
+void
+whole_note_row(struct backup *self, const struct item *old, const struct item *new)
+{
+    const struct message_segment *saved = &self->whole.saved;
+    const bool was_file = old->row.kind == PUT && item_is_in_whole(old, saved);
+
+    if (saved->whole_ns > 0 && new->row.seq <= saved->whole_seq &&
+        (was_file ? !is_same_file(&old->row, &new->row) : new->row.kind == PUT))
+        whole_give_up(self);
+}

@@ -1,0 +1,139 @@
+/*
+ * pins - keep the content of one moment on the primary, until a backup has fetched the content.
+ *
+ * A whole point needs every file of one moment (actors/backup/whole.c). If clients replace files
+ * faster than a backup fetches them, no moment is ever complete. So when the last whole point gets
+ * old, the journal pins the rows that are offered so far. Before a change takes such a file from its
+ * path, the file gets a second name among the stages. The reader looks there (supply.h).
+ *
+ * A backup has one pinned moment at a time. So pins hold at most one old version of each pending file.
+ * A pin is no promise: pins end with the session, and when the disk is full. A primary in a bucket
+ * has no second names, so its pins only hold content that has come with the rows.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "actors/backup/backup.h"
+#include "base/clock.h"
+
+#include <string.h>
+
+enum { PIN_AFTER_MS = 3000 };
+
+/* ---- the age of the whole point ------------------------------------------------------------ */
+
+/* A start skips numbers, but leaves the rows as they are. */
+static bool
+is_present(struct journal *self, unsigned b)
+{
+    const struct standing *standing = &self->feeds[b].standing;
+
+    return standing->whole_ns > 0 &&
+        (standing->whole_seq >= journal_done_seq(self) ||
+            (standing->whole_seq >= standing->complete_seq &&
+                standing->complete >= catalog_head(self->catalog)));
+}
+
+uint64_t
+feed_whole_age_ms(struct journal *self, unsigned b)
+{
+    const uint64_t whole_ns = self->feeds[b].standing.whole_ns, now_ns = clock_wall_ns();
+
+    if (whole_ns == 0)
+        return UINT64_MAX;
+    return is_present(self, b) ? 0 : 1 + (now_ns > whole_ns ? (now_ns - whole_ns) / 1000000 : 0);
+}
+
+/* ---- a pinned moment ----------------------------------------------------------------------- */
+
+/* After the clock has gone back, the difference is large, too. */
+bool
+pins_begin(struct journal *self, unsigned b)
+{
+    struct feed *feed = &self->feeds[b];
+
+    if (feed->session.pinned > 0 || self->backups[b].is_fresh ||
+        (clock_wall_ns() - feed->standing.whole_ns) / 1000000 < PIN_AFTER_MS)
+        return false;
+    feed->session.pinned = feed->session.offered;
+    return true;
+}
+
+void
+pins_end(struct journal *self, unsigned b)
+{
+    struct feed_session *session = &self->feeds[b].session;
+
+    for (size_t at = 0; at < session->pins.length; at += strlen(session->pins.at + at) + 1) {
+        primary_remove(self, session->pins.at + at);
+        host_wake_at(self->host, 0);
+    }
+    session->pins.length = session->pinned = 0;
+}
+
+void
+pins_review(struct journal *self, unsigned b)
+{
+    const struct feed *feed = &self->feeds[b];
+
+    if (feed->session.pinned > 0 &&
+        (feed->standing.cursor >= feed->session.pinned || self->lacks_room))
+        pins_end(self, b);
+}
+
+/* ---- pinned files -------------------------------------------------------------------------- */
+
+struct pinning {
+    struct step *step;
+    unsigned backup;
+};
+
+static bool
+pin_file(void *context, const struct catalog_row *row)
+{
+    const struct pinning *pinning = context;
+    struct journal *self = pinning->step->journal;
+    struct feed *feed = &self->feeds[pinning->backup];
+    const struct offer *offer = feed_offer_at(feed, row->position);
+    char pin[PIN_PATH_BYTES];
+
+    if (row->kind == MKDIR || row->kind == REMOVE || row->position > feed->session.pinned ||
+        !offer || offer->unanswered == 0 || !offer->counts || offer->bytes > 0)
+        return true;
+    pin_path(self->conf->backups[pinning->backup].serial, row->path, row->position, pin);
+    if (blocking_change(pinning->step->place,
+            &(struct change){ .kind = LINK,
+                .path = row->path,
+                .to = pin,
+                .seq = primary_number(self) },
+            NULL, &(struct report){ CAUSE_NONE, "" }) == DONE)
+        bytes_add(&feed->session.pins, (struct view){ pin, strlen(pin) + 1 });
+    return true;
+}
+
+static void
+pin_tree(struct journal *self, struct pinning pinning, const char *path)
+{
+    const enum change_kind kind = pinning.step->op->kind;
+    struct catalog_row row;
+
+    if (!path || !catalog_row_get(self->catalog, path, &row))
+        return;
+    pin_file(&pinning, &row);
+    if (row.kind == MKDIR && (kind == RENAME || kind == REMOVE_TREE))
+        catalog_outline_below(self->catalog, path, self->feeds[pinning.backup].standing.cursor,
+            pin_file, &pinning);
+}
+
+/* A whole point begins to age with the next change. */
+void
+pins_keep(struct journal *self, struct step *step)
+{
+    for (unsigned b = 0; b < self->backup_count && !self->redo; b++) {
+        if (is_present(self, b))
+            self->feeds[b].standing.whole_ns = clock_wall_ns();
+        if (self->feeds[b].session.pinned == 0 || !(self->primary.kind->traits & IS_NEAR))
+            continue;
+        pin_tree(self, (struct pinning){ step, b }, step->path);
+        pin_tree(self, (struct pinning){ step, b }, step->to);
+    }
+}

@@ -1,0 +1,84 @@
+/*
+ * A backup's whole point is a state that the primary had, and the backup has its files (I14).
+ */
+#include "tests/history/replay/replay_internal.h"
+
+#include "base/memory.h"
+#include "tests/history/whole.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Under any name, or as the head of a file with appended bytes. */
+static bool
+has_content(const struct snapshot *copy, const struct value *file)
+{
+    for (size_t i = 0; i < copy->count; i++)
+        if (strcmp(copy->at[i].hash, "-") != 0 && value_is(file, &copy->at[i]))
+            return true;
+    for (const struct value *longer = file->derived; longer; longer = longer->next) {
+        if (longer->by->kind != OP_APPEND &&
+            (longer->by->kind != OP_WRITE_AT || longer->by->offset < file->size) &&
+            (longer->by->kind != OP_TRUNCATE || longer->size < file->size))
+            continue;
+        for (size_t i = 0; i < copy->count; i++)
+            if (strcmp(copy->at[i].hash, "-") != 0 && value_is_begun(longer, &copy->at[i], true))
+                return true;
+        if (has_content(copy, longer))
+            return true;
+    }
+    return file->size == 0;
+}
+
+static size_t
+first_version_at(const struct node *node, uint64_t seq)
+{
+    for (size_t i = node->made.count; i > 0; i--)
+        if (node->made.at[i - 1].seq > 0 && node->made.at[i - 1].seq <= seq)
+            return node->made.at[i - 1].version;
+    return 0;
+}
+
+/* NULL: the row is right. Unanswered operations leave several versions possible. */
+static const char *
+flaw_of(const struct node *node, uint64_t seq, const struct found *row, const struct snapshot *copy)
+{
+    const char *flaw = row ? "the primary had no such file then" : "the primary had a file then";
+
+    for (size_t first = first_version_at(node, seq), i = first; i < node->version_count; i++) {
+        const struct value *value = node->versions[i].value;
+
+        if (i > first && node->versions[i].by && node->versions[i].by->seq > seq)
+            break;
+        if (value->kind == VALUE_ANYTHING || (!row && value->kind != VALUE_FILE))
+            return NULL;
+        if (!row || value->kind != VALUE_FILE || value->size != row->size)
+            continue;
+        if (row->mode == 0 || has_content(copy, value))
+            return NULL;
+        flaw = "the content is gone";
+    }
+    return flaw;
+}
+
+void
+replay_see_whole(struct replay *self, const char *backup, const struct snapshot *copy)
+{
+    const struct found *point = snapshot_find(copy, WHOLE);
+
+    for (const struct node *node = self->world.first; node && point; node = node->next_in_world) {
+        char *path = memory_print(WHOLE "%s", node->path);
+        const struct found *row = snapshot_find(copy, path);
+        const char *flaw = *node->path ? flaw_of(node, point->size, row, copy) : NULL;
+
+        if (row &&
+            ((row > copy->at && strcmp(row[-1].path, path) == 0) ||
+                (row + 1 < copy->at + copy->count && strcmp(row[1].path, path) == 0)))
+            flaw = "two rows claim the path";
+        if (flaw)
+            verdict_add(self->verdict, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",
+                node->path, backup, point->size, flaw);
+        free(path);
+    }
+}

@@ -1,0 +1,162 @@
+#include "tests/history/whole.h"
+
+#include "base/content_hash.h"
+#include "base/memory.h"
+#include "transport/message.h"
+
+#include <glob.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <uthash.h>
+
+enum { A_FILE = 0, WITHOUT_ROW = 3, ANNOUNCED = 0, FAILED = 2 };
+
+struct row {
+    UT_hash_handle hh;
+    struct message_item item;
+};
+
+/* Append the items of a valid segment. */
+static bool
+read_segment(const struct whole_place *place, uint64_t number, struct message *head,
+    struct bytes *items)
+{
+    char *path = memory_print(SEGMENTS "/%016" PRIx64, number);
+    uint8_t checksum[CONTENT_HASH_BYTES];
+    struct bytes file = { NULL, 0, 0 };
+    bool is_valid = place->read(place->context, path, &file) && file.length > sizeof checksum;
+    struct view rest = { file.at, is_valid ? file.length - sizeof checksum : 0 };
+
+    content_hash_of(rest, checksum);
+    is_valid = is_valid && memcmp(checksum, rest.at + rest.length, sizeof checksum) == 0 &&
+        message_next(&rest, head);
+    if (is_valid && items)
+        bytes_add(items, rest);
+    bytes_free(&file);
+    free(path);
+    return is_valid;
+}
+
+static void
+read_redone(const struct whole_place *place, struct message_segment *head, struct bytes *items)
+{
+    struct bytes file = { NULL, 0, 0 };
+    const bool exists = place->read(place->context, SEGMENTS "/redone", &file);
+    struct view rest = bytes_view(&file);
+    struct message logged;
+
+    if (exists && rest.length > 0 && message_next(&rest, &logged) &&
+        head->number <= logged.segment.number + 1) {
+        bytes_add(items, rest);
+        if (logged.segment.series == head->series && logged.segment.whole_seq >= head->whole_seq)
+            *head = logged.segment;
+    }
+    bytes_free(&file);
+}
+
+static struct row *
+replay_items(struct view items)
+{
+    struct row *rows = NULL, *row;
+    struct message m;
+
+    while (items.length > 0 && message_next(&items, &m)) {
+        HASH_FIND(hh, rows, m.item.path.at, m.item.path.length, row);
+        if (!row) {
+            row = memory_new(sizeof *row);
+            HASH_ADD_KEYPTR(hh, rows, m.item.path.at, m.item.path.length, row);
+        }
+        if (row->item.state == FAILED && m.item.state == ANNOUNCED &&
+            row->item.position == m.item.position)
+            continue;
+        if (row->item.state != ANNOUNCED || row->item.position <= m.item.position ||
+            m.item.kind == WITHOUT_ROW)
+            row->item = m.item;
+    }
+    return rows;
+}
+
+static bool
+is_whole_file(const struct message_item *item, const struct message_segment *head)
+{
+    return item->kind == A_FILE && item->seq <= head->whole_seq &&
+        (item->until == 0 || item->until > head->whole_seq) &&
+        (item->state == ANNOUNCED || item->series == head->series ||
+            item->series == head->whole_series);
+}
+
+static void
+add_rows(struct snapshot *snapshot, const struct whole_place *place,
+    const struct message_segment *head, struct row *rows)
+{
+    struct row *row, *next;
+
+    snapshot_add(snapshot,
+        &(struct found){ .path = memory_print(WHOLE), .size = head->whole_seq, .hash = "-" });
+    HASH_ITER(hh, rows, row, next)
+    {
+        const struct message_item *item = &row->item;
+        const struct view path = item->until > 0 ? item->origin : item->path;
+
+        if (is_whole_file(item, head))
+            snapshot_add(snapshot,
+                &(struct found){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
+                    .size = item->size,
+                    .hash = "-",
+                    .mode = !item->excluded && !place->is_ahead &&
+                        !(place->is_bucket && item->until > 0) });
+        HASH_DEL(rows, row);
+        free(row);
+    }
+    snapshot_sort(snapshot);
+}
+
+void
+whole_add(struct snapshot *snapshot, const struct whole_place *place)
+{
+    struct bytes items = { NULL, 0, 0 };
+    struct message head = { .tag = SEGMENT }, earlier;
+    bool is_valid = read_segment(place, place->last_segment, &head, NULL) ||
+        read_segment(place, place->last_segment - 1, &head, NULL);
+
+    for (uint64_t number = head.segment.first; is_valid && number <= head.segment.number; number++)
+        is_valid = read_segment(place, number, &earlier, &items);
+    if (is_valid)
+        read_redone(place, &head.segment, &items);
+    if (is_valid && head.segment.whole_ns > 0)
+        add_rows(snapshot, place, &head.segment, replay_items(bytes_view(&items)));
+    bytes_free(&items);
+}
+
+/* ---- a real directory ---------------------------------------------------------------------- */
+
+static bool
+read_file(const void *directory, const char *path, struct bytes *stored)
+{
+    char *name = memory_print("%s%s", (const char *) directory, path);
+    FILE *file = fopen(name, "re");
+
+    free(name);
+    while (file && !feof(file) && !ferror(file))
+        stored->length += fread(bytes_more(stored, BUFSIZ), 1, BUFSIZ, file);
+    return file && fclose(file) == 0;
+}
+
+void
+whole_add_directory(struct snapshot *snapshot, const char *directory)
+{
+    char *pattern = memory_print("%s" SEGMENTS "/0*", directory);
+    char *log = memory_print("%s/.knarr-intake", directory);
+    glob_t found;
+
+    if (glob(pattern, 0, NULL, &found) == 0)
+        whole_add(snapshot,
+            &(struct whole_place){ read_file, directory,
+                strtoull(strrchr(found.gl_pathv[found.gl_pathc - 1], '/') + 1, NULL, 16),
+                .is_ahead = access(log, F_OK) == 0 });
+    globfree(&found);
+    free(pattern);
+    free(log);
+}

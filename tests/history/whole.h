@@ -1,0 +1,30 @@
+/*
+ * whole - reads the whole point of a backup as docs/MANIFEST.md specifies, without the backup's code.
+ *
+ * The rows become further entries of the backup's snapshot:
+ *
+ *     /.knarr-prior/whole        the size is the seq of the whole point
+ *     /.knarr-prior/whole/PATH   a file of that point, with its size; mode 0: the content may lack
+ */
+#ifndef KNARR_TESTS_HISTORY_WHOLE_H
+#define KNARR_TESTS_HISTORY_WHOLE_H
+
+#include "base/bytes.h"
+#include "tests/history/snapshot.h"
+
+#define WHOLE "/.knarr-prior/whole"
+#define SEGMENTS "/.knarr-manifest"
+
+struct whole_place {
+    bool (*read)(const void *context, const char *path, struct bytes *stored); /* false: no file */
+    const void *context;
+    uint64_t last_segment;
+    bool is_bucket; /* keeps no overwritten file */
+    bool is_ahead;  /* of its manifest: the place has an intake log, or no room for a segment */
+};
+
+/* Adds nothing if the place has no whole point. */
+void whole_add(struct snapshot *, const struct whole_place *);
+void whole_add_directory(struct snapshot *, const char *directory);
+
+#endif

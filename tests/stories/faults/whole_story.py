@@ -1,0 +1,142 @@
+#!/usr/bin/python3
+"""A backup keeps its last whole point, and never gets worse while the backup catches up (I14)."""
+
+import glob
+import itertools
+import os
+import signal
+
+import paths  # noqa: F401
+import manifest
+from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
+from disk_story import MIB, Mounted
+from support import backup, content_of, has, main, same, until
+
+REFUSE = "put fail retry io path=/resources/late"
+
+
+def is_whole(place):
+    until(lambda: place.status().get("whole_ms") == 0, "the whole point is the present state")
+
+
+def whole_files(place):
+    pause(place)
+    files = {path.removeprefix(INSIDE): content for path, content in manifest.whole_of(place.path("b1")).items()}
+    place.knarr("sync", "resume", "b1")
+    return files
+
+
+def priors(place):
+    return glob.glob(place.path("b1/.knarr-prior/*"))
+
+
+def lagging(place):
+    """Each change overtakes the file that fails."""
+    place.configure([steered(place)])
+    place.start()
+    old = {name: put(place, name, os.urandom(LARGE)) for name in ("replaced", "removed", "renamed", "rotated", "d/below")}
+    is_whole(place)
+    has(place.knarr("sync", "status"), "WHOLE POINT", " 0.0 s ago ")
+    place.say("control", REFUSE)
+    put(place, "late", b"late")
+    for change in (("write", "replaced", "--content", "1"), ("write", "replaced", "--content", "2"), ("rm", "removed"),
+                   ("mv", "renamed", "new"), ("write", "new", "--content", "3"), ("rm", "-r", "d"), ("write", "d", "--content", "4"),
+                   ("write", "rotated", "--append", "--content", "5"), ("mv", "rotated", "rotated.1")):
+        place.knarr(*change, "--wait")
+    assert place.status()["whole_ms"] > 0
+    place.stop(signal.SIGKILL)
+    place.start()
+    place.write(ROOT + "replaced", "6", "--wait")
+    assert whole_files(place) == old
+    place.say("control", "")
+    place.knarr("sync", "retry")
+    is_whole(place)
+    until(lambda: not priors(place), "the priors go")
+    assert whole_files(place) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
+
+
+def appended(place):
+    place.configure()
+    place.start()
+    put(place, "log", os.urandom(2 * MIB), "--wait")
+    inode = os.stat(on(place, "b1", "log")).st_ino
+    place.write(ROOT + "log", "more", "--append", "--wait")
+    same(os.stat(on(place, "b1", "log")).st_ino, inode)
+    is_whole(place)
+    place.knarr("rm", "log")
+    place.in_sync()
+    assert not os.path.exists(place.path("b1/.knarr-prior"))
+
+
+def refused_removal(place):
+    place.configure([steered(place)])
+    place.start()
+    put(place, "a", b"1", "--wait")
+    place.say("control", "remove fail refused permission_denied path=/resources/a")
+    place.knarr("rm", "a")
+    put(place, "b", b"2")
+    until(lambda: place.status()["dead"] == 1, "the removal fails")
+    is_whole(place)
+    same((whole_files(place), content_of(on(place, "b1", "a"))), ({"b": b"2"}, b"1"))
+
+
+def overwritten(place):
+    """Each version is replaced long before the backup has fetched the version."""
+    place.configure()
+    place.start()
+    is_whole(place)
+    place.knarr("sync", "limit", "b1", "4M")
+    versions, ages = itertools.count(1), [0]
+
+    def has_advanced():
+        content = b"%08d" % next(versions) * (MIB // 4)
+        for name in "ab":
+            put(place, name, content)
+        ages.append(place.status()["whole_ms"])
+        return ages[-1] < ages[-2] > 2000
+
+    until(has_advanced, "a newer whole point comes")
+    files = whole_files(place)
+    assert int(files["a"][:8]) - int(files["b"][:8]) in (0, 1)
+    until(lambda: not glob.glob(place.path("data/viking/.knarr-stage/*-*")), "the pins go")
+
+
+def full(place):
+    """The late file fits only without the prior."""
+    with Mounted(place, "small", 12 * MIB):
+        place.configure([backup("b1", place.path("small/b1"))])
+        place.start()
+        put(place, "old", os.urandom(7 * MIB))
+        is_whole(place)
+        put(place, "huge", os.urandom(13 * MIB))
+        until(lambda: place.status()["quarantined"] == 1, "the file does not fit")
+        assert place.status()["whole_ms"] > 0
+        place.knarr("rm", "old", "--wait")
+        put(place, "late", os.urandom(7 * MIB), "--wait")
+        assert "whole_ms" not in place.status()
+        place.knarr("rm", "huge")
+        is_whole(place)
+
+
+def without_history(place):
+    place.configure([backup("b0", place.path("b0"))])
+    place.start()
+    put(place, "old", b"1")
+    same(place.stop(), 0)
+    place.configure([backup("b1", place.path("b1"), history=False)])
+    place.start()
+    for _ in range(2):
+        put(place, "new", os.urandom(LARGE), "--wait")
+    until(lambda: not priors(place), "the prior goes")
+    assert "whole_ms" not in place.status()
+
+
+if __name__ == "__main__":
+    main([
+        ("a lagging backup keeps every file of its whole point, also through a crash", lagging),
+        ("an append, and a removal without a lag, need no prior", appended),
+        ("a refused removal delays no whole point", refused_removal),
+        ("whole points come under constant overwrites", overwritten),
+        ("a full backup gives its whole point up", full),
+        ("a backup that lacks older files has no whole point", without_history),
+    ])
