@@ -65,6 +65,7 @@ struct backlog {
 struct feed_session {
     uint64_t number;               /* 0: the place is closed */
     bool is_open;                  /* the first cursor has come */
+    bool has_newer;                /* as in PROGRESS */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
     struct offer *offers;

@@ -220,6 +220,7 @@ take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
         standing->whole_ns = m->whole_ns;
     standing->whole_seq = m->whole_seq;
     feed->lacks_room = m->lacks_room;
+    feed->session.has_newer = m->has_newer;
     if (m->complete_ms == 0)
         return;
     standing->complete = m->complete;

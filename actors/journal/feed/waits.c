@@ -33,6 +33,7 @@ struct wait {
     struct wait *prev, *next;
     uint64_t request, seq;
     uint64_t targets, excluded, pending, hopeless; /* sets of backups */
+    uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms;
     char *file; /* after the change, for the policies; or NULL */
     uint64_t size;
@@ -174,6 +175,19 @@ is_for_good(enum cause cause)
     return cause == CAUSE_INVALID_PATH || cause == CAUSE_TOO_LARGE || cause == CAUSE_UNSUPPORTED;
 }
 
+/* After `sync wait`, a restore must find the whole point that the backup has reached. */
+static bool
+awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
+{
+    const struct feed *feed = &self->feeds[b];
+
+    if (wait->kind != OF_TREE || !feed->session.has_newer ||
+        (feed->standing.whole_seq >= wait->whole_seq && feed->standing.saved >= wait->position))
+        return false;
+    feed_post(self, b, (struct message){ .tag = RETRY_NOW }, NULL);
+    return true;
+}
+
 static void
 review(struct journal *self, struct wait *wait, unsigned b)
 {
@@ -186,7 +200,7 @@ review(struct journal *self, struct wait *wait, unsigned b)
     if (lacking && (wait->pending & backup) && has_passed(self, wait, b)) {
         const struct obstacle obstacle = find_obstacle(self, wait, b);
 
-        lacking = obstacle.is_found;
+        lacking = obstacle.is_found || awaits_whole_point(self, wait, b);
         wait->hopeless |= is_for_good(obstacle.report.cause) ? backup : 0;
     }
     if (!lacking)
@@ -468,6 +482,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
     wait->kind = wait->seq > 0 ? OF_NUMBER : OF_TREE;
     wait->position = wait->seq > 0 ? 0 : wait->position;
     wait->required = count_of(wait->targets);
+    wait->whole_seq = journal_done_seq(self);
     wait->is_wide =
         !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_doubted;
     add_need(&wait->trees, path, 0, 0);

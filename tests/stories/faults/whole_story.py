@@ -50,7 +50,8 @@ def lagging(place):
     assert whole_files(place) == old
     place.say("control", "")
     place.knarr("sync", "retry")
-    is_whole(place)
+    place.knarr("sync", "wait")
+    same(place.status()["whole_ms"], 0)
     until(lambda: not priors(place), "the priors go")
     assert whole_files(place) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
 
