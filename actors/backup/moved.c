@@ -125,7 +125,7 @@ moved_protect(struct job *job, struct report *report)
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
         moved_is_possible(job))
         outcome = protect(job, copy, report);
-    else if (!job->offer.appended || job->item.row.excluded) /* see bring_content() */
+    else if (!job->offer.appended) /* see bring_content() */
         outcome = prior_keep_content(job, false, report);
     if (outcome == DONE && copy->exists)
         job_await_source(job, job->item.path);

@@ -113,7 +113,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         feed_counts(self, b, row);
     m.session = feed->session.number;
     m.item = bytes_view(&item);
-    m.appended = row->is_append;
+    m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->standing.complete_seq);
     m.evicts = self->migration.is_on && row->position > self->lost_position &&

@@ -148,6 +148,9 @@ look_at_whole(unsigned place, struct snapshot *snapshot)
             &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
                 settings_is_in_bucket(&world->settings, place),
                 last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
+    for (struct found *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
+        if (world->is_disarranged && strstr(row->path, WHOLE) && strstr(row->path, SCRIPT_EXCLUDED))
+            row->mode = 0; /* new rules have excluded or included the file since */
 }
 
 bool
