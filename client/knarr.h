@@ -283,12 +283,16 @@ struct knarr_lag {
     uint64_t left_out;  /* files older than the backup, excluded by "history": false */
     uint64_t whole_ms;  /* age of the last whole point; 0: the present state; UINT64_MAX: none */
     const char *gap;    /* why the backup is no complete copy, such as "is only in memory"; or "" */
+    uint64_t faults;    /* open findings, without the files that are set aside */
+    const char *findings; /* these faults and an overdue scan in words; "": the place is well */
+    uint64_t scanned_s;   /* the end of the last full scan, since the epoch; or 0 */
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */
 struct knarr_tally {
     uint64_t cache, backup, primary, redirect, misses;
-    uint64_t set_aside; /* no reads: as in knarr_lag, for the primary */
+    uint64_t set_aside, faults, scanned_s; /* no reads: as in knarr_lag, for the primary */
+    const char *findings;
 };
 
 struct knarr_target {
@@ -298,12 +302,16 @@ struct knarr_target {
     bool quarantined, in_sync;
 };
 
-/*
- * List the files that a backup has and the primary does not. `op` is "held", "missing", or "aside"
- * for a file that a repair has replaced. `backup` may be "primary".
- */
-enum knarr_outcome knarr_extras(struct knarr *, const char *backup,
-    bool (*found)(void *context, const struct knarr_target *), void *context,
+/* See FINDING in docs/PROTOCOL.md. */
+struct knarr_finding {
+    const char *kind, *path, *uri;
+    uint64_t size, since_ns;
+    bool is_fault;
+};
+
+/* List the open findings of a backup, or of "primary". */
+enum knarr_outcome knarr_findings(struct knarr *, const char *place,
+    bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *);
 /* Remove the held files from the backup. result->acked is the number of files. */
 enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
@@ -346,7 +354,7 @@ enum knarr_outcome knarr_explain(struct knarr *, const char *uri, uint64_t size,
     bool (*fate)(void *context, const struct knarr_fate *), void *context, struct knarr_result *);
 
 /* A result of a reload. Texts are valid until the callback returns. */
-struct knarr_finding {
+struct knarr_remark {
     /* changed, restart, problem or warning; after restart or problem, no setting has changed */
     const char *what;
     const char *path;      /* "storage.agfs.backups.sync_type" */
@@ -356,7 +364,7 @@ struct knarr_finding {
 
 /* The server reads the configuration again, and applies all changes or no change. */
 enum knarr_outcome knarr_reload(struct knarr *,
-    bool (*found)(void *context, const struct knarr_finding *), void *context,
+    bool (*found)(void *context, const struct knarr_remark *), void *context,
     struct knarr_result *);
 
 /*

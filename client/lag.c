@@ -11,8 +11,8 @@ is_in(const struct knarr_lag *lag, const char *state)
 bool
 lag_is_well(const struct knarr_lag *lag, uint64_t max_lag_ms)
 {
-    if (is_in(lag, "down") || is_in(lag, "stalled") ||
-        lag->quarantined + lag->dead + lag->missing > 0)
+    if (is_in(lag, "down") || is_in(lag, "stalled") || lag->quarantined + lag->dead > 0 ||
+        (lag->findings && *lag->findings))
         return false;
     return max_lag_ms == 0 || lag->lag_ms <= max_lag_ms || is_in(lag, "filling");
 }

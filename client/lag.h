@@ -8,7 +8,7 @@
 #include "client/knarr.h"
 
 /*
- * False: the backup is down or stalled, has failed paths or files that the primary has lost, or
+ * False: the backup is down or stalled, has failed paths, open findings or an overdue scan, or
  * lacks a change older than max_lag_ms (0: no limit). A new backup lacks old files until the end of
  * the first copy, which is no failure.
  */

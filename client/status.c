@@ -13,7 +13,7 @@ struct observer {
 };
 
 static bool
-deliver_tally(const struct observer *observer, const struct message_tally *m)
+deliver_tally(const struct observer *observer, const struct message_tally *m, struct texts *texts)
 {
     const struct knarr_tally tally = {
         .cache = m->cache,
@@ -22,6 +22,9 @@ deliver_tally(const struct observer *observer, const struct message_tally *m)
         .redirect = m->redirect,
         .misses = m->misses,
         .set_aside = m->set_aside,
+        .faults = m->faults,
+        .findings = texts_add(texts, m->findings),
+        .scanned_s = m->scanned_s,
     };
 
     return !observer->tally || observer->tally(observer->context, &tally);
@@ -55,6 +58,9 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .older = m->older,
         .held = m->held,
         .set_aside = m->set_aside,
+        .faults = m->faults,
+        .findings = texts_add(texts, m->findings),
+        .scanned_s = m->scanned_s,
         .missing = m->missing,
         .left_out = m->left_out,
         .whole_ms = m->whole_ms,
@@ -89,7 +95,7 @@ static enum reading
 on_status(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == TALLY)
-        return read_on_if(deliver_tally(context, &message->tally));
+        return read_on_if(deliver_tally(context, &message->tally, texts));
     if (message->tag == LAG)
         return read_on_if(deliver_lag(context, &message->lag, texts));
     if (message->tag == TARGET)
@@ -154,22 +160,35 @@ knarr_counters(struct knarr *session, bool (*found)(void *context, const struct 
     return pages_read(&pages, result);
 }
 
+struct finder {
+    bool (*found)(void *context, const struct knarr_finding *);
+    void *context;
+};
+
+static enum reading
+on_finding(void *context, const struct message *message, struct texts *texts)
+{
+    const struct message_finding *m = &message->finding;
+    const struct finder *finder = context;
+
+    if (message->tag != FINDING)
+        return READ_GARBLED;
+    return read_on_if(finder->found(finder->context,
+        &(struct knarr_finding){ texts_add(texts, m->kind), texts_add(texts, m->path),
+            texts_add(texts, m->uri), m->size, m->since_ns, m->is_fault }));
+}
+
 enum knarr_outcome
-knarr_extras(struct knarr *session, const char *backup,
-    bool (*found)(void *context, const struct knarr_target *), void *context,
+knarr_findings(struct knarr *session, const char *place,
+    bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *result)
 {
-    struct observer observer = { .target = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = EXTRAS,
-            .extras = { .backup = view_of(backup), .limit = PAGE_ENTRIES },
-        },
-        .after = &pages.request.extras.after,
-        .each = on_status,
-        .context = &observer,
-    };
+    struct finder finder = { found, context };
+    struct pages pages = { .session = session,
+        .request = { .tag = FINDINGS, .findings.place = view_of(place) },
+        .after = &pages.request.findings.after,
+        .each = on_finding,
+        .context = &finder };
 
     return pages_read(&pages, result);
 }
@@ -250,38 +269,38 @@ knarr_explain(struct knarr *session, const char *uri, uint64_t size,
 /* Reload of the configuration, with the results from the server. */
 
 struct asker {
-    bool (*found)(void *context, const struct knarr_finding *);
+    bool (*found)(void *context, const struct knarr_remark *);
     void *context;
 };
 
 static enum reading
-on_finding(void *context, const struct message *message, struct texts *texts)
+on_remark(void *context, const struct message *message, struct texts *texts)
 {
-    const struct message_finding *m = &message->finding;
+    const struct message_remark *m = &message->remark;
     const struct asker *asker = context;
-    struct knarr_finding finding;
+    struct knarr_remark remark;
 
-    if (message->tag != FINDING)
+    if (message->tag != REMARK)
         return READ_GARBLED;
-    finding = (struct knarr_finding){
+    remark = (struct knarr_remark){
         .what = texts_add(texts, m->what),
         .path = texts_add(texts, m->path),
         .from = texts_add(texts, m->from),
         .to = texts_add(texts, m->to),
         .text = texts_add(texts, m->text),
     };
-    return read_on_if(!asker->found || asker->found(asker->context, &finding));
+    return read_on_if(!asker->found || asker->found(asker->context, &remark));
 }
 
 enum knarr_outcome
-knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_finding *),
+knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_remark *),
     void *context, struct knarr_result *result)
 {
     struct asker asker = { found, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = RELOAD },
-        .each = on_finding,
+        .each = on_remark,
         .context = &asker,
     };
 
@@ -295,7 +314,7 @@ knarr_accept(struct knarr *session, const char *backup, bool forced, struct knar
     struct pages pages = {
         .session = session,
         .request = { .tag = ACCEPT, .accept = { .backup = view_of(backup), .forced = forced } },
-        .each = on_finding,
+        .each = on_remark,
         .context = &asker,
     };
 

@@ -11,6 +11,7 @@
 #include "actors/backup/backup_internal.h"
 
 #include "actors/backup/intake.h"
+#include "actors/scan/scan.h"
 #include "backends/backend.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
@@ -85,6 +86,7 @@ static void
 close_handle(struct backup *self)
 {
     fibers_cancel(&self->readers);
+    scanner_stop(&self->scanner);
     bookmarks_drop(self);
     self->args.kind->close(&self->backend);
 }
@@ -298,7 +300,6 @@ on_feed(void *arg, struct envelope *envelope)
     head->since = m->since;
     head->cursor = m->cursor;
     self->phase = FOLLOWING;
-    self->rounds.list_ms = m->lists ? 0 : UINT64_MAX;
     retries_begin(self);
     rounds_begin(self);
 }
@@ -314,6 +315,7 @@ follow(struct backup *self)
     if (clock_ms() >= self->rounds.reported_ms + REPORT_MS &&
         claim_check_path(self, &report) != DONE)
         backup_fail(self, &report); /* an idle disk was exchanged */
+    scanner_work(self->scanner);
     has_more |= jobs_start(self);
     host_wake_at(self->host, rounds_work(self));
     if (self->phase != FOLLOWING)
@@ -408,6 +410,7 @@ static const struct handler handlers[] = {
     { PIECE, on_piece },
     { ACCESS, on_access },
     { TASK, on_task },
+    { SCAN, on_scan },
     { FEED, on_feed },
     { RETRY_NOW, on_retry_now },
     { TUNE, on_tune },

@@ -84,9 +84,7 @@ enum result_kind {
     RESULT_SUPERSEDED, /* of an OFFER: a later row of the path stands for this row */
     RESULT_FAILED,     /* a failed path of an earlier session */
     RESULT_TASK,
-    RESULT_EXTRA_FILE, /* a file that no row explains */
-    RESULT_EXTRA_DIRECTORY,
-    RESULT_LISTED, /* all extra paths are reported */
+    RESULT_EXTRA_FILE, /* a file that is set aside */
 };
 
 enum task_kind {

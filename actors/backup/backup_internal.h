@@ -14,7 +14,8 @@
  *     whole.c     whole points
  *     prior.c     earlier rows and content, until the next whole point
  *     retries.c   failed paths
- *     tasks.c     redirected content, prunes, and the search for extra files
+ *     tasks.c     redirected content, and prunes
+ *     scan.c      compares the place with the manifest
  *     access.c    reads and listings for the server
  */
 #include "actors/backup/backup.h"
@@ -100,7 +101,6 @@ struct rounds {
     bool is_quiet;        /* no job has asked for this round */
     bool is_urgent;       /* a job waits for the next segment */
     bool is_full;         /* the place had no room for the last segment */
-    uint64_t list_ms;     /* when the search for extra files may begin; UINT64_MAX: never */
 };
 
 /* A state of the primary: the backup has got all rows up to the end of the catalog. */
@@ -177,6 +177,7 @@ struct backup {
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
+    struct scanner *scanner;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -337,7 +338,9 @@ void on_retry_now(void *, struct envelope *);
 
 /* tasks.c */
 enum outcome task_run(struct job *, struct report *);
-enum outcome task_list_extras(struct job *, struct report *);
+
+/* scan.c */
+void on_scan(void *, struct envelope *);
 
 /* access.c */
 void on_access(void *, struct envelope *);

@@ -382,10 +382,6 @@ start_own_work(struct backup *self)
 
     if (rounds->flushed == 0 || (self->intake && !intake_is_empty(self->intake)))
         return;
-    if (clock_ms() >= rounds->list_ms && rounds->cursor.position >= self->manifest.head.since) {
-        rounds->list_ms = UINT64_MAX;
-        job_start_own(self, task_list_extras);
-    }
     host_wake_at(self->host, priors_release(self));
 }
 

@@ -3,18 +3,14 @@
  *
  * A backup keeps the content of a redirected file under a second name, /.knarr-kept/ID, which no
  * row touches (actors/journal/redirect/offload.c). The manifest lists these files, too.
- *
- * After the first pass over a place that had files, the backup reports every path that no row
- * explains. These files stay until the operator prunes them (actors/journal/extras.c).
  */
 #include "actors/backup/backup_internal.h"
 
 #include "backends/place/aside.h"
-#include "backends/place/walk.h"
 #include "backends/request.h"
 #include "base/clock.h"
 
-enum { PAGE_NAMES = 256, RESULTS_BYTES_MAX = 256 << 10 };
+enum { PAGE_NAMES = 256 };
 
 /* ---- kept content -------------------------------------------------------------------------- */
 
@@ -210,66 +206,4 @@ task_run(struct job *job, struct report *report)
     case TASK_SWEEP: return sweep(job, report);
     default: return prune(job, report);
     }
-}
-
-static void
-on_aside(void *context, const char *path, uint64_t size)
-{
-    report_extra(context, RESULT_EXTRA_FILE, path, size);
-}
-
-/* Names at the top that are no accounts belong to other programs. */
-static void
-visit(struct job *job, struct walk *walk)
-{
-    struct backup *self = job->backup;
-
-    if (is_explained(job, walk->path))
-        return;
-    if (strchr(walk->path + 1, '/'))
-        report_extra(self, walk->entry.is_directory ? RESULT_EXTRA_DIRECTORY : RESULT_EXTRA_FILE,
-            walk->path, walk->entry.size);
-    else if (walk->entry.is_directory && !job->old.path &&
-        !claim_has_account(self->claim, walk->path + 1))
-        walk_prune(walk);
-}
-
-static enum outcome
-walk_place(struct job *job, struct report *report)
-{
-    struct backup *self = job->backup;
-    enum walk_step step = WALK_ENTRY;
-    struct walk walk;
-
-    walk_init(&walk, self->args.kind, self->backend, "/", view_of(""));
-    walk.fiber = job->fiber;
-    walk.tells_closed = true;
-    for (uint64_t count = 1; step == WALK_ENTRY || step == WALK_CLOSED; count++) {
-        step = walk_next(&walk);
-        if (step == WALK_ENTRY)
-            visit(job, &walk);
-        if (self->rounds.results.length > RESULTS_BYTES_MAX)
-            job_await_flush(job, false, report);
-        else if (count % PAGE_NAMES == 0)
-            fiber_pause(job->fiber);
-    }
-    *report = walk.report;
-    walk_fini(&walk);
-    return step == WALK_OVER ? DONE : RETRY;
-}
-
-enum outcome
-task_list_extras(struct job *job, struct report *report)
-{
-    struct backup *self = job->backup;
-
-    if (self->manifest.head.compares) {
-        asides_list(job_place(job), on_aside, self);
-        if (walk_place(job, report) != DONE) {
-            self->rounds.list_ms = clock_ms() + self->tune.probe_max_ms;
-            return RETRY;
-        }
-    }
-    report_extra(self, RESULT_LISTED, "/", 0);
-    return DONE;
 }

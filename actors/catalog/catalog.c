@@ -75,13 +75,12 @@ static const char schema[] =
     " position INTEGER NOT NULL);"
     "CREATE INDEX renamed_by_source ON renamed (source);"
     "CREATE INDEX renamed_by_target ON renamed (target);"
-    "CREATE TABLE aside (place INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
-    " PRIMARY KEY (place, path)) WITHOUT ROWID;"
     "CREATE TABLE failed (path BLOB NOT NULL, backup INTEGER NOT NULL, session, position, size,"
     " since_ns, since_seq, failures, is_quarantined, is_refused, cause, reason,"
     " PRIMARY KEY (path, backup)) WITHOUT ROWID;"
-    "CREATE TABLE held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
-    " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
+    "CREATE TABLE finding (place INTEGER NOT NULL, path BLOB NOT NULL, kind, size, since_ns, scan,"
+    "    PRIMARY KEY (place, path)) WITHOUT ROWID;"
+    "CREATE TABLE scan (place INTEGER PRIMARY KEY, path BLOB NOT NULL, since_s, has_ended);"
     "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
     " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"
     " is_released INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"
@@ -395,7 +394,7 @@ make_file(const struct catalog *self, struct report *report)
 static enum outcome
 load(struct catalog *self, struct report *report)
 {
-    const enum outcome outcome = catalog_load_held(self, report);
+    const enum outcome outcome = catalog_load_sums(self, report);
 
     catalog_load_positions(self);
     return outcome == DONE ? catalog_run(self, catalog_begin(self, GARBAGE_REOPEN), report)

@@ -9,9 +9,9 @@
  *     backup      id, name, place id, retired     the permanent identity of each backup
  *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
  *     renamed     (target, seq) -> source         renames that a backup may still lack
- *     aside       (place, path) -> size           files that a repair has set aside
+ *     finding     (place, path) -> kind           faults that are not mended yet; see findings.def
+ *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
- *     held        (backup id, path) -> size       files that a backup has and the primary does not
  *     redirected  path -> content id, keepers     keepers: the backups with the content
  *     garbage     content id -> keepers           content that is no longer needed
  *     item        path -> a packed ITEM           only in a backup's index of its manifest
@@ -88,12 +88,23 @@ struct catalog_item {
     struct view packed;
 };
 
-/* A file that a backup has and the primary does not, though no recorded change removed it. */
-struct catalog_held {
-    uint32_t backup;
-    const char *path; /* valid until `each` returns */
-    uint64_t size;
-    bool is_missing; /* a recorded change wrote the file; the removal bypassed the server */
+enum finding_kind {
+#define KIND(NAME, ...) FINDING_##NAME,
+#include "actors/catalog/findings.def"
+    FINDING_KINDS
+};
+
+struct catalog_finding {
+    enum finding_kind kind;
+    uint64_t size, since_ns;
+    uint64_t scan; /* the ticket of the place's newest scan, when the fault was last seen */
+    char path[PATH_BYTES_MAX + 1];
+};
+
+struct catalog_scan {
+    uint64_t since_s; /* the end of the last scan, or else the first use of the place; 0: no row */
+    bool has_ended;
+    char after[PATH_BYTES_MAX + 1]; /* an unfinished scan goes on here; or "" */
 };
 
 /* A redirected file: backups keep the content, or will keep it. */
@@ -226,21 +237,18 @@ void catalog_forget_passed(struct catalog *, uint64_t position);
 uint64_t catalog_forgotten(struct catalog *); /* the highest position of a dropped tombstone */
 
 /* `place` is the id of a backup, or 0 for the primary. */
-void catalog_aside_put(struct catalog *, uint32_t place, const char *path, uint64_t size);
-void catalog_aside_delete(struct catalog *, uint32_t place, const char *path);
-uint64_t catalog_aside_count(struct catalog *, uint32_t place);
-/* In path order, after `after` ("" for the start), at most limit. */
-size_t catalog_asides(struct catalog *, uint32_t place, const char *after, size_t limit,
-    void (*each)(void *context, const struct catalog_held *), void *context);
-
-void catalog_held_put(struct catalog *, const struct catalog_held *);
-void catalog_held_delete(struct catalog *, uint32_t backup, const char *path);
-void catalog_held_delete_below(struct catalog *, uint32_t backup, const char *path);
-void catalog_held_count(struct catalog *, uint32_t backup, uint64_t *held, uint64_t *missing);
-bool catalog_is_held(struct catalog *, uint32_t backup, const char *path); /* only this path */
-/* Below path, in path order, after `after` ("" for the start), at most limit. */
-size_t catalog_held_below(struct catalog *, uint32_t backup, const char *path, const char *after,
-    size_t limit, void (*each)(void *context, const struct catalog_held *), void *context);
+void catalog_finding_put(struct catalog *, uint32_t place, const struct catalog_finding *);
+void catalog_finding_delete(struct catalog *, uint32_t place, const char *path);
+bool catalog_finding_get(struct catalog *, uint32_t place, const char *path,
+    struct catalog_finding *);
+/* Replace the finding with the next finding in path order. Begin with the path "". */
+bool catalog_finding_next(struct catalog *, uint32_t place, struct catalog_finding *);
+/* FINDING_KINDS: the path has no finding. */
+enum finding_kind catalog_finding_at(struct catalog *, uint32_t place, const char *path);
+/* FINDING_KINDS counts all kinds. */
+uint64_t catalog_finding_count(struct catalog *, uint32_t place, enum finding_kind);
+void catalog_scan_get(struct catalog *, uint32_t place, struct catalog_scan *);
+void catalog_scan_put(struct catalog *, uint32_t place, const struct catalog_scan *);
 
 void catalog_failed_put(struct catalog *, const struct catalog_failed *);
 bool catalog_failed_get(struct catalog *, uint32_t backup, const char *path,

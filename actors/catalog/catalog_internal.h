@@ -33,6 +33,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
 
+#define OF_PLACE "SELECT kind, size, since_ns, scan, path FROM finding WHERE place = ?1"
+
 #define STATEMENTS(STATEMENT)                                                                      \
     STATEMENT(BEGIN, "BEGIN IMMEDIATE")                                                            \
     STATEMENT(COMMIT, "COMMIT")                                                                    \
@@ -97,11 +99,6 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(RENAMES_DROP,                                                                        \
         "DELETE FROM renamed WHERE position <= ?1 AND target NOT IN (SELECT path FROM failed)"     \
         " AND source NOT IN (SELECT path FROM failed)")                                            \
-    STATEMENT(ASIDE_PUT, "INSERT OR REPLACE INTO aside VALUES (?1, ?2, ?3)")                       \
-    STATEMENT(ASIDE_DELETE, "DELETE FROM aside WHERE place = ?1 AND path = ?2")                    \
-    STATEMENT(ASIDE_COUNT, "SELECT count(*) FROM aside WHERE place = ?1")                          \
-    STATEMENT(ASIDE_RANGE,                                                                         \
-        "SELECT path, size, 0 FROM aside WHERE place = ?1 AND path > ?2 ORDER BY path LIMIT ?3")   \
     STATEMENT(RENAME_FROM, "SELECT 1 FROM renamed WHERE source = ?1 AND seq > ?2")                 \
     STATEMENT(RENAME_LAST, "SELECT max(seq) FROM renamed")                                         \
     STATEMENT(FILE_AFTER, "SELECT * FROM file WHERE position > ?1 ORDER BY position")              \
@@ -145,17 +142,13 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " AND (path = ?3 OR (path > ?1 AND path < ?2)) AND cause = coalesce(?4, cause)")           \
     STATEMENT(ITEM_NEXT_DUE, "SELECT due FROM item WHERE due > 0 ORDER BY due")                    \
     STATEMENT(ITEM_CLEAR, "DELETE FROM item")                                                      \
-    STATEMENT(HELD_SUMS,                                                                           \
-        "SELECT backup, is_missing, COUNT(*) FROM held GROUP BY backup, is_missing")               \
-    STATEMENT(HELD_PUT, "INSERT OR REPLACE INTO held VALUES (?1, ?2, ?3, ?4)")                     \
-    STATEMENT(HELD_GET, "SELECT 1 FROM held WHERE backup = ?1 AND path = ?2")                      \
-    STATEMENT(HELD_DELETE,                                                                         \
-        "DELETE FROM held WHERE backup = ?1 AND path = ?2 RETURNING is_missing")                   \
-    STATEMENT(HELD_DELETE_BELOW,                                                                   \
-        "DELETE FROM held WHERE backup = ?1 AND path > ?2 AND path < ?3 RETURNING is_missing")     \
-    STATEMENT(HELD_BELOW,                                                                          \
-        "SELECT path, size, is_missing FROM held"                                                  \
-        " WHERE backup = ?1 AND path > ?2 AND path < ?3 ORDER BY path LIMIT ?4")                   \
+    STATEMENT(FINDING_ALL, "SELECT kind, place FROM finding")                                      \
+    STATEMENT(FINDING_PUT, "INSERT INTO finding VALUES (?1, ?2, ?3, ?4, ?5, ?6)")                  \
+    STATEMENT(FINDING_GET, OF_PLACE " AND path = ?2")                                              \
+    STATEMENT(FINDING_NEXT, OF_PLACE " AND path > ?2 ORDER BY path")                               \
+    STATEMENT(FINDING_DELETE, "DELETE FROM finding WHERE place = ?1 AND path = ?2 RETURNING kind") \
+    STATEMENT(SCAN_GET, "SELECT path, since_s, has_ended FROM scan WHERE place = ?1")              \
+    STATEMENT(SCAN_PUT, "INSERT OR REPLACE INTO scan VALUES (?1, ?2, ?3, ?4)")                     \
     STATEMENT(REDIRECTED_PUT,                                                                      \
         "INSERT OR REPLACE INTO redirected VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")               \
     STATEMENT(REDIRECTED_GET, "SELECT * FROM redirected WHERE path = ?1")                          \
@@ -196,10 +189,9 @@ enum statement {
         STATEMENT_COUNT
 };
 
-/* Totals of one backup: held and missing files. */
-struct held_sum {
-    uint32_t backup;
-    uint64_t held, missing;
+struct finding_sum {
+    uint32_t place;
+    uint64_t counts[FINDING_KINDS + 1]; /* by kind, and the total */
     UT_hash_handle hh;
 };
 
@@ -220,7 +212,7 @@ struct catalog {
     sqlite3_stmt *statements[STATEMENT_COUNT];
     uint64_t checkpoint_seq;
     uint64_t commits; /* since catalog_open; the first commit is number 1 */
-    struct held_sum *sums;
+    struct finding_sum *sums;
     uint64_t head,
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
@@ -296,8 +288,8 @@ void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
 void catalog_lock(struct catalog *);
 void catalog_unlock(struct catalog *);
 
-/* catalog_held.c */
-enum outcome catalog_load_held(struct catalog *, struct report *);
+/* catalog_findings.c */
+enum outcome catalog_load_sums(struct catalog *, struct report *);
 void catalog_free_sums(struct catalog *);
 
 #endif

@@ -280,3 +280,19 @@ files_list(struct catalog *self, struct fiber *fiber, const char *path, struct c
     }
     return leave(self, rows, report);
 }
+
+enum outcome
+files_paths(struct catalog *self, struct fiber *fiber, const char *after, struct bytes *paths,
+    struct report *report)
+{
+    sqlite3_stmt *rows = self->statements[SHOWN_RANGE];
+    char path[PATH_BYTES_MAX + 1];
+
+    if (enter(self, fiber, "/", false, report) != DONE)
+        return RETRY;
+    catalog_bind_path(rows, 2, "0");
+    seek(rows, path, 0, view_of(after), '\0');
+    for (size_t steps = 0; steps < STEPS_MAX && catalog_step(rows); steps++)
+        bytes_add(paths, (struct view){ path, strlen(catalog_column_path(rows, PATH, path)) + 1 });
+    return leave(self, rows, report);
+}

@@ -13,6 +13,7 @@
  */
 
 #include "backends/backend.h"
+#include "base/bytes.h"
 
 struct catalog;
 
@@ -37,6 +38,10 @@ enum outcome files_find(struct catalog *, struct fiber *, const char *path, stru
 
 /* True if the size and the time of a file on the primary show no difference from the row. */
 bool file_fits(const struct file *, const struct entry *stored);
+
+/* Append the next paths that have a row or a tombstone, each with a NUL. */
+enum outcome files_paths(struct catalog *, struct fiber *, const char *after, struct bytes *,
+    struct report *);
 
 enum { CHILDREN_MAX = 64 };
 

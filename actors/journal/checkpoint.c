@@ -47,8 +47,9 @@ is_due(const struct journal *self)
     if (self->dirty_ms == 0 || self->is_checkpointing || self->redo || self->group)
         return false;
     return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
-        self->has_new_limits || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
-        wal_segment(self->wal) > self->pending_segment + 1 || self->full_until_ms > 0 ||
+        self->has_new_limits || self->awaits_commit || self->migration.is_over ||
+        changes >= CHECKPOINT_CHANGES || wal_segment(self->wal) > self->pending_segment + 1 ||
+        self->full_until_ms > 0 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
 
@@ -108,6 +109,7 @@ complete(struct journal *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     fault_point("checkpointed");
+    self->awaits_commit = self->has_new_findings = false;
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
     return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */

@@ -36,6 +36,13 @@ journal_touch(struct journal *self)
 }
 
 void
+journal_commit_soon(struct journal *self)
+{
+    self->awaits_commit = true;
+    journal_touch(self);
+}
+
+void
 journal_mend_primary(struct journal *self, const char *path)
 {
     host_post(self->host, "router",
@@ -100,6 +107,7 @@ journal_settled(void *arg)
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, settle_work(self));
+    due = earlier(due, scans_work(self));
     feeds_work(self);
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
@@ -156,6 +164,7 @@ journal_close(void *arg)
     offload_free(self);
     migrate_close(self);
     limits_close(self);
+    remedies_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
@@ -215,8 +224,9 @@ static const struct handler handlers[] = {
     { RECALL, on_recall },
     { MEND, on_mend },
     { LIMIT, on_set_limit },
-    { LIST_RECORDS, on_find_records },
-    { REPAIR, on_enqueue },
+    { FINDINGS, on_list_findings },
+    { VERIFY, on_verify_places },
+    { SCANNED, on_scanned },
 };
 
 const struct actor_kind journal_actor = {

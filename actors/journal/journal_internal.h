@@ -14,11 +14,11 @@
  *     rollback.c    older copies of places
  *     recovery/     a start: repeated changes, the scan, the takeover
  *     feed/         the backups: their rows, their cursors, and waiting clients
+ *     findings/     scans, their findings, and the remedies
  *     redirect/     content that leaves the primary or returns; migrations
  *     reload.c      the change to the next configuration
  *     survey.c      answers to operators
  *     extras.c      files that only a backup has
- *     records.c     the records of files, for a repair
  */
 
 #include "actors/catalog/catalog.h"
@@ -188,6 +188,12 @@ struct journal {
 
     bool has_unknown_maps; /* a map may name files for which no target could be asked */
     struct settling settling;
+    struct scanning scanning; /* of the primary */
+    struct remedies remedies;
+    struct verifying verifying;
+    uint64_t scans;
+    bool has_new_findings; /* since the last commit */
+    bool awaits_commit;    /* a checkpoint is due, and no row settles before its end */
     struct reload reload;
     struct rollback rollback;
     struct offload offload;
@@ -198,6 +204,7 @@ struct journal {
 /* journal.c */
 void journal_break(struct journal *, const struct report *);
 void journal_touch(struct journal *); /* the catalog has news for the next checkpoint */
+void journal_commit_soon(struct journal *);
 void journal_mend_primary(struct journal *, const char *path);
 /* The primary has every change up to this seq. Changes in progress have higher numbers. */
 uint64_t journal_done_seq(const struct journal *);
@@ -218,12 +225,6 @@ void on_set_limit(void *, struct envelope *);
 bool limits_is_paused(const struct journal *, unsigned backup);
 /* Why the limits delay changes, in the report; or "". */
 const char *limits_reason(const struct journal *, unsigned backup, struct report *);
-
-/* records.c */
-void on_find_records(void *, struct envelope *);
-void on_enqueue(void *, struct envelope *);
-/* May this write repair the file? `is_lost`: the primary does not have the file. */
-enum outcome records_check(struct journal *, const struct op *, bool is_lost, struct report *);
 
 /* group.c */
 void group_commit(struct journal *);
@@ -365,8 +366,6 @@ void extras_found(struct journal *, unsigned backup, const char *path, uint64_t 
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
 /* True if a change of the path is in progress, so the final state is unknown. */
 bool journal_is_changing(const struct journal *, const char *path);
-void extras_pruned(struct journal *, uint64_t store, const char *path);
-void extras_survey(struct journal *, const struct message_survey *);
 enum outcome extras_prune(struct journal *, struct view backup, uint64_t *files, struct report *);
 
 /* reload.c */

@@ -174,6 +174,7 @@ rows_note(struct journal *self, const struct op *op)
     struct attributes attributes;
     struct catalog_row row;
 
+    findings_follow(self, op);
     if (op->kind == RELEASE) {
         complete_released(self, op);
         return;

@@ -78,7 +78,8 @@ settle_work(struct journal *self)
     struct batch batch = { .settling = settling };
     struct body body;
 
-    if (settling->is_asked || self->redo || self->is_broken || self->is_finishing)
+    if (settling->is_asked || self->awaits_commit || self->redo || self->is_broken ||
+        self->is_finishing)
         return UINT64_MAX;
     if (clock_ms() < settling->due_ms)
         return settling->due_ms;
@@ -118,6 +119,14 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
 
     if (!row->is_doubted && found->kind != PUT)
         return;
+    if (found->kind != PUT && catalog_finding_at(self->catalog, 0, row->path) == FINDING_CHANGED) {
+        row->is_doubted = false; /* an adoption removes no copy */
+        catalog_row_put(self->catalog, row);
+        finding_note(self, 0, row->path, FINDING_MISSING, row->size);
+        return;
+    }
+    if (is_other || row->mtime_ns != version.mtime_ns || found->kind != PUT)
+        finding_clear(self, 0, row->path);
     if (row->is_doubted &&
         (is_other || row->mode != found->mode ||
             (found->kind == PUT && !mtime_is_near(version.mtime_ns, row->mtime_ns)))) {

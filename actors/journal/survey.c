@@ -133,6 +133,8 @@ gap_of(struct journal *self, unsigned b)
         return "lacks directories that the server may not list; mend their rights, and restart";
     if (feed_is_filling(self, b))
         return "is not filled yet";
+    if (findings_spoil_copy(self, b))
+        return "has missing or wrong copies";
     if (self->feeds[b].standing.older_files > 0)
         return "lacks older files (\"history\": false)";
     return "";
@@ -174,7 +176,7 @@ state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct
     if (down || is_paused)
         return down ? "down" : "paused";
     if (feed_is_idle(self, b))
-        return "idle";
+        return findings_spoil_copy(self, b) ? "stalled" : "idle";
     if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
         return "stalled";
     if (feed_is_filling(self, b))
@@ -203,8 +205,10 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
     lag->left_out = feed->standing.older_files;
-    lag->set_aside = catalog_aside_count(self->catalog, self->ids[b]);
-    catalog_held_count(self->catalog, self->ids[b], &lag->held, &lag->missing);
+    lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
+    lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
+    lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);
+    lag->scanned_s = scan_ended_s(self, 1 + b);
 }
 
 static void
@@ -215,6 +219,7 @@ pack_lag(struct packing *p, unsigned b)
     const struct backlog *backlog = feed_backlog(self, b);
     struct report reason;
     const char *state = state_of(self, b, backlog, &reason);
+    char findings[FINDINGS_TEXT_BYTES];
     char uri[URI_BYTES_MAX + 1] = "";
     struct message message = { .tag = LAG,
         .lag = { .backup = view_of(self->backups[b].name),
@@ -235,6 +240,8 @@ pack_lag(struct packing *p, unsigned b)
             .gap = view_of(gap_of(self, b)) } };
 
     add_counts(self, b, &message.lag);
+    message.lag.faults = findings_describe(self, 1 + b, findings);
+    message.lag.findings = view_of(findings);
     pack(p, &message);
 }
 
@@ -242,11 +249,15 @@ static void
 pack_tally(struct packing *p)
 {
     struct view reads = p->reads;
+    char findings[FINDINGS_TEXT_BYTES];
     struct message message;
 
     while (message_next(&reads, &message))
         if (message.tag == TALLY) {
-            message.tally.set_aside = catalog_aside_count(p->journal->catalog, 0);
+            message.tally.set_aside = catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
+            message.tally.faults = findings_describe(p->journal, 0, findings);
+            message.tally.findings = view_of(findings);
+            message.tally.scanned_s = scan_ended_s(p->journal, 0);
             pack(p, &message);
         }
 }
@@ -270,8 +281,14 @@ static bool
 pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
 {
     struct journal *self = p->journal;
-    const bool lacks = row->seq >= self->feeds[b].standing.older_seq && feed_lacks(self, b, row);
-    struct catalog_failed failed = { .reason = lacks ? self->feeds[b].down.text : "" };
+    const bool is_wrong =
+        finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
+    const bool lacks =
+        is_wrong || (row->seq >= self->feeds[b].standing.older_seq && feed_lacks(self, b, row));
+    struct catalog_failed failed = { .reason = is_wrong
+            ? "the copy is missing or wrong; see knarr verify"
+            : lacks ? self->feeds[b].down.text
+                    : "" };
     char uri[URI_BYTES_MAX + 1] = "";
 
     if (lacks)
@@ -457,11 +474,6 @@ on_survey(void *arg, struct envelope *envelope)
     bool has_more = false;
     struct body body;
 
-    if (m->holder.length > 0) {
-        free(p.at);
-        extras_survey(self, m);
-        return;
-    }
     if (m->after.length == 0) {
         pack_tally(&p);
         for (unsigned b = 0; b < self->backup_count; b++)

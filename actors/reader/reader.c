@@ -16,6 +16,7 @@
 #include "actors/reader/search.h"
 #include "actors/reader/source.h"
 #include "actors/reader/supply.h"
+#include "actors/scan/scan.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -402,6 +403,7 @@ settled(void *state)
         if (fibers_resume(all[i]))
             host_wake_at(self->host, clock_ms());
     supplies_settled(self->supplies);
+    scanner_work(self->sources.scanner);
 }
 
 /* ---- the actor ------------------------------------------------------------------------------ */
@@ -441,6 +443,7 @@ reader_close(void *state)
     supplies_free(&self->supplies);
     fibers_cancel(&self->searches);
     fibers_cancel(&self->inspections);
+    scanner_stop(&self->sources.scanner);
     self->sources.kind->close(&self->sources.primary);
     proved_fini(&self->sources.proved);
     free(self->spare);
@@ -452,6 +455,12 @@ on_source(void *state, struct envelope *envelope)
     struct reader *self = state;
 
     sources_hear(&self->sources, envelope);
+}
+
+static void
+on_scan(void *state, struct envelope *envelope)
+{
+    sources_scan(&((struct reader *) state)->sources, &envelope_message(envelope)->scan);
 }
 
 static void
@@ -475,6 +484,7 @@ on_reconfigure(void *state, struct envelope *envelope)
 static const struct handler handlers[] = {
     { READ_REQUEST, on_read_request },
     { PULL, on_pull },
+    { SCAN, on_scan },
     { INSPECT, on_inspect },
     { LOCATED, on_source },
     { HASHING, on_source },

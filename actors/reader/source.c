@@ -36,7 +36,7 @@ struct job {
     struct report *report;
     struct file file;
     uint64_t served_by;
-    bool mends; /* as in LOCATE */
+    bool mends, is_edited; /* as in LOCATE */
     bool begins_again;
 };
 
@@ -116,7 +116,8 @@ locate(struct job *job, bool is_damaged)
                 .content_id = job->file.content_id,
                 .path = view_of(job->reading->path),
                 .damaged = is_damaged,
-                .mends = job->mends } },
+                .mends = job->mends,
+                .edited = job->is_edited } },
         NULL);
     return await_answer(job, 0, UINT64_MAX);
 }
@@ -405,6 +406,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
     else if (job->choice != READ_STORED)
         take_as_stored(reading);
     job->mends = !is_edited;
+    job->is_edited = is_edited;
     return read_backups(job, outcome);
 }
 
@@ -451,7 +453,7 @@ read_once(struct job *job)
     const enum outcome outcome =
         files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report);
 
-    job->mends = job->begins_again = false;
+    job->mends = job->is_edited = job->begins_again = false;
     if (outcome == RETRY)
         return outcome;
     if (job->file.content_id)

@@ -29,6 +29,7 @@ struct sources {
     struct backend *primary;
 
     struct proved proved;
+    struct scanner *scanner;
     struct question *questions; /* without an answer */
     uint64_t next_ticket;
     uint64_t slow; /* 1 + the serial number of the backup that has timed out last; or 0 */
@@ -61,6 +62,7 @@ enum outcome readable_path(struct view path, struct report *);
 void sources_hear(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
 /* At a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
 void sources_renew(struct sources *);
-void sources_woken(struct sources *); /* for timeouts */
+void sources_woken(struct sources *);                             /* for timeouts */
+void sources_scan(struct sources *, const struct message_scan *); /* scan.c */
 
 #endif

@@ -248,8 +248,7 @@ copies_read(struct request *r, const struct message_read_copy *m)
             .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = m->offset,
-                .length = m->length,
-                .content_id = m->content_id },
+                .length = m->length },
         });
 }
 
@@ -374,7 +373,7 @@ on_backup_response(void *arg, struct envelope *envelope)
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
         send_journal(self,
-            &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path) } }, NULL);
+            &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path), false } }, NULL);
     if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
         snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
         note_failure(r, copy);

@@ -461,7 +461,6 @@ decide(struct request *r)
     case MAKE: granted_make(r); break;
     case MOVE: granted_move(r); break;
     case MODE: granted_mode(r); break;
-    case REPAIR:
     case OFFLOAD: granted_offload(r); break;
     default: break;
     }

@@ -150,17 +150,6 @@ begin_status(struct request *r, const struct message *message)
 }
 
 static void
-begin_records(struct request *r, const struct message_list_records *m)
-{
-    send_journal(r->router,
-        &(struct message){
-            .tag = LIST_RECORDS,
-            .list_records = { r->number, m->path, m->size, m->redirected, m->after },
-        },
-        NULL);
-}
-
-static void
 begin(struct request *r, const struct message *message)
 {
     DL_APPEND2(r->session->working, r, lookup_prev, lookup_next);
@@ -169,7 +158,6 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: copies_read(r, &message->read_copy); break;
-    case LIST_RECORDS: begin_records(r, &message->list_records); break;
     case LIST_COPY:
         if (message->list_copy.backup.length == 0 && message->list_copy.limit == 0)
             begin_stat(r, message->list_copy.detailed);
@@ -212,12 +200,12 @@ optional_path(struct request *r, struct view uri)
 
 /* Take a path as the backup names it, not a URI. False: the request was refused and answered. */
 static bool
-copy_path(struct request *r, struct view path, bool allows_past)
+copy_path(struct request *r, struct view path)
 {
     const char *flaw = path_flaw(path);
     struct report report;
 
-    if (!flaw && !path_is_internal(allows_past ? past_plain(path) : path)) {
+    if (!flaw && !path_is_internal(past_plain(path))) {
         r->path = view_dup(path);
         return true;
     }
@@ -232,9 +220,8 @@ has_path(struct request *r, enum message_tag tag, struct view name)
 {
     switch (tag) {
     case STATUS: return optional_path(r, name);
-    case LIST_RECORDS: return name.length == 0 || copy_path(r, name, false);
     case READ_COPY:
-    case LIST_COPY: return copy_path(r, name, true);
+    case LIST_COPY: return copy_path(r, name);
     default: return request_paths(r, name, view_of(""));
     }
 }
@@ -345,14 +332,6 @@ void
 on_read_copy(void *arg, struct envelope *envelope)
 {
     const struct message_read_copy *m = &envelope_message(envelope)->read_copy;
-
-    lookup(arg, envelope, m->id, m->path);
-}
-
-void
-on_list_records(void *arg, struct envelope *envelope)
-{
-    const struct message_list_records *m = &envelope_message(envelope)->list_records;
 
     lookup(arg, envelope, m->id, m->path);
 }
@@ -527,20 +506,14 @@ on_retry_sync(void *arg, struct envelope *envelope)
 }
 
 void
-on_extras(void *arg, struct envelope *envelope)
+on_findings(void *arg, struct envelope *envelope)
 {
-    const struct message_extras *m = &envelope_message(envelope)->extras;
+    const struct message_findings *m = &envelope_message(envelope)->findings;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
+    if (r && (view_is(m->place, r->router->conf->primary.name) || is_backup(r, m->place)))
         send_journal(r->router,
-            &(struct message){
-                .tag = SURVEY,
-                .survey = { .request = r->number,
-                    .after = m->after,
-                    .limit = m->limit,
-                    .holder = m->backup },
-            },
+            &(struct message){ .tag = FINDINGS, .findings = { r->number, m->place, m->after } },
             NULL);
 }
 
@@ -560,24 +533,16 @@ on_prune(void *arg, struct envelope *envelope)
 }
 
 void
-on_repair(void *arg, struct envelope *envelope)
+on_verify(void *arg, struct envelope *envelope)
 {
-    const struct message_repair *m = &envelope_message(envelope)->repair;
+    const struct message_verify *m = &envelope_message(envelope)->verify;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || (m->backup.length > 0 && !is_backup(r, m->backup)) || !copy_path(r, m->path, false))
-        return;
-    if (m->backup.length == 0) {
-        r->is_damaged = true;
-        change_lock(r);
-        return;
-    }
-    send_journal(r->router,
-        &(struct message){
-            .tag = REPAIR,
-            .repair = { r->number, m->path, m->backup },
-        },
-        NULL);
+    if (r && optional_path(r, m->uri))
+        send_journal(r->router,
+            &(struct message){ .tag = VERIFY,
+                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/") } },
+            NULL);
 }
 
 void

@@ -3,7 +3,6 @@
  *
  *     OFFLOAD             ──▶ lock ──▶ COMMIT of a RELEASE, refused if the file has changed
  *     OFFLOAD with id 0   ──▶ lock ──▶ RECALL: the content is released, damaged, or has an old key
- *     REPAIR              ──▶ the same, and the client gets the result
  *     a change that needs the content ──RECALL──▶ RECALLED ──▶ as if granted now
  */
 
@@ -83,7 +82,7 @@ granted_offload(struct request *r)
     const enum outcome outcome = look_with_attributes(r, &r->old, &attributes, &report);
     const bool is_file = outcome == DONE && !r->old.is_directory;
 
-    if (r->content_id == 0 && !r->has_ended && (is_file || r->tag == REPAIR)) {
+    if (r->content_id == 0 && !r->has_ended && (is_file || r->is_damaged)) {
         send_recall(r);
         return;
     }
@@ -141,7 +140,7 @@ on_recalled(void *arg, struct envelope *envelope)
         r->is_base_proved = r->is_staged;
         upload_drop_stage(r);
     }
-    if (r->tag == REPAIR || r->tag == OFFLOAD)
+    if (r->tag == OFFLOAD)
         request_answer(r, outcome, &report);
     else if (outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);

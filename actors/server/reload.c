@@ -26,9 +26,9 @@
 static void
 end(struct server *s, const struct report *refused)
 {
-    findings_send(&s->findings, s->inbox, s->request, refused);
-    findings_fini(&s->findings);
-    s->findings = (struct findings){ 0 };
+    remarks_send(&s->remarks, s->inbox, s->request, refused);
+    remarks_fini(&s->remarks);
+    s->remarks = (struct remarks){ 0 };
     s->accepted.name[0] = '\0';
     s->request = 0;
 }
@@ -48,7 +48,7 @@ keep_old(struct server *s, const struct report *refused)
 static void
 begin(struct server *s)
 {
-    struct conf *next = findings_read(&s->findings, s->conf, s->named);
+    struct conf *next = remarks_read(&s->remarks, s->conf, s->named);
     struct report report;
 
     s->conf->next = next;
@@ -129,5 +129,5 @@ reload_fini(struct server *s)
     while (s->asked_count > 0)
         envelope_close(&s->asked[--s->asked_count]);
     free(s->asked);
-    findings_fini(&s->findings);
+    remarks_fini(&s->remarks);
 }

@@ -123,7 +123,6 @@ reap(struct server *s)
 
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
         http_reap(s->http, ended, status);
-        schedule_reap(&s->schedule, s->conf, ended, status);
     }
 }
 
@@ -172,8 +171,7 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_receive(s,
-            schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)), &envelope, report);
+        outcome = server_receive(s, http_keep(s->http, s->conf), &envelope, report);
         if (envelope)
             outcome = reload_receive(s, &envelope, report);
         envelope_close(&envelope);
@@ -297,7 +295,6 @@ stop(struct server *s)
     uint64_t by_ms = clock_ms() + STOP_MS;
     bool has_served = s->router != NULL;
 
-    schedule_stop(&s->schedule);
     http_leave(s->http);
     http_stop(s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);

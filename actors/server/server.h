@@ -13,12 +13,11 @@
 
 #include "actors/journal/journal.h"
 #include "actors/router/router.h"
-#include "actors/server/findings.h"
 #include "actors/server/http.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
-#include "actors/server/schedule.h"
+#include "actors/server/remarks.h"
 
 struct server {
     struct conf *conf; /* in use; during a reload, with `next` */
@@ -33,7 +32,6 @@ struct server {
     struct actor *renewer;      /* renews the lease; or NULL */
 
     struct http http[GATEWAYS];
-    struct schedule schedule;
 
     struct inbox *inbox;
     int signals;
@@ -53,7 +51,7 @@ struct server {
     struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
     size_t asked_count;
     uint64_t request;           /* the router's number for the reload in progress, or 0 */
-    struct findings findings;   /* of that reload */
+    struct remarks remarks;     /* of that reload */
     struct acceptance accepted; /* by that reload; or an empty name */
 };
 

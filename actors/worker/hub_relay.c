@@ -186,7 +186,8 @@ pass_on(struct hub *self, const struct session *session, struct message message,
     if (!assignment)
         return;
     message.progress.backup = assignment->backup;
-    if (message.tag == FOLLOW || message.tag == PROGRESS || message.tag == RESEND)
+    if (message.tag == FOLLOW || message.tag == PROGRESS || message.tag == RESEND ||
+        (message.tag == SCANNED && message.scanned.session > 0))
         post(&self->journal, &message, take);
     else if (message.tag == PULL || message.tag == PROVE)
         post(message.tag == PULL ? &self->reader : &self->prover, &message, NULL);

@@ -1,4 +1,4 @@
-"""K1: the cost of the catalog, against another build of knarr."""
+"""K1: the cost of the catalog, against another build of knarr.  V1: the time of a scan."""
 
 import contextlib
 import os
@@ -20,6 +20,24 @@ def k1(bench):
         for threads in 1, 32:
             yield writes(bench, encrypted, threads)
     yield from large_workspace(bench, bench.many(1_000_000))
+
+
+def v1(bench):
+    files = bench.many(1_000_000)
+    server = Server(bench.programs, bench.image.directory(bench.unique('v1')))
+    times = []
+    with serving(bench, server, create_tree(bench, files)):
+        server.knarr('sync', 'wait')
+        server.forget_peak()
+        for _ in range(bench.rounds(3)):
+            started = time.monotonic()
+            server.knarr('verify')
+            times.append(time.monotonic() - started)
+        peak = server.memory('VmHWM') / MIB
+    yield Row('V1', f'{files:,} files, `knarr verify` of the primary and an equal backup', times, 40,
+              at_most=True, unit=' s', ours=statistics.median(times))
+    yield Row('V1', f'{files:,} files, peak memory of the server during the scans', [peak], None,
+              at_most=True, unit=' MiB', ours=peak)
 
 
 def servers(bench, **options):

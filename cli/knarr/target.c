@@ -3,7 +3,6 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarr/local.h"
-#include "cli/knarr/repair/checked.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +23,25 @@ struct target {
 };
 
 static char last_printed = '\n';
+
+struct knarr_need
+target_need(const struct knarr_need *given)
+{
+    struct knarr_need need = given ? *given : (struct knarr_need){ .min_seq = 0 };
+
+    need.proves = true;
+    return need;
+}
+
+static void
+get_proved(struct knarr *knarr, const char *uri,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    const struct knarr_need proved = target_need(need);
+
+    knarr_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
+}
 
 static bool
 take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
@@ -79,7 +97,7 @@ fill(struct target *self, struct knarr *knarr, const char *uri, const struct kna
         progress_begin(&self->progress, local_name(uri), UINT64_MAX);
         self->progress.whole = self->whole;
         self->written = 0;
-        checked_get(knarr, uri, take_sparse, self, need, result);
+        get_proved(knarr, uri, take_sparse, self, need, result);
         progress_end(&self->progress);
         if (!is_conflict(result) || i == TRIES)
             return result->outcome;
@@ -161,7 +179,7 @@ write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *
         self.error = errno;
     } else {
         progress_begin(&self.progress, local_name(entry->uri), UINT64_MAX);
-        checked_get(knarr, entry->uri, take, &self, need, result);
+        get_proved(knarr, entry->uri, take, &self, need, result);
         progress_end(&self.progress);
         close(self.fd);
     }
@@ -287,7 +305,7 @@ target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t len
     /* On a terminal, the progress line would overwrite the content. */
     progress_begin(&self.progress, isatty(STDOUT_FILENO) ? NULL : local_name(uri), UINT64_MAX);
     if (offset == 0 && length == UINT64_MAX)
-        checked_get(knarr, uri, take, &self, need, result);
+        get_proved(knarr, uri, take, &self, need, result);
     else
         knarr_get(knarr, uri, offset, length, take, &self, need, result);
     progress_end(&self.progress);

@@ -9,7 +9,7 @@
  * the temporary file.  "-" is standard output.
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
- * version.  Long runs of zeros become holes.  A whole file is checked (cli/knarr/repair/checked.h).
+ * version.  Long runs of zeros become holes.  A whole file is proved by the server.
  */
 
 #include "cli/knarr/output/progress.h"
@@ -37,5 +37,8 @@ enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset
 
 /* On a terminal, adds a newline if the content did not end with a newline. */
 void target_print_end(void);
+
+/* The options of a read that the server proves.  The argument may be NULL. */
+struct knarr_need target_need(const struct knarr_need *);
 
 #endif

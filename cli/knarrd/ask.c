@@ -47,22 +47,6 @@ ask_status(const struct conf *conf)
     return status;
 }
 
-bool
-ask_is_used(const struct conf *conf)
-{
-    char *path = memory_print("%s/.knarr/lock", conf->workspace);
-    FILE *file = fopen(path, "re");
-    int pid = 0;
-    bool is_used;
-
-    is_used =
-        file && fscanf(file, "%d", &pid) == 1 && pid > 0 && (kill(pid, 0) == 0 || errno == EPERM);
-    if (file)
-        fclose(file);
-    free(path);
-    return is_used;
-}
-
 json_t *
 ask_backup(const json_t *status, const char *name)
 {
@@ -77,15 +61,4 @@ ask_backup(const json_t *status, const char *name)
             found = backup;
     }
     return found;
-}
-
-const char *
-ask_trouble(const json_t *backup)
-{
-    const char *state = json_string_value(json_object_get(backup, "state"));
-    const char *reason = json_string_value(json_object_get(backup, "reason"));
-
-    if (!state || strcmp(state, "down") != 0)
-        return NULL;
-    return reason && *reason ? reason : "the server cannot reach it";
 }

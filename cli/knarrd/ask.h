@@ -4,7 +4,7 @@
 /*
  * ask - ask the running server about its backups.
  *
- * Commands ask the server before they open the place of a backup.  The server knows whether the
+ * Beside a server, doctor opens no backup.  The server knows whether the
  * place answers, and whether it is the right place.
  */
 
@@ -14,11 +14,7 @@
 
 /* The output of `knarr sync status --json`; NULL: no answer. */
 json_t *ask_status(const struct conf *);
-/* True if the lock file of the workspace has the pid of a live process. */
-bool ask_is_used(const struct conf *);
 /* The part of the status about one backup; or NULL. */
 json_t *ask_backup(const json_t *status, const char *name);
-/* The reason if the backup is down; else NULL. */
-const char *ask_trouble(const json_t *backup);
 
 #endif

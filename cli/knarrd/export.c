@@ -166,18 +166,19 @@ warn_of_accounts(const struct metafile_home *primary)
 static void
 warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
 {
-    uint64_t held = 0, missing = 0;
+    uint64_t extras = 0;
     struct catalog_backup row;
 
     if (!place_is_kept(backup))
         return;
     if (catalog_backup_find(catalog, backup->name, &row))
-        catalog_held_count(catalog, row.id, &held, &missing);
-    if (held + missing > 0)
+        for (enum finding_kind kind = FINDING_LOST; kind <= FINDING_ASIDE; kind++)
+            extras += catalog_finding_count(catalog, row.id, kind);
+    if (extras > 0)
         fprintf(stderr,
             "warning: '%s' has %" PRIu64 " files that the primary does not have. OpenViking 0.5.1 "
             "or later can delete these files. `knarr prune %s` lists them.\n",
-            backup->name, held + missing, backup->name);
+            backup->name, extras, backup->name);
     if (!backup->receives)
         fprintf(stderr,
             "warning: knarr does not write to '%s'. OpenViking 0.5.1 or later writes to every "

@@ -5,11 +5,9 @@
  *     knarrd init [OPTION...]                   write a first configuration
  *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
- *     knarrd verify [--content] [--json]        compare every backup with the primary
  *     knarrd restore NAME [OPTION [URI]]        copy a backup to the primary
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd key init | rotate                  create a root key
- *     knarrd key audit [--json]                 count the files by root key
  *     knarrd accept NAME|primary [--force]      use the current content of a place
  *     knarrd backup rename OLD NEW              give a backup another name
  *     knarrd backup accept NAME [--force]       the same as accept
@@ -25,14 +23,12 @@
 #include "actors/server/serve.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
-#include "cli/knarrd/audit.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/init.h"
 #include "cli/knarrd/plan.h"
 #include "cli/knarrd/restore/restore.h"
-#include "cli/knarrd/verify.h"
 #include "conf/text/guess.h"
 
 #include <limits.h>
@@ -47,7 +43,7 @@ enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_US
 struct options {
     char *config;
     int wants_help;
-    int wants_version, wants_json, is_forced, reads_content;
+    int wants_version, wants_json, is_forced;
     int is_missing, is_newer, is_in_place; /* of `restore` */
 };
 
@@ -140,12 +136,6 @@ do_key_rotate(struct run *run)
 }
 
 static int
-do_key_audit(struct run *run)
-{
-    return finish(keyring_audit(run->conf, run->options->wants_json, &run->report), &run->report);
-}
-
-static int
 do_plan(struct run *run)
 {
     struct conf *next = NULL;
@@ -160,23 +150,6 @@ do_plan(struct run *run)
     }
     conf_free(&next);
     return status;
-}
-
-/* With an empty report, the differences are already printed. */
-static int
-do_verify(struct run *run)
-{
-    const struct verify_options how = { .reads_content = run->options->reads_content,
-        .wants_json = run->options->wants_json };
-    enum outcome outcome;
-
-    if (run->arguments[0]) {
-        fprintf(stderr, "unexpected argument '%s': verify compares all files of all backups\n",
-            run->arguments[0]);
-        return SHOW_USAGE;
-    }
-    outcome = verify(run->conf, &how, &run->report);
-    return outcome != DONE && !*run->report.text ? EXIT_FAILED : finish(outcome, &run->report);
 }
 
 static int
@@ -219,7 +192,7 @@ do_doctor(struct run *run)
 }
 
 static const char backup_usage[] = "rename OLD NEW | backup accept NAME [--force]";
-static const char key_usage[] = "init | rotate | audit [--json]";
+static const char key_usage[] = "init | rotate";
 
 /* The rows of a word are neighbours. The first row is for no word. */
 static const struct command {
@@ -234,9 +207,7 @@ static const struct command {
     { "backup", "rename", 2, 2, do_rename, backup_usage },
     { "key", "init", 0, 0, do_key_init, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, key_usage },
-    { "key", "audit", 0, 0, do_key_audit, key_usage },
     { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
-    { "verify", NULL, 0, INT_MAX, do_verify, "[--content] [--json]" },
     { "restore", NULL, 1, 2, do_restore,
         "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]" },
     { "export", NULL, 0, 0, do_export, "" },
@@ -307,10 +278,7 @@ main(int argc, const char **argv)
     struct options options = { 0 };
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
-        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (doctor, plan, verify, key audit)", NULL },
-        { "content", 0, POPT_ARG_NONE, &options.reads_content, 0,
-            "compare every byte and the attributes, too (verify)", NULL },
+        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0, "answer in JSON (doctor, plan)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
             "give up redirected files that the old place alone has (accept); also copy files of no "
             "account (restore)",
@@ -329,7 +297,7 @@ main(int argc, const char **argv)
     int problem, status;
 
     poptSetOtherOptionHelp(words,
-        "[OPTION...] [init | doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
+        "[OPTION...] [init | doctor | key init | key rotate | plan NEW.conf | "
         "restore NAME | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);

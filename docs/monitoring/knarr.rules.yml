@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: "The primary lacks {{ $value }} files that backup {{ $labels.backup }} has"
 
+      - alert: KnarrPlaceNotWell
+        expr: knarr_place_well == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.place }} has findings, failures or an overdue scan: see `knarr sync status`"
+
       - alert: KnarrBackupDown
         expr: knarr_backup_state{state="down"} == 1
         for: 5m

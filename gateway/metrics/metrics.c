@@ -187,6 +187,31 @@ print_complete(struct bytes *out, const struct watch_view *view)
 }
 
 static void
+print_findings(struct bytes *out, const struct watch_view *view)
+{
+    static const char *const metrics[][2] = {
+        { "knarr_place_well",
+            "0: the place has open findings or an overdue scan, or is a backup that fails." },
+        { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
+        { "knarr_place_scan_timestamp_seconds",
+            "End of the last full scan, since the epoch; 0: none." },
+    };
+    const uint64_t primary[] = { !*view->tally.findings, view->tally.faults,
+        view->tally.scanned_s };
+
+    for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
+        exposition_metric(out, metrics[m][0], "gauge", metrics[m][1]);
+        exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
+        for (size_t b = 0; b < view->count; b++) {
+            const struct knarr_lag *lag = &view->backups[b]->lag;
+            const uint64_t backup[] = { lag_is_well(lag, 0), lag->faults, lag->scanned_s };
+
+            exposition_sample(out, metrics[m][0], (double) backup[m], "place", lag->backup, NULL);
+        }
+    }
+}
+
+static void
 print_reads(struct bytes *out, const struct watch_view *view)
 {
     static const char by_backup[] = "knarr_backup_reads_total", by_source[] = "knarr_reads_total";
@@ -256,6 +281,7 @@ metrics(struct request *request)
     if (is_up) {
         print_states(&out, view);
         print_complete(&out, view);
+        print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);
         print_counters(&out, &view->counters);

@@ -64,6 +64,7 @@ backup_json(const struct watched *backup, enum role role)
             pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
             room_json(backup->room)));
     json_object_set_new(json, "gap", text_json(lag_gap(lag, 0)));
+    json_object_set_new(json, "findings", text_json(lag->findings));
     return json;
 }
 
@@ -88,6 +89,7 @@ observer_backups(struct request *request)
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
         has_rules(request->gateway->conf), "reason", text_json(view->reason), "server",
         view->server, "primary", room_json(view->primary), "backups", backups);
+    json_object_set_new(all, "primary_findings", text_json(view->tally.findings));
     watch_close(request->gateway->watch);
     answer_result(request, all);
 }

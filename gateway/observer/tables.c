@@ -104,9 +104,9 @@ print(char *take_text)
 static json_t *
 backup_text(const struct knarr_lag *lag)
 {
-    return print(
-        memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s", lag->backup,
-            lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "", lag->reason));
+    return print(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s%s%s",
+        lag->backup, lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "",
+        lag->reason, *lag->findings ? ": " : "", lag->findings));
 }
 
 static json_t *
@@ -117,6 +117,8 @@ components(const struct gateway *gateway, const struct watch_view *view, json_t 
 
     if (!view->is_up)
         json_array_append_new(errors, text_json(view->reason));
+    if (*view->tally.findings)
+        json_array_append_new(errors, print(memory_print("primary: %s", view->tally.findings)));
     for (size_t i = 0; i < view->count; i++) {
         const struct knarr_lag *lag = &view->backups[i]->lag;
 

@@ -28,12 +28,12 @@ function ofBad(bad, all) {
     const [first] = bad;
     const lacks = first.pending > 0 ? `It lacks ${first.gap === "is down" ? "" : "at least "}${amount(first)}, the oldest for ${duration(first.lag_s)}. ` : "";
 
-    if (bad.every((backup) => backup.missing > 0))
-        return ["The primary has lost files", `${first.name} still has ${count(first.missing, "such file")}.`];
     if (bad.length > 1)
         return [`${bad.length} of ${all.length} backups need a hand`, ""];
     if (first.state === "down")
         return [`${first.name} is down`, `${lacks}knarr goes on by itself when the backup is back.`];
+    if (first.findings)
+        return [`${first.name} needs a hand`, `${first.name}: ${first.findings}.`];
     return [`${first.name} lacks ${count(refused(first) || first.pending, "file")}`,
             "Copying them has failed. They are on the primary, and knarr tries them again from time to time."];
 }
@@ -67,6 +67,8 @@ export function verdict(state) {
 
     if (!state.is_up)
         return ["bad", "The server does not answer", state.reason];
+    if (state.primary_findings)
+        return told("bad", "The primary needs a hand", `primary: ${state.primary_findings}.`);
     if (backups.length === 0)
         return ["bad", "There is only one copy", "Add a backup to ov.conf, and knarr copies all files there."];
     if (bad.length > 0)
@@ -85,7 +87,7 @@ export function verdict(state) {
 /* ---- rows --------------------------------------------------------------------------------- */
 
 function stateText(backup) {
-    if (backup.state === "idle")
+    if (backup.state === "idle" || (backup.state === "stalled" && backup.pending === 0))
         return backup.gap ? ["No complete copy", backup.gap] : ["Up to date"];
     if (backup.state === "paused")
         return ["Paused", backup.lag_s > 0 ? `${duration(backup.lag_s)} behind` : null];
@@ -155,12 +157,8 @@ function handsOf(backup) {
         hands.push(hand(`${backup.name} is down.`, sentence(backup) + next));
     if (isFull(backup.room))
         hands.push(hand(`${backup.name} is almost full.`, `${bytes(backup.room.free_bytes)} are left.`));
-    if (backup.missing > 0)
-        hands.push(hand(`${count(backup.missing, "file")} disappeared from the primary.`,
-            `${backup.name} still has a copy. To get the files back:`, `knarr restore ${backup.name} --missing`));
-    if (backup.held > 0)
-        hands.push(hand(`${backup.name} has ${count(backup.held, "file")} that the primary never had.`,
-            "To list and remove them:", `knarr prune ${backup.name}`));
+    if (backup.findings)
+        hands.push(hand(`${backup.name}:`, `${backup.findings}. To list the files:`, "knarr verify"));
     if (backup.set_aside > 0)
         hands.push(hand(`A repair has set ${count(backup.set_aside, "file")} aside on ${backup.name}.`,
             "To list and remove them:", `knarr prune ${backup.name}`));
@@ -170,6 +168,8 @@ function handsOf(backup) {
 export function hands(state, failures) {
     const list = state.backups.flatMap(handsOf);
 
+    if (state.primary_findings)
+        list.unshift(hand("primary:", `${state.primary_findings}. To list the files:`, "knarr verify"));
     if (isFull(state.primary))
         list.unshift(hand("The primary is almost full.", `${bytes(state.primary.free_bytes)} are left.`));
     for (const backup of state.backups.filter((one) => refused(one) > 0 && !failures.some(({ backup: name }) => name === one.name)))

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ANSWER_MS = 5000, ROOM_POINTS = 5 };
+enum { ANSWER_MS = 5000, ROOM_POINTS = 5, FINDINGS_BYTES = 2048 };
 
 struct watch {
     const struct conf *conf;
@@ -18,7 +18,7 @@ struct watch {
     struct jobs *jobs;
     pthread_mutex_t mutex; /* protects the members below */
     struct watch_view view;
-    char reason[REPORT_TEXT_BYTES], server[64];
+    char reason[REPORT_TEXT_BYTES], server[64], findings[FINDINGS_BYTES];
     struct watched *backups[BACKUPS_MAX];
     struct room primary, rooms[BACKUPS_MAX]; /* in the order of the configuration */
 };
@@ -27,21 +27,25 @@ struct watch {
 
 struct answer { /* to one request */
     struct knarr_tally tally;
+    char findings[FINDINGS_BYTES];
     struct knarr_lag lags[BACKUPS_MAX];
     size_t count;
 };
-
-static bool
-on_tally(void *context, const struct knarr_tally *tally)
-{
-    ((struct answer *) context)->tally = *tally;
-    return true;
-}
 
 static const char *
 own(const char *text)
 {
     return memory_copy(text, strlen(text));
+}
+
+static bool
+on_tally(void *context, const struct knarr_tally *tally)
+{
+    struct answer *answer = context;
+
+    answer->tally = *tally;
+    snprintf(answer->findings, sizeof answer->findings, "%s", tally->findings);
+    return true;
 }
 
 static void
@@ -53,6 +57,7 @@ lag_fini(struct knarr_lag *lag)
     free((char *) lag->oldest_uri);
     free((char *) lag->reason);
     free((char *) lag->gap);
+    free((char *) lag->findings);
 }
 
 static bool
@@ -68,6 +73,7 @@ on_lag(void *context, const struct knarr_lag *lag)
     kept->oldest_uri = own(lag->oldest_uri);
     kept->reason = own(lag->reason);
     kept->gap = own(lag->gap);
+    kept->findings = own(lag->findings);
     return ++answer->count < BACKUPS_MAX;
 }
 
@@ -169,6 +175,7 @@ look(struct watch *self, struct knarr **knarr)
     if (self->view.is_up) {
         snprintf(self->server, sizeof self->server, "%s", knarr_server(*knarr));
         self->view.tally = answer.tally;
+        self->view.tally.findings = strcpy(self->findings, answer.findings);
     }
     for (size_t i = 0; i < answer.count; i++)
         keep(self, &answer.lags[i]);
@@ -224,6 +231,7 @@ watch_start(const struct conf *conf, const struct knarr_identity *identity, stru
     self->jobs = jobs;
     self->view = (struct watch_view){ .reason = self->reason,
         .server = self->server,
+        .tally.findings = "",
         .primary = &self->primary,
         .backups = self->backups };
     snprintf(self->reason, sizeof self->reason, "the server has not answered yet");

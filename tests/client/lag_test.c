@@ -31,7 +31,7 @@ failed_and_lost_files_are_not_well_in_any_state(void)
 {
     check(!lag_is_well(&(struct knarr_lag){ .state = "syncing", .quarantined = 1 }, 0));
     check(!lag_is_well(&(struct knarr_lag){ .state = "paused", .dead = 1 }, 0));
-    check(!lag_is_well(&(struct knarr_lag){ .state = "idle", .missing = 1 }, 0));
+    check(!lag_is_well(&(struct knarr_lag){ .state = "idle", .findings = "1 file missing" }, 0));
 }
 
 static void

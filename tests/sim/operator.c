@@ -10,6 +10,7 @@
 #include "tests/sim/runtime/mail.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
+#include "transport/verify.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -23,13 +24,24 @@ enum {
     VISIT_MS = 600000, /* for clients to read every file */
     ARRANGE_ID = 2,
     PRUNE_ID = 3,
+    SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
 };
 
-static enum { AWAITING, ARRANGING, VISITING } task; /* VISITING: the backups are complete */
-static uint64_t since_ns;                           /* the start of the task */
+static enum {
+    AWAITING,
+    SCANNING,
+    MENDING,
+    ARRANGING,
+    CHECKING,
+    VISITING
+} task;                                  /* VISITING: the backups are complete */
+static uint64_t since_ns;                /* the start of the task */
 static uint64_t least_pending, moved_ns; /* the fewest pending paths since then, and when */
 static uint64_t opened_ns;               /* every healthy place is open by then */
 static bool is_arranged;
+static uint64_t verify_id = PRUNE_ID; /* of the last VERIFY */
+static bool is_asking;
+static unsigned failed_scans;
 
 void
 operator_begin(void)
@@ -61,6 +73,17 @@ say_arrange(bool begin)
         &(struct message){ .tag = ARRANGE, .arrange = { .id = ARRANGE_ID, .begin = begin } }, NULL);
 }
 
+static void
+say_verify(enum verify_work work)
+{
+    if (!is_asking)
+        sim_send(view_of("op"),
+            &(struct message){ .tag = VERIFY,
+                .verify = { .id = ++verify_id, .run = 1, .work = work } },
+            NULL);
+    is_asking = true;
+}
+
 void
 operator_look(void)
 {
@@ -70,6 +93,9 @@ operator_look(void)
         turn_to(AWAITING);
     switch (task) {
     case AWAITING: sim_send(view_of("op"), &status, NULL); break;
+    case SCANNING:
+    case MENDING:
+    case CHECKING: say_verify(VERIFY_REPORT); break;
     case ARRANGING: say_arrange(false); break;
     case VISITING:
         if (sim_now_ns() > since_ns + VISIT_MS * (uint64_t) MS_NS) {
@@ -153,7 +179,8 @@ mend_rot(void)
         if (world->rotten >> i & 1)
             for (int strikes = 0; strikes < 3; strikes++)
                 rot_strike(i, random_next(&world->random));
-    rot_remove();
+    turn_to(SCANNING);
+    say_verify(VERIFY_CONTENT);
 }
 
 /*
@@ -180,7 +207,6 @@ may_come(struct view lags)
 static void
 check_arranged(void)
 {
-    rot_check();
     if (!world->has_old_key)
         return;
     rekey_end();
@@ -209,6 +235,16 @@ prune(const struct message_lag *lag)
 }
 
 static void
+begin_visit(void)
+{
+    turn_to(VISITING);
+    if (world->settings.has_redirected)
+        visit_begin();
+    else
+        end_at_rest();
+}
+
+static void
 hear_status(struct envelope *envelope)
 {
     struct view lags = body_view(envelope_body(envelope));
@@ -230,20 +266,68 @@ hear_status(struct envelope *envelope)
     if (!is_at_rest)
         return;
     world->rest_ms = (sim_now_ns() - since_ns) / MS_NS;
-    if ((world->is_disarranged || world->has_old_key) && !is_arranged) {
-        if (world->rotten)
-            mend_rot();
+    if (world->rotten && !is_arranged) {
+        mend_rot();
+    } else if ((world->is_disarranged || world->has_old_key) && !is_arranged) {
         turn_to(ARRANGING);
         say_arrange(true);
-        return;
+    } else if (!world->has_other_conf) {
+        turn_to(CHECKING);
+        say_verify(VERIFY_CONTENT);
+    } else {
+        begin_visit();
     }
-    if (is_arranged && !world->has_other_conf)
-        check_arranged();
-    turn_to(VISITING);
-    if (world->settings.has_redirected)
-        visit_begin();
-    else
-        end_at_rest();
+}
+
+/* At rest, every finding is a defect: of the replication, or of the scan. */
+static void
+check_verified(struct view places)
+{
+    struct view place = view_of("");
+    struct message m;
+
+    while (message_next(&places, &m)) {
+        place = m.tag == VERIFIED ? m.verified.place : place;
+        if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
+            world_complain("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
+                VIEW(m.verified.unseen));
+        if (m.tag == COUNTER && world->has_old_key && view_is(m.counter.name, "retired"))
+            world_complain("I8 old key", "%.*s has %" PRIu64 " files that need key %.*s",
+                VIEW(place), m.counter.value, VIEW(m.counter.subject));
+    }
+    check_arranged();
+    begin_visit();
+}
+
+static void
+hear_verified(struct envelope *envelope)
+{
+    const struct view places = body_view(envelope_body(envelope));
+    bool is_busy = false, is_unseen = false;
+    struct message m;
+
+    is_asking = false;
+    for (struct view rest = places; message_next(&rest, &m);) {
+        is_busy |= m.tag == VERIFIED && m.verified.is_busy;
+        is_unseen |= m.tag == VERIFIED && m.verified.unseen.length > 0;
+    }
+    if (is_busy && sim_now_ns() > since_ns + VISIT_MS * (uint64_t) MS_NS) {
+        world_complain("verify", "no end after %d s", VISIT_MS / 1000);
+        life_end(END_BROKEN);
+    } else if (is_busy) {
+        return;
+    } else if (envelope_message(envelope)->tag == ANSWER ||
+        (is_unseen && ++failed_scans < SCAN_TRIES)) {
+        turn_to(AWAITING);
+    } else if (task == SCANNING) {
+        turn_to(MENDING);
+        say_verify(VERIFY_MEND);
+    } else if (task == MENDING) {
+        turn_to(ARRANGING);
+        say_arrange(true);
+    } else {
+        check_verified(places);
+    }
 }
 
 /* Kill the server once during the migration. The next life continues the migration. */
@@ -281,6 +365,8 @@ operator_receive(struct envelope *envelope)
 
     if (task == AWAITING && m->tag == PAGE)
         hear_status(envelope);
+    else if (is_asking && (m->tag == PAGE || m->tag == ANSWER) && m->ping.id == verify_id)
+        hear_verified(envelope);
     else if (task == ARRANGING && m->tag == ANSWER && m->answer.id == ARRANGE_ID)
         hear_arranged(&m->answer);
     else if (task == VISITING && visit_receive(envelope))

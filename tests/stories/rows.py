@@ -12,7 +12,7 @@ from envelope import unseal
 from support import tree
 
 Row = collections.namedtuple("Row", "size sha256 mtime_ns")
-PATH, SIZE, HASH, CHANGING, MTIME = 1, 3, 4, 10, 12  # the fields of a RECORD
+ENTRY_FIELDS = 10
 
 
 def recorded(endpoint, is_alive):
@@ -32,12 +32,13 @@ def recorded(endpoint, is_alive):
         socket.linger = 0
         socket.connect(endpoint)
         ask("GREET", 1, "story", "", "")
-        for redirected in 0, 1:
-            more, after = True, ""
-            while more:
-                (_, _, _, more, after), *records = ask("LIST_RECORDS", 1, "", 0, redirected, after)
-                for one in records:
-                    rows[one[PATH]] = Row(one[SIZE], None if one[CHANGING] else one[HASH].hex() or None, one[MTIME])
+        more, after = True, ""
+        while more:
+            (_, _, _, more, after), *entries = ask("LIST", 1, "viking://", after, 1000, 1000, 1, 1)
+            for entry in entries:
+                _, _, is_directory, _, size, mtime_ns, name, _, _, sha256 = (entry + [b""] * ENTRY_FIELDS)[:ENTRY_FIELDS]
+                if not is_directory:
+                    rows["/default/" + name] = Row(size, sha256.hex() or None, mtime_ns)
     return rows
 
 

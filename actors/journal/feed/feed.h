@@ -16,6 +16,7 @@
  */
 #include "actors/backup/backup.h"
 #include "actors/catalog/catalog.h"
+#include "actors/journal/findings/findings.h"
 
 #include <uthash.h>
 
@@ -90,6 +91,7 @@ struct feed {
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     struct backlog backlog;
+    struct scanning scanning;
     struct {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;
     } counts;
@@ -124,7 +126,10 @@ void feed_pack_item(const struct journal *, unsigned backup, const struct catalo
 /* Offer a row out of turn. `op` may have the content, or is NULL. False: the row must wait. */
 bool feed_offer_now(struct journal *, unsigned backup, const struct catalog_row *,
     const struct op *, bool is_awaited);
-void feed_suspect(struct journal *, unsigned backup, const char *path);
+void feed_check(struct journal *, unsigned backup,
+    const char *path); /* the backup reads its copy */
+void feed_suspect(struct journal *, unsigned backup,
+    const char *path);             /* the same, unless pending */
 void feeds_work(struct journal *); /* at the end of each turn */
 void on_resend(void *, struct envelope *);
 
@@ -137,6 +142,7 @@ void pins_review(struct journal *, unsigned backup);
 void pins_end(struct journal *, unsigned backup);
 
 /* progress.c */
+void feed_note_filled(struct journal *, unsigned backup);
 void feed_log_state(struct journal *, unsigned backup);
 void on_progress(void *, struct envelope *);
 void feed_log_failure(struct journal *, unsigned backup, enum outcome, struct view reason);

@@ -114,6 +114,8 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.session = feed->session.number;
     m.item = bytes_view(&item);
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
+    m.checks |= row->kind != REMOVE && !m.inlined &&
+        finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->standing.complete_seq);
     m.evicts = self->migration.is_on && row->position > self->lost_position &&
@@ -186,19 +188,27 @@ on_resend(void *arg, struct envelope *envelope)
 }
 
 void
-feed_suspect(struct journal *self, unsigned b, const char *path)
+feed_check(struct journal *self, unsigned b, const char *path)
 {
     struct feed *feed = &self->feeds[b];
     struct suspect *suspect;
     struct catalog_row row;
 
     catalog_row_get(self->catalog, path, &row);
-    if (!self->backups[b].receives || journal_is_changing(self, path) || feed_lacks(self, b, &row))
+    HASH_FIND_STR(feed->suspects, path, suspect);
+    if (suspect || !self->backups[b].receives || journal_is_changing(self, path))
         return;
     suspect = memory_new(sizeof *suspect + strlen(path) + 1);
     strcpy(suspect->path, path);
     suspect->position = row.position;
     HASH_ADD_KEYPTR(hh, feed->suspects, suspect->path, strlen(path), suspect);
+}
+
+void
+feed_suspect(struct journal *self, unsigned b, const char *path)
+{
+    if (!feed_is_pending(self, b, path))
+        feed_check(self, b, path);
 }
 
 /* The offered suspects are at the front. A newer row needs no proof of the old copy. */

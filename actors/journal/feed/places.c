@@ -600,7 +600,6 @@ on_follow(void *arg, struct envelope *envelope)
             .feed = { .session = m->session,
                 .series = standing->series,
                 .since = standing->since,
-                .cursor = standing->saved,
-                .lists = standing->listed != standing->series && !self->has_unknown_maps } },
+                .cursor = standing->saved } },
         NULL);
 }

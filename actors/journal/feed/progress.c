@@ -151,23 +151,25 @@ note_applied(struct journal *self, unsigned b, const char *path, const struct me
         if (catalog_was_moved(self->catalog, path, 0))
             waits_note_moved(self, path);
     }
-    catalog_held_delete(self->catalog, self->ids[b], path);
+    finding_clear(self, 1 + b, path);
     feed->counts.bytes += m->orphaned ? 0 : m->size;
     self->migration.moved += m->rearranged && self->migration.is_on;
     waits_note_applied(self, b, path, m->position);
 }
 
-static void
-note_filled(struct journal *self, unsigned b)
+void
+feed_note_filled(struct journal *self, unsigned b)
 {
     struct feed *feed = &self->feeds[b];
-    uint64_t held, missing;
 
     feed->standing.listed = feed->standing.series;
-    catalog_held_count(self->catalog, self->ids[b], &held, &missing);
     LOG(INFO, "backup_filled",
         "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " held=%" PRIu64 " missing=%" PRIu64,
-        self->backups[b].name, feed->counts.bytes, feed->failed, held, missing);
+        self->backups[b].name, feed->counts.bytes, feed->failed,
+        catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD),
+        catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST));
+    journal_touch(self);
+    waits_review(self, b);
 }
 
 static void
@@ -178,10 +180,8 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
 
     if (m->kind == RESULT_TASK)
         offload_answered(self, 1 + b, m);
-    else if (m->kind == RESULT_EXTRA_FILE || m->kind == RESULT_EXTRA_DIRECTORY)
-        extras_found(self, b, path, m->size, m->kind == RESULT_EXTRA_DIRECTORY);
-    else if (m->kind == RESULT_LISTED)
-        note_filled(self, b);
+    else if (m->kind == RESULT_EXTRA_FILE)
+        extras_found(self, b, path, m->size, false);
     else if (m->kind == RESULT_FAILED)
         note_failed(self, b, path, m);
     else if (end_offer(feed, path, m) && m->kind == RESULT_ROW)

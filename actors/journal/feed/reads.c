@@ -56,7 +56,7 @@ find_age(struct journal *self, unsigned b, const char *path, struct message_stal
     }
 }
 
-/* A held file, or an old copy of an excluded file, is no version of the primary's file. */
+/* A file with a finding, or an old copy of an excluded file, is no version of the primary's file. */
 static bool
 may_serve(struct journal *self, unsigned b, const struct message_route *m,
     const struct catalog_row *row, struct bytes *stales)
@@ -64,7 +64,8 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
     struct message stale = { .tag = STALE, .stale = { b, UINT64_MAX, 0 } };
 
     if (self->backups[b].receives) {
-        if (limits_is_paused(self, b) || catalog_is_held(self->catalog, self->ids[b], row->path) ||
+        if (limits_is_paused(self, b) ||
+            catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS ||
             (row->kind != REMOVE && plan_rule(self->conf, b, row->path, row->size)) ||
             (row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps)))
             return false;
@@ -146,7 +147,9 @@ on_mend(void *arg, struct envelope *envelope)
     const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);
 
-    if (backup < self->backup_count)
+    if (backup < self->backup_count && self->feeds[backup].session.is_open)
+        finding_note_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
+    if (backup < self->backup_count && !path_is_internal(m->path))
         feed_suspect(self, backup, path);
     free(path);
 }

@@ -152,9 +152,10 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
         return DONE;
     if (!is_edited)
         return refuse_damaged(self, step, "damaged");
+    finding_note(self, 0, op->path, FINDING_CHANGED, step->entry.size);
     return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
-        "Another program has changed the file on the primary. Write the whole file, or see knarr "
-        "verify: %.400s",
+        "Another program has changed the file on the primary. Write the whole file, or run knarr "
+        "adopt: %.400s",
         op->path);
 }
 

@@ -38,10 +38,7 @@ struct fetch {
 static void
 note_aside(void *journal, const char *name, uint64_t size)
 {
-    struct journal *self = journal;
-
-    catalog_aside_put(self->catalog, 0, name, size);
-    journal_touch(self);
+    finding_note(journal, 0, name, FINDING_ASIDE, size);
 }
 
 /* No other program can change a place in memory. */
@@ -251,21 +248,58 @@ step_recall(struct journal *self, struct step *step)
     return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
 }
 
+/* A copy by hand can lose the attributes of a right file. */
+static bool
+lacks_attributes(struct journal *self, struct step *step)
+{
+    struct attributes stored = { .length = 0 };
+    struct catalog_row row;
+
+    return catalog_finding_at(self->catalog, 0, step->path) == FINDING_DAMAGED &&
+        blocking_lookup(step->place, &(struct lookup){ .path = step->path, .attributes = &stored },
+            &step->report) == DONE &&
+        catalog_row_get(self->catalog, step->path, &row) &&
+        !view_equal(row.attributes, attributes_view(&stored));
+}
+
+static void
+note_fault(struct journal *self, const struct step *step)
+{
+    const enum cause cause = step->report.cause;
+    const enum finding_kind kind = cause == CAUSE_CONFLICT ? FINDING_CHANGED
+        : cause == CAUSE_DAMAGED                           ? FINDING_DAMAGED
+        : cause == CAUSE_IS_A_DIRECTORY                    ? FINDING_BLOCKED
+                                                           : FINDING_MISSING;
+    struct catalog_row row;
+
+    if ((kind != FINDING_MISSING || cause_is_absent(cause)) &&
+        catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR && !row.is_doubted &&
+        row.position > self->lost_position)
+        finding_note(self, 0, step->path, kind, row.size);
+}
+
 enum outcome
 step_mend(struct journal *self, struct step *step)
 {
     struct proof copy = { .path = step->path };
     enum outcome outcome = prove_primary(self, step, &copy);
+    const bool stays =
+        outcome == DONE ? !lacks_attributes(self, step) : step->report.cause == CAUSE_CONFLICT;
 
-    if (outcome == DONE || step->report.cause == CAUSE_CONFLICT)
-        outcome =
-            report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged");
+    if (outcome != DONE)
+        note_fault(self, step);
+    if (outcome == DONE && !stays)
+        outcome = write_again(self, step, false, NULL);
     else if (is_wrong_copy(outcome, &step->report))
         outcome = write_again(self, step, true, &copy);
     else if (is_absent(outcome, &step->report) && step_check_parents(step, step->path) == DONE)
         outcome = write_again(self, step, true, NULL);
     proof_fini(&copy);
-    return outcome;
+    if (outcome == DONE)
+        finding_clear(self, 0, step->path);
+    return stays
+        ? report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged")
+        : outcome;
 }
 
 /* A client may have written the file since the request. */

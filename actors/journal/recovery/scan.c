@@ -21,7 +21,7 @@
 
 #include <inttypes.h>
 
-#define SCAN "scan" /* a number in the catalog: the enum scan for the next start */
+#define NEXT_SCAN "scan" /* a number in the catalog: the enum scan for the next start */
 
 #define LOST "lost" /* the last position before the last scan that replaces rows */
 
@@ -30,14 +30,15 @@ enum { PROGRESS_MS = 2000 };
 enum outcome
 journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *report)
 {
-    return catalog_number(catalog, SCAN) >= scan ? DONE
-                                                 : catalog_set_number(catalog, SCAN, scan, report);
+    return catalog_number(catalog, NEXT_SCAN) >= scan
+        ? DONE
+        : catalog_set_number(catalog, NEXT_SCAN, scan, report);
 }
 
 bool
 scan_is_incomplete(struct catalog *catalog)
 {
-    return catalog_number(catalog, SCAN) != SCAN_NONE;
+    return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
 }
 
 /* The listing of a bucket has only the time of the upload. */
@@ -135,13 +136,13 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
         return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %.400s",
             walk->report.text);
     LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, closed);
-    return catalog_set_number(self->catalog, SCAN, closed > 0 ? SCAN_ADDS : SCAN_NONE, report);
+    return catalog_set_number(self->catalog, NEXT_SCAN, closed > 0 ? SCAN_ADDS : SCAN_NONE, report);
 }
 
 enum outcome
 scan_primary(struct journal *self, struct report *report)
 {
-    const enum scan scan = (enum scan) catalog_number(self->catalog, SCAN);
+    const enum scan scan = (enum scan) catalog_number(self->catalog, NEXT_SCAN);
     enum outcome outcome;
     struct walk walk;
 

@@ -262,7 +262,7 @@ set_aside(struct maps *self, const char *path, const struct looking *here)
         backend_do(kind, primary, &link, NULL, &untold) == DONE &&
         backend_flush(kind, primary, &untold) == DONE;
     if (is_kept)
-        catalog_aside_put(self->journal->catalog, 0, name, here->entry.size);
+        finding_note(self->journal, 0, name, FINDING_ASIDE, here->entry.size);
     free(name);
     return is_kept;
 }

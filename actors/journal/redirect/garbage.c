@@ -253,6 +253,7 @@ garbage_cleaned(struct journal *self, const struct offload_task *task,
 
     if (m->outcome != DONE)
         return;
+    finding_clear(self, 1 + task->backup, task->path);
     catalog_garbage(self->catalog, task->content_id - 1, 1, keep_others, &remaining);
     if (remaining.is_found)
         catalog_garbage_put(self->catalog, task->content_id,

@@ -25,6 +25,7 @@
 #include "actors/journal/redirect/offload_internal.h"
 
 #include "actors/policy/plan.h"
+#include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -348,14 +349,19 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
 
 /* The file is no longer missing. Backups have passed over a row from before a restore. */
 static void
-note_mended(struct journal *self, const char *path)
+note_mended(struct journal *self, const char *path, uint64_t content_id)
 {
+    char kept[KEPT_PATH_BYTES];
     struct catalog_row row;
+
+    kept_path(kept, content_id);
 
     if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
         rows_renew(self, row);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        catalog_held_delete(self->catalog, self->ids[b], path);
+        finding_clear(self, 1 + b, kept);
+        if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
+            finding_clear(self, 1 + b, path);
         feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
             NULL);
     }
@@ -369,8 +375,13 @@ offload_recall(struct journal *self, const struct op *op)
     const bool is_released =
         catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_released;
     struct offload_task *task;
+    struct catalog_row row;
 
-    if (!is_released && !op->rewrites) {
+    if (!is_released &&
+        (!op->rewrites ||
+            (op->is_damaged && !catalog_row_get(self->catalog, op->path, &row) &&
+                !row.is_doubted))) {
+        remedies_ended(self, op->path);
         send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
@@ -415,7 +426,9 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
             feed_suspect(self, b, task->path); /* a copy may have the old encryption */
     }
     if (task->is_mend && m->outcome == DONE)
-        note_mended(self, task->path);
+        note_mended(self, task->path, task->content_id);
+    if (task->is_mend)
+        remedies_ended(self, task->path);
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
 }
 
@@ -466,7 +479,7 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
         break;
     case PRUNING:
         if (m->outcome == DONE)
-            extras_pruned(self, task->store, task->path);
+            finding_clear(self, (unsigned) task->store, task->path);
         break;
     case SETTING_ASIDE:
     case ASKED: break;

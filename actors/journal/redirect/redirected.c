@@ -353,8 +353,8 @@ send_located(struct journal *self, const struct message_locate *m)
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
-    if (m->mends && count > 0)
-        journal_mend_primary(self, path);
+    if (m->mends || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
+        journal_mend_primary(self, path); /* makes the finding, and leaves an edit alone */
     body_init(&paths);
     if (count > 0 && fingerprint_is_known(&wanted))
         pack_paths(self, path, m->content_id != 0, &paths);

@@ -115,6 +115,13 @@ read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
     char prior[PRIOR_PATH_BYTES];
     struct report untold;
 
+    if (task->content_id && outcome == REFUSED &&
+        (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
+        host_post(self->route.host, "journal",
+            &(struct message){ .tag = MEND,
+                .mend = { self->route.backup, view_of(reading->path),
+                    is_absent(outcome, report) } },
+            NULL);
     for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
         reading->path = paths.at + at;
         reading->got = 0;

@@ -9,7 +9,6 @@
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/repair/checked.h"
 #include "cli/knarr/source.h"
 #include "cli/knarr/target.h"
 
@@ -312,7 +311,7 @@ static void
 get_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
-    const struct knarr_need need = checked_need(self->need);
+    const struct knarr_need need = target_need(self->need);
     bool is_stored[KNARR_BATCH_FILES];
 
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, &need);

@@ -5,9 +5,10 @@
 
 #include "cli/knarr/call.h"
 #include "cli/knarr/options.h"
-#include "cli/knarr/output/extras.h"
+#include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 static bool
@@ -22,19 +23,71 @@ find_down(void *context, const struct knarr_lag *lag)
     return true;
 }
 
+struct extras {
+    uint64_t held, lost, set_aside;
+    struct json json;
+};
+
+static bool
+print_extra(void *context, const struct knarr_finding *file)
+{
+    const bool is_lost = strcmp(file->kind, "lost") == 0;
+    struct extras *self = context;
+    char bytes[TEXT_SIZE_BYTES];
+
+    if (file->is_fault && !is_lost && strcmp(file->kind, "held") != 0)
+        return true;
+    ++*(is_lost ? &self->lost : file->is_fault ? &self->held : &self->set_aside);
+    if (!options.json) {
+        text_line(stdout, "%-7s %12s  %s", file->kind, text_size(file->size, bytes), file->uri);
+        return true;
+    }
+    json_open(&self->json, NULL, '{');
+    json_text(&self->json, "uri", file->uri);
+    json_text(&self->json, "path", file->path);
+    json_text(&self->json, "state", file->kind);
+    json_number(&self->json, "size", file->size);
+    json_close(&self->json, '}');
+    return true;
+}
+
+static void
+print_sum(const struct extras *self, const char *name)
+{
+    if (self->set_aside > 0)
+        printf("%" PRIu64 " set aside by a repair: damaged, or edited by another program.  To "
+               "remove them: knarr prune %s --yes\n",
+            self->set_aside, name);
+    if (self->held > 0)
+        printf("%" PRIu64
+               " held: the primary never had them.  To remove them: knarr prune %s --yes\n",
+            self->held, name);
+    if (self->lost > 0)
+        printf("%" PRIu64
+               " missing on the primary, and no removal is recorded.  See knarr sync status\n",
+            self->lost);
+    if (self->held + self->lost + self->set_aside == 0)
+        printf("'%s' has no file to prune.\n", name);
+    puts("This list is from the last scan.  To look at the place now: knarr verify");
+}
+
 static enum exit_code
 list_extras(struct call *call, const char *name)
 {
     struct knarr_result result;
-    struct extras list;
+    struct extras list = { .json = { stdout, false } };
 
     if (!options.json) {
         knarr_status(call->knarr, NULL, NULL, find_down, NULL, call, &result);
         knarr_result_clear(&result);
     }
-    extras_begin(&list, name, options.json);
-    knarr_extras(call->knarr, name, extras_print, &list, &result);
-    extras_end(&list, result.outcome == KNARR_DONE);
+    if (options.json)
+        json_open(&list.json, NULL, '[');
+    if (knarr_findings(call->knarr, name, print_extra, &list, &result) == KNARR_DONE &&
+        !options.json)
+        print_sum(&list, name);
+    if (options.json)
+        puts("]");
     return call_end(&result);
 }
 
@@ -44,7 +97,8 @@ remove_extras(struct call *call, const char *name)
     struct knarr_result result;
 
     if (knarr_prune(call->knarr, name, &result) == KNARR_DONE)
-        extras_print_removed(name, result.acked);
+        printf("%" PRIu64 " %s removed from '%s'\n", result.acked,
+            result.acked == 1 ? "file is" : "files are", name);
     return call_end(&result);
 }
 

@@ -103,11 +103,11 @@ restoring_finds_account(const struct restoring *all, const char *path, struct kn
 /* ---- the server's records of a file that the primary lacks ----------------------------------- */
 
 static bool
-note_missing(void *context, const struct knarr_target *target)
+note_missing(void *context, const struct knarr_finding *target)
 {
     struct restoring *all = context;
 
-    if (strcmp(target->op, "missing") != 0)
+    if (strcmp(target->kind, "lost") != 0)
         return true;
     all->noticed = memory_resize(all->noticed, (all->noticed_count + 1) * sizeof *all->noticed);
     all->noticed[all->noticed_count++] = memory_copy(target->path, strlen(target->path));
@@ -352,7 +352,7 @@ find_files(struct restoring *all)
     struct knarr *reader = all->reader->knarr;
     struct knarr_result result;
 
-    if (knarr_extras(reader, all->backup, note_missing, all, &result) == KNARR_DONE) {
+    if (knarr_findings(reader, all->backup, note_missing, all, &result) == KNARR_DONE) {
         if (all->noticed)
             qsort(all->noticed, all->noticed_count, sizeof *all->noticed, by_text);
         knarr_result_clear(&result);

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/content_hash.h"
+#include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
@@ -24,7 +25,6 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/repair/checked.h"
 
 #include <stdlib.h>
 
@@ -305,6 +305,33 @@ read_arguments(struct restoring *all, const struct call *call)
     if (all->at_ns > clock_wall_ns())
         return call_usage(call, "'%s' is in the future", all->time);
     return EXIT_DONE;
+}
+
+struct names {
+    char **at;
+    size_t count;
+};
+
+static bool
+add_name(void *context, const struct knarr_lag *lag)
+{
+    struct names *names = context;
+
+    names->at = memory_resize(names->at, (names->count + 2) * sizeof *names->at);
+    names->at[names->count++] = view_dup(view_of(lag->backup));
+    names->at[names->count] = NULL;
+    return true;
+}
+
+static char **
+checked_backups(struct knarr *knarr)
+{
+    struct names names = { memory_new(sizeof *names.at), 0 };
+    struct knarr_result result;
+
+    knarr_status(knarr, NULL, NULL, add_name, NULL, &names, &result);
+    knarr_result_clear(&result);
+    return names.at;
 }
 
 enum exit_code

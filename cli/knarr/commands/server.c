@@ -1,6 +1,6 @@
 /*
  * Commands about the server itself, such as health and reload, and commands for the
- * server's program, such as doctor, verify and plan.
+ * server's program, such as doctor and plan.
  */
 
 #include "base/clock.h"
@@ -9,10 +9,10 @@
 #include "cli/knarr/call.h"
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/commands/restore.h"
+#include "cli/knarr/commands/verify.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/repair/repair.h"
 #include "cli/knarr/workers/workers.h"
 
 #include <errno.h>
@@ -51,32 +51,32 @@ count(struct told *told, const char *what)
 }
 
 static bool
-print_finding(void *context, const struct knarr_finding *finding)
+print_remark(void *context, const struct knarr_remark *remark)
 {
-    count(context, finding->what);
-    if (*finding->text)
-        text_line(stdout, "%s", finding->text);
+    count(context, remark->what);
+    if (*remark->text)
+        text_line(stdout, "%s", remark->text);
     else
-        text_line(stdout, "%-8s  %s: %s -> %s", finding->what, finding->path,
-            *finding->from ? finding->from : "-", *finding->to ? finding->to : "-");
+        text_line(stdout, "%-8s  %s: %s -> %s", remark->what, remark->path,
+            *remark->from ? remark->from : "-", *remark->to ? remark->to : "-");
     return true;
 }
 
 static bool
-print_finding_json(void *context, const struct knarr_finding *finding)
+print_remark_json(void *context, const struct knarr_remark *remark)
 {
     struct told *told = context;
     struct json *json = &told->json;
 
-    count(told, finding->what);
+    count(told, remark->what);
     json_open(json, NULL, '{');
-    json_text(json, "what", finding->what);
-    json_text(json, "path", finding->path);
-    if (*finding->text) {
-        json_text(json, "text", finding->text);
+    json_text(json, "what", remark->what);
+    json_text(json, "path", remark->path);
+    if (*remark->text) {
+        json_text(json, "text", remark->text);
     } else {
-        json_text(json, "from", finding->from);
-        json_text(json, "to", finding->to);
+        json_text(json, "from", remark->from);
+        json_text(json, "to", remark->to);
     }
     json_close(json, '}');
     return true;
@@ -113,7 +113,7 @@ run_reload(struct call *call)
         json_open(&told.json, NULL, '{');
         json_open(&told.json, "findings", '[');
     }
-    knarr_reload(call->knarr, options.json ? print_finding_json : print_finding, &told, &result);
+    knarr_reload(call->knarr, options.json ? print_remark_json : print_remark, &told, &result);
     code = result.outcome == KNARR_DONE ? conclude(&told) : call_refused(&result);
     if (options.json) {
         json_close(&told.json, ']');
@@ -285,9 +285,11 @@ const struct command server_commands[] = {
         run_reload },
     { "doctor", "[--json]", "Check the configuration and every backend, for real.", no_options, 0,
         -1, become_server },
-    { "verify", "[--content] [--repair] [--json]",
-        "Compare every backup with the primary; with --repair, mend the wrong copies.", no_options,
-        0, -1, run_verify },
+    { "verify", "", "Let the server compare the primary and every backup with the catalog.",
+        verify_options, 0, 0, run_verify },
+    { "adopt", "[URI]",
+        "Take the files that another program added or changed on the primary as changes.",
+        json_option, 0, 1, run_adopt },
     { "restore",
         "NAME [--in-place | --missing [URI] | --newer [URI]] [--force] | NAME [URI] --at TIME "
         "[--overwrite] [--dry-run]",
@@ -306,8 +308,7 @@ const struct command server_commands[] = {
     { "key init", "", "Create the root key for encryption.", no_options, 0, -1, become_server },
     { "key rotate", "", "Replace the root key; the old key still decrypts.", no_options, 0, -1,
         become_server },
-    { "key audit", "[--json]", "Count the files of each root key.", no_options, 0, -1,
-        become_server },
+    { "key audit", "", "Count the files of each root key.", json_option, 0, 0, run_key_audit },
     { "keygen", "FILE", "Make a pair of keys for encrypted connections: FILE and FILE_secret.",
         no_options, 1, 1, run_keygen },
     { "worker invite", "BACKUP", "Print a line for 'knarr-worker join' on another machine.",

@@ -54,13 +54,23 @@ print_problem(const struct knarr_lag *lag)
     text_print(stdout, lag->backup);
     printf(" is %s, %" PRIu64 " pending for %" PRIu64 " s", lag->state, lag->pending,
         lag->lag_ms / 1000);
-    if (lag->missing > 0)
-        printf(", %" PRIu64 " missing on the primary", lag->missing);
     if (*lag->reason) {
         fputs(" (", stdout);
         text_print(stdout, lag->reason);
         putchar(')');
     }
+    if (*lag->findings)
+        printf(": %s", lag->findings);
+}
+
+static bool
+check_primary(void *context, const struct knarr_tally *tally)
+{
+    if (*tally->findings) {
+        begin_problem(context);
+        printf("primary: %s", tally->findings);
+    }
+    return true;
 }
 
 static bool
@@ -119,7 +129,7 @@ check_backups(struct call *call)
     call->patience_ms = PATIENCE_MS;
     if (!call_connect(call))
         return no_answer();
-    outcome = knarr_status(call->knarr, NULL, NULL, check_backup, NULL, &check, &result);
+    outcome = knarr_status(call->knarr, NULL, check_primary, check_backup, NULL, &check, &result);
     if (outcome != KNARR_DONE)
         call_refused(&result);
     knarr_result_clear(&result);

@@ -45,23 +45,18 @@ print_others(const struct knarr_lag *lag)
     if (lag->left_out > 0)
         printf("    %" PRIu64 " older %s left out: \"history\": false\n", lag->left_out,
             lag->left_out == 1 ? "file was" : "files were");
-    if (lag->missing > 0)
-        printf("    %" PRIu64
-               " %s missing on the primary and %s here: knarr restore %s --missing\n",
-            lag->missing, lag->missing == 1 ? "file is" : "files are",
-            lag->missing == 1 ? "is" : "are", lag->backup);
-    if (lag->held > 0)
-        printf("    %" PRIu64
-               " %s that the primary never had: knarr prune %s lists and removes %s\n",
-            lag->held, lag->held == 1 ? "file" : "files", lag->backup,
-            lag->held == 1 ? "it" : "them");
+    if (*lag->findings)
+        text_line(stdout, "    findings: %s", lag->findings);
     print_set_aside("    ", lag->set_aside, lag->backup);
 }
 
 bool
 status_tally(void *context, const struct knarr_tally *tally)
 {
-    ((struct status *) context)->set_aside = tally->set_aside;
+    struct status *self = context;
+
+    self->set_aside = tally->set_aside;
+    self->findings = *tally->findings ? memory_print("%s", tally->findings) : NULL;
     return true;
 }
 
@@ -135,6 +130,9 @@ status_end(struct status *self, bool is_done)
 {
     if (is_done && !self->has_begun)
         puts("There are no backups.");
+    if (self->findings)
+        text_line(stdout, "primary: %s", self->findings);
+    free(self->findings);
     print_set_aside("The primary has ", self->set_aside, "primary");
     free(self->current);
 }

@@ -28,6 +28,7 @@ struct status {
     size_t excluded_count;
     uint64_t paths, pending;
     uint64_t set_aside; /* on the primary */
+    char *findings;     /* of the primary; or NULL */
 };
 
 bool status_tally(void *status, const struct knarr_tally *);

@@ -53,6 +53,9 @@ status_tally_json(void *context, const struct knarr_tally *tally)
     json_number(&self->json, "misses", tally->misses);
     json_close(&self->json, '}');
     json_number(&self->json, "primary_set_aside", tally->set_aside);
+    json_number(&self->json, "primary_faults", tally->faults);
+    json_text(&self->json, "primary_findings", tally->findings);
+    json_number(&self->json, "primary_scanned_s", tally->scanned_s);
     return true;
 }
 
@@ -88,6 +91,9 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_number(json, "held", lag->held);
     json_number(json, "set_aside", lag->set_aside);
     json_number(json, "missing", lag->missing);
+    json_number(json, "faults", lag->faults);
+    json_text(json, "findings", lag->findings);
+    json_number(json, "scanned_s", lag->scanned_s);
     json_number(json, "left_out", lag->left_out);
     json_open(json, "reads", '{');
     json_number(json, "hits", lag->read_hits);

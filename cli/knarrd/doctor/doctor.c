@@ -4,9 +4,12 @@
 #include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarrd/ask.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <unistd.h>
 
 enum { WORKSPACE_MS = 10000 };
 
@@ -114,6 +117,22 @@ look_at_key(struct conf *conf, struct checks *checks)
     return true;
 }
 
+/* A member of the server's group may use the socket, but neither the places nor the keys. */
+static bool
+look_as_client(const struct conf *conf, struct checks *checks)
+{
+    char *lock = memory_print("%s/.knarr/lock", conf->workspace);
+    json_t *status = access(lock, W_OK) != 0 && errno == EACCES ? ask_status(conf) : NULL;
+
+    free(lock);
+    if (!status)
+        return false;
+    check_warn(checks, "Workspace", "for all checks, run knarr doctor as the server's user",
+        "%s belongs to another user, so only the server's findings follow", conf->workspace);
+    look_at_status(&(struct patient){ .conf = conf, .checks = checks }, status);
+    return true;
+}
+
 bool
 doctor(const char *config, bool is_json)
 {
@@ -122,7 +141,8 @@ doctor(const char *config, bool is_json)
 
     checks_begin(&checks, is_json);
     conf = look_at_config(config, &checks);
-    if (conf && look_at_key(conf, &checks) && look_for_workspace(conf, &checks))
+    if (conf && look_for_workspace(conf, &checks) && !look_as_client(conf, &checks) &&
+        look_at_key(conf, &checks))
         look_at_all(conf, &checks);
     conf_free(&conf);
     return checks_end(&checks);

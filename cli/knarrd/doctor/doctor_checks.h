@@ -86,6 +86,7 @@ void look_at_backend(struct patient *, size_t number);
 
 /* doctor_places.c: checks all places in parallel, then compares the places. */
 void look_at_places(struct patient *);
+void look_at_status(struct patient *, json_t *take); /* from ask_status() */
 void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
 
 /* doctor_endpoint.c */

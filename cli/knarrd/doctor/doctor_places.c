@@ -112,30 +112,33 @@ look_side_by_side(struct patient *self)
 
 /* ---- the server's report ------------------------------------------------------------------ */
 
+static const char findings_fix[] = "run the command in parentheses; knarr verify lists the files";
+
 /* True if the backup is complete.  The verdicts are those of `knarr sync status --check`. */
 static bool
 report_status(struct patient *self, const json_t *status, size_t number)
 {
     json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
-    const char *state, *reason, *gap;
+    const char *state, *reason, *gap, *findings;
     char label[CHECK_LABEL_BYTES], *says;
-    json_int_t pending, missing;
+    json_int_t pending;
     int is_well;
 
     label_place(self->conf, number, label);
-    if (json_unpack(backup, "{s:s, s:s, s:s, s:b, s:I, s:I}", "state", &state, "reason", &reason,
-            "gap", &gap, "is_well", &is_well, "pending", &pending, "missing", &missing) != 0) {
+    if (json_unpack(backup, "{s:s, s:s, s:s, s:b, s:I, s:s}", "state", &state, "reason", &reason,
+            "gap", &gap, "is_well", &is_well, "pending", &pending, "findings", &findings) != 0) {
         check_warn(self->checks, label, "knarr reload", "the server that runs does not have it");
         return false;
     }
-    says = memory_print("the server says: %s, pending: %" JSON_INTEGER_FORMAT "%s%s%s%s%s", state,
-        pending, *gap ? "; the backup " : "", gap,
-        missing > 0 ? "; the primary has lost files that the backup has" : "", *reason ? "; " : "",
-        reason);
+    says = memory_print("the server says: %s, pending: %" JSON_INTEGER_FORMAT "%s%s%s%s%s%s", state,
+        pending, *gap ? "; the backup " : "", gap, *findings ? "; " : "", findings,
+        *reason ? "; " : "", reason);
     if (!is_well)
         check_fail(self->checks, label,
-            "see knarr sync status, and remove the cause; the server tries again by itself", "%s",
-            says);
+            *findings
+                ? findings_fix
+                : "see knarr sync status, and remove the cause; the server tries again by itself",
+            "%s", says);
     else if (strcmp(state, "idle") != 0 && strcmp(state, "syncing") != 0)
         check_warn(self->checks, label,
             strcmp(state, "paused") == 0 ? "end the pause with knarr sync resume"
@@ -147,11 +150,14 @@ report_status(struct patient *self, const json_t *status, size_t number)
     return !*gap;
 }
 
-static void
-ask_server(struct patient *self)
+void
+look_at_status(struct patient *self, json_t *status)
 {
-    json_t *status = ask_status(self->conf);
+    const char *findings = json_string_value(json_object_get(status, "primary_findings"));
     size_t complete = 0;
+
+    if (findings && *findings)
+        check_fail(self->checks, "Primary files", findings_fix, "the server says: %s", findings);
 
     for (size_t i = 1; status && i <= self->conf->backup_count; i++)
         complete += report_status(self, status, i);
@@ -262,7 +268,7 @@ look_at_places(struct patient *self)
     struct child last = { .patience_ms = PLACE_MS };
 
     if (self->is_running)
-        ask_server(self);
+        look_at_status(self, ask_status(self->conf));
     look_side_by_side(self);
     for (size_t i = 1; i <= self->conf->backup_count; i++) {
         compare_disks(self, i);

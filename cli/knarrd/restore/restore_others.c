@@ -193,7 +193,7 @@ is_held(const struct restore *self, const struct conf_backend *backup, const cha
     struct catalog_row version;
 
     return self->catalog && catalog_backup_find(self->catalog, backup->name, &row) &&
-        catalog_is_held(self->catalog, row.id, path) &&
+        catalog_finding_at(self->catalog, row.id, path) != FINDING_KINDS &&
         !catalog_row_get(self->catalog, path, &version);
 }
 

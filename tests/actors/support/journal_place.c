@@ -274,7 +274,10 @@ backup_receive(struct inbox *inbox, struct backup_work *work)
     if (m->tag == FEED)
         send_result(
             (struct message_progress){ m->feed.backup, m->feed.session, .state = PLACE_OPEN },
-            (struct message_result){ .kind = RESULT_LISTED, .path = view_of("/") });
+            (struct message_result){ .path = view_of("") });
+    if (m->tag == SCAN)
+        journal_send((struct message){ .tag = SCANNED,
+            .scanned = { m->scan.backup, m->scan.session, m->scan.ticket, .is_over = true } });
     if (m->tag == OFFER || m->tag == TASK) {
         struct view packed = work->is_task ? m->task.item : m->offer.item;
 

@@ -1,9 +1,7 @@
 #include "tests/sim/disk/rot.h"
 
 #include "base/memory.h"
-#include "cli/knarrd/verify.h"
 #include "tests/sim/checks/trace.h"
-#include "tests/sim/command.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
 
@@ -13,8 +11,6 @@
 #include <sys/stat.h>
 
 #define CLIENTS "/default/resources/" SIM_TOP "/"
-
-/* ---- damage ---------------------------------------------------------------------------- */
 
 /* Policies may keep files that end in SCRIPT_EXCLUDED only on backups. */
 static bool
@@ -98,122 +94,4 @@ rot_strike(unsigned backup, uint64_t chance)
     }
     sim_disk_at_change = at_change;
     free(path);
-}
-
-/* ---- detection and repair ------------------------------------------------------------------ */
-
-/*
- * `plan --apply` repairs differences in a listing, but misses changed bytes and broken encryption.
- */
-static bool
-is_to_go(const json_t *path)
-{
-    static const char *const listed[] = { "size", "time", "mode" };
-    const char *problem = json_string_value(json_object_get(path, "problem"));
-    const char *how = json_string_value(json_object_get(path, "how"));
-
-    for (size_t i = 0; i < sizeof listed / sizeof *listed; i++)
-        if (strcmp(how, listed[i]) == 0)
-            return false;
-    return strcmp(problem, "missing") != 0;
-}
-
-static enum outcome
-verify_content(const struct conf *conf, struct report *report)
-{
-    return verify(conf, &(struct verify_options){ .reads_content = true, .wants_json = true },
-        report);
-}
-
-/* A crash may have left temporary files, which `verify` does not name. */
-static void
-remove_directory(const char *path)
-{
-    const int directory = sim_disk.openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, 0);
-    void *stream = NULL;
-    unsigned char type;
-    const char *name;
-
-    if (directory < 0)
-        return;
-    while (sim_disk.list(directory, &stream, &name, &type) > 0)
-        if (snapshot_skips(name))
-            sim_disk.unlinkat(directory, name, 0);
-    sim_disk.list_end(&stream);
-    sim_disk.close(directory);
-    sim_disk.unlinkat(AT_FDCWD, path, AT_REMOVEDIR);
-}
-
-static void
-remove_path(const char *backup, const char *path)
-{
-    char *there = memory_print("/d%s/copy%s", backup + 1, path);
-
-    sim_trace("the operator removes %s", there);
-    if (sim_disk.unlinkat(AT_FDCWD, there, 0) != 0)
-        remove_directory(there);
-    free(there);
-}
-
-/* Only the server knows the content of a backup that forgets. */
-static bool
-forgets(const json_t *backup)
-{
-    const char *name = json_string_value(json_object_get(backup, "name"));
-
-    return settings_forget(&world->settings, (unsigned) (name[1] - '0'));
-}
-
-/* False: a backup was not compared. */
-static bool
-remove_findings(void)
-{
-    json_t *all = command_run(verify_content), *backup;
-    bool is_complete = true;
-    size_t i;
-
-    json_array_foreach(all, i, backup)
-    {
-        const char *name = json_string_value(json_object_get(backup, "name"));
-        const json_t *paths = json_object_get(backup, "paths");
-
-        for (size_t j = json_array_size(paths); j > 0; j--) { /* children follow their parent */
-            const json_t *path = json_array_get(paths, j - 1);
-
-            if (is_to_go(path))
-                remove_path(name, json_string_value(json_object_get(path, "path")));
-        }
-        is_complete &= forgets(backup) || !json_is_string(json_object_get(backup, "not_compared"));
-    }
-    json_decref(all);
-    return is_complete;
-}
-
-/* The first request to a worker may only discover that the connection broke earlier. */
-void
-rot_remove(void)
-{
-    if (!remove_findings())
-        remove_findings();
-}
-
-void
-rot_check(void)
-{
-    json_t *all = command_run(verify_content), *backup;
-    size_t i;
-
-    json_array_foreach(all, i, backup)
-    {
-        if (forgets(backup))
-            continue;
-        if (json_array_size(json_object_get(backup, "paths")) > 0 ||
-            json_is_string(json_object_get(backup, "not_compared"))) {
-            char *text = json_dumps(backup, 0);
-
-            world_complain("verify", "%s", text);
-            free(text);
-        }
-    }
-    json_decref(all);
 }

@@ -5,7 +5,7 @@
  * rot - data on a backup's disk changes after a successful sync.
  *
  * Rot strikes the files of clients, except files that exist only on backups and so have no other
- * copy. Operators find rot in the usual way, with `knarr verify --content`.
+ * copy. Operators mend rot in the usual way, with `knarr verify --repair`.
  */
 
 #include <stdbool.h>
@@ -13,10 +13,5 @@
 
 /* One file gets other bytes with the same time, a shorter size or another name, or disappears. */
 void rot_strike(unsigned backup, uint64_t chance);
-
-/* Remove changed and unexpected files. `plan --apply` does the rest. */
-void rot_remove(void);
-/* Complain if `verify` reports a difference. */
-void rot_check(void);
 
 #endif

@@ -328,13 +328,13 @@ def system_directories(place):
     has(checks["Backup b1 identity"]["detail"], "and empty")
     os.makedirs(place.path("data/viking/default"))
     subprocess.run(["chown", "-R", str(NOBODY), place.path("data")], check=True)
-    done = place.run("verify", user=NOBODY, group=NOBODY, extra_groups=[])
-    has(done.stdout.decode(), "0 extra")
+    place.nobody()
+    place.start()
+    place.in_sync()
     os.makedirs(place.path("b1/photos/2020"))
     with open(place.path("b1/photos/2020/a"), "w"):
         pass
-    done = place.run("verify", user=NOBODY, group=NOBODY, extra_groups=[])
-    has(done.stdout.decode(), "unknown    b1  \"/photos\"", "0 extra")
+    has(place.knarr("verify"), "b1: 0 files, no findings")
 
 
 def by_its_server(place):
@@ -355,7 +355,7 @@ def by_its_server(place):
     place.write("viking://resources/b", "b")
     until(lambda: place.status()["state"] == "down", "the server knows it")
     finds(place, "Backup b1", "FAIL", "the server says: ")
-    has(place.knarr("verify", code=1), "b1: not compared: ")
+    has(place.knarr("verify", code=1), "b1: not seen: ")
 
 
 def small_disk(place):

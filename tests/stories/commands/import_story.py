@@ -390,7 +390,7 @@ def progress_of_verify(place):
     serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
     place.knarr("import", "source", URI, "--wait")
     place.say("control", "read slow 200 path=/copy/")
-    on_a_terminal(place, ["verify", "--content"], rb"\r\d+ of 20 files  \d+ of 20 KiB", lambda: place.say("control", ""))
+    on_a_terminal(place, ["verify", "--content"], rb"\r\d+ files", lambda: place.say("control", ""))
 
 
 stories = [

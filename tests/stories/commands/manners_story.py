@@ -164,7 +164,7 @@ def suggestions(place):
                          (("--confg=x", "ls"), "--config"), (("verify", "--contnt"), "--content")]:
         has(one_error(place, *words, code=2), "did you mean '%s'?" % meant)
     has(place.run("docter", name="knarrd").stderr.decode(), "did you mean 'doctor'?")
-    has(place.run("verify", "--contnt", name="knarrd").stderr.decode(), "did you mean '--content'?")
+    has(place.run("doctor", "--jsno", name="knarrd").stderr.decode(), "did you mean '--json'?")
     for words in ("prune", "b2"), ("accept", "b2"), ("sync", "wait", "--on", "b2"):
         has(place.refused(*words), "did you mean 'b1'?")
     assert "did you mean" not in place.refused("xylophone", code=2)
@@ -235,7 +235,7 @@ def signs_in_names(place):
 
 def options_of_the_client(place):
     place.configure()
-    for command, option in ("verify", "--repair"), ("restore", "--at"), ("restore", "--overwrite"), ("restore", "--dry-run"):
+    for command, option in ("restore", "--at"), ("restore", "--overwrite"), ("restore", "--dry-run"):
         has(place.knarr(command, "--help"), "\n  %s " % option)
         has(place.knarr("complete", "knarr %s %s" % (command, option)), option + "\t")
     same(place.knarr("complete", "knarr restore b1 --at 2h --overwrite --dry"), place.knarr("complete", "knarr restore --dry"))

@@ -3,7 +3,6 @@
 
 import json
 import os
-import signal
 
 import msgpack
 import zmq
@@ -11,12 +10,11 @@ import zmq
 import paths  # noqa: F401
 import encryption_story
 from read_story import reading
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until, without_checksums
+from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 PRIMARY = "data/viking"
 LARGE = bytes(range(256)) * 10000  # three pieces
-KEEPERS = 6  # the field of a RECORD
 
 
 def at(place, where, name=""):
@@ -59,15 +57,35 @@ def edit(path, content):
     os.utime(path, ns=(later, later))
 
 
-def repair(place, code=0):
-    """{(name, place): (problem, right copy, result)}"""
-    told = json.loads(place.knarr("verify", "--repair", "--json", code=code))
-    return {(one["path"].removeprefix("/default/resources/"), one["place"]): (one["problem"], one["right"], one["result"])
-            for one in told["findings"]}
+def faults(listed):
+    return {(one["uri"].removeprefix(ROOT), one["place"]): one["kind"] for one in listed}
+
+
+def verify(place, *options):
+    """{(name, place): kind}.  The exit status must agree."""
+    done = place.run("verify", "--json", *options)
+    found = faults(json.loads(done.stdout)["found"])
+    same(done.returncode, int(bool(found)), done.stdout)
+    return found
+
+
+def repair(place, left=None):
+    """{(name, place): kind} of the mended files."""
+    told = json.loads(place.knarr("verify", "--repair", "--json", code=int(bool(left))))
+    same(faults(told["left"]), left or {})
+    return dict(faults(told["found"]).items() - faults(told["left"]).items())
+
+
+def await_keepers(place, name, keepers=("b1", "b2")):
+    def are_listed():
+        listed = json.loads(content_if_there(at(place, PRIMARY, os.path.join(os.path.dirname(name), ".redirect.json"))) or "{}")
+        return listed.get("entries", {}).get(os.path.basename(name), {}).get("targets") == list(keepers)
+
+    until(lambda: not os.path.exists(at(place, PRIMARY, name)) and are_listed(), "the backups keep the content")
 
 
 def ask(place, tag, *fields, body=None):
-    """The answer to one request, and the message in its body."""
+    """The answer to one request, and its body."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger, socket.rcvtimeo = 0, 1000 * PATIENCE_SECONDS
         socket.connect(place.endpoint())
@@ -75,7 +93,7 @@ def ask(place, tag, *fields, body=None):
         socket.recv()
         socket.send_multipart([msgpack.packb([tag, 1, *fields])] + ([body] if body else []))
         frames = socket.recv_multipart()
-        return msgpack.unpackb(frames[0]), tag == "LIST_RECORDS" and msgpack.unpackb(frames[1])
+        return msgpack.unpackb(frames[0]), frames[1:]
 
 
 def backups_mended(place):
@@ -90,16 +108,13 @@ def backups_mended(place):
     edit(at(place, "b2", "edited"), b"theirs")
     with open(at(place, "b1", "extra"), "w") as file:
         file.write("unknown")
-    same(repair(place), {("small", "b1"): ("damaged", "primary", "mended"),
-                         ("large", "b2"): ("damaged", "primary", "mended"),
-                         ("d", "b1"): ("missing", "primary", "mended"),
-                         ("d/gone", "b1"): ("missing", "primary", "mended"),
-                         ("edited", "b2"): ("different", "primary", "mended"),
-                         ("extra", "b1"): ("extra", None, "held")})
+    same(repair(place, left={("extra", "b1"): "held"}),
+         {("small", "b1"): "damaged", ("large", "b2"): "damaged", ("d", "b1"): "missing", ("d/gone", "b1"): "missing",
+          ("edited", "b2"): "different"})
     wanted = tree(at(place, PRIMARY))
     same(tree(at(place, "b1")) == {**wanted, b"extra": b"unknown"}, True)
     same([content for name, content in tree(at(place, "b2")).items() if wanted.get(name) != content], [b"theirs"])
-    same((place.status("b1")["held"], place.status("b2")["held"]), (1, 1))
+    same((place.status("b1")["held"], place.status("b2")["set_aside"]), (1, 2))
 
 
 def primary_mended(place):
@@ -115,9 +130,9 @@ def primary_mended(place):
     os.remove(at(place, PRIMARY, "lost"))
     place.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
     found = repair(place)
-    same((found["small", "primary"], found["small", "b1"]), (("damaged", "b2", "mended"),) * 2)
-    same(found["lost", "primary"], ("missing", "b1", "mended"))
-    same(found["new", "primary"], ("damaged", "b1", "mended"))
+    same((found["small", "primary"], found["small", "b1"]), ("damaged",) * 2)
+    same(found["lost", "primary"], "missing")
+    same(found["new", "primary"], "damaged")
     place.in_sync()
     place.knarr("verify", "--content")
     same([content_of(at(place, PRIMARY, name)) for name in ("small", "large", "lost", "mode")] == [b"good", LARGE, b"x", b"m"],
@@ -140,14 +155,12 @@ def nothing_changed(place):
     os.remove(at(place, "b1", "blocked"))
     os.makedirs(at(place, "b1", "blocked/photos"))
     before = [tree(at(place, where)) for where in (PRIMARY, "b1", "b2")]
-    has(place.knarr("verify", "--repair", code=1),
-        "all  not mended: no copy has the recorded hash", "edited  right: b1; not mended: another program",
-        "tagged  right: b1; not mended: another program",
-        "is in the way", "\n0 mended")
-    place.in_sync()
+    left = {("all", "primary"): "damaged", ("all", "b1"): "damaged", ("all", "b2"): "damaged",
+            ("edited", "primary"): "changed", ("tagged", "primary"): "changed", ("blocked", "b1"): "blocked"}
+    same(repair(place, left), {})
     same([tree(at(place, where)) for where in (PRIMARY, "b1", "b2")], before)
     same(place.stop(), 0)
-    has(place.refused("verify", "--repair"), "needs the running server")
+    has(place.refused("verify", "--repair"), "is the server running?")
 
 
 def late_write(place):
@@ -164,13 +177,6 @@ def late_write(place):
     same(tree(at(place, PRIMARY)), {})
 
 
-def past_refused(place):
-    """Such a path would be pending for ever."""
-    begin(place)
-    same(ask(place, "REPAIR", "/.knarr-at/1778580123000000000/default/resources/a", "b1")[0][3], "invalid_path")
-    place.in_sync()
-
-
 def encrypted(place):
     encryption_story.begin(place)
     for name in ("a", "b", "c"):
@@ -178,8 +184,8 @@ def encrypted(place):
     settle(place)
     for where, name in ((PRIMARY, "a"), ("sealed", "b"), ("plain", "c")):
         rot(at(place, where, name), -1)
-    same(repair(place), {("a", "primary"): ("damaged", "sealed", "mended"), ("b", "sealed"): ("damaged", "primary", "mended"),
-                         ("c", "plain"): ("damaged", "primary", "mended")})
+    same(repair(place), {("a", "primary"): "damaged", ("b", "sealed"): "damaged",
+                         ("c", "plain"): "damaged"})
     place.in_sync()
     place.knarr("verify", "--content")
 
@@ -187,12 +193,11 @@ def encrypted(place):
 def redirected(place):
     begin(place, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
     put(place, "a.big", b"good")
-    until(lambda: not os.path.exists(at(place, PRIMARY, "a.big")) and
-          ask(place, "LIST_RECORDS", "/default/resources/a.big", 0, 0, "")[1][KEEPERS] == 0b11, "both keep the content")
+    await_keepers(place, "a.big")
     same(repair(place), {})
     rot(at(place, "b1", "a.big"))
     same(place.knarr("read", ROOT + "a.big"), "good")
-    same(repair(place), {("a.big", "b1"): ("damaged", "b2", "mended")})
+    same(repair(place), {("a.big", "b1"): "damaged"})
     same(content_of(at(place, "b1", "a.big")), b"good")
     same(place.knarr("read", ROOT + "a.big"), "good")
 
@@ -217,22 +222,8 @@ def beside_clients(place):
     until(lambda: place.status()["applied"] > 50, "the clients write")
     for _ in range(3):
         told = json.loads(place.run("verify", "--repair", "--json").stdout)
-        same([one for one in told["findings"] if one["problem"] == "damaged"], [])
+        same(told["found"], [])
     place.judge(clients)
-
-
-def scheduled(place):
-    begin(place)
-    put(place, "a", b"good")
-    settle(place)
-    rot(at(place, "b1", "a"))
-    same(os.path.exists(place.path("data/.knarr/repair.log")), False)
-    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], knarr={"repair_interval_s": 86400})
-    place.knarr("reload")
-    until(lambda: "repair_done" in place.said(), "the run ends")
-    has(content_of(place.path("data/.knarr/repair.log")).decode(), "1 mended")
-    same(content_of(at(place, "b1", "a")), b"good")
-    same(place.stop(signal.SIGTERM), 0)
 
 
 def downloads_checked(place):
@@ -272,14 +263,12 @@ stories = [
     ("the primary is mended from the backup with the recorded hash", primary_mended),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
     ("the write of a repair never replaces a newer change", late_write),
-    ("a path of the past cannot be repaired", past_refused),
     ("encrypted files are mended", encrypted),
     ("redirected files are mended", redirected),
     ("a damaged copy without checksums on a backup is not served", not_served),
     ("without checksums, a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
     ("without checksums, a download of a large redirected file takes the right copy", redirected_download),
-    ("a repair beside writing clients finds no damage and breaks no promise", beside_clients),
-    ("the server starts a repair by its schedule", scheduled),
+    ("a repair beside writing clients finds no fault and breaks no promise", beside_clients),
 ]
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ import signal
 import paths  # noqa: F401
 from encryption_story import configure, put
 from proxy import Proxy
+from repair_story import repair, verify
 from s3_story import MIB, ROOT, content, not_sent_again, notes, on, store
 from services import Ceph, Swift
 from support import PATIENCE_SECONDS, backup, has, main, same, until
@@ -95,26 +96,18 @@ def fill(place):
     place.in_sync()
 
 
-def told(place, *options):
-    """{backup: [what is wrong, ...]}, and by the exit status that something is."""
-    done = place.run("verify", "--json", *options, name="knarrd")
-    found = {one["name"]: ["%(problem)s %(path)s %(how)s" % path for path in one["paths"]] for one in json.loads(done.stdout)}
-    same(done.returncode, int(any(found.values())), done.stdout + done.stderr)
-    return found
-
-
 def compared(place, service):
-    """Each difference is named, with a server and without; and no object is read for it."""
+    """Each difference is named, and no object is read for it."""
     with Proxy(service) as proxy:
         place.configure([store(proxy, s3=PARTS), backup("b1", place.path("b1"), excludes=[
             {"type": "FileExtensionPolicy", "extensions": ["zip"]}]), {"name": "cache", "backend": "memory"}])
         place.start()
         fill(place)
         proxy.count()
-        same(told(place), {"store": [], "b1": [], "cache": []})
-        same(told(place, "--content"), {"store": [], "b1": [], "cache": []})
-        same([request for request in proxy.count() if request.startswith("GET") and "list-type" not in request], [])
-        has(place.knarr("verify"), "store: 8 files, 0 missing, 0 extra, 0 different", "cache: not compared")
+        same(verify(place), {})
+        same([request for request in proxy.count() if request.startswith("GET") and "/default/" in request.split("?")[0]], [])
+        same(verify(place, "--content"), {})
+        has(place.knarr("verify"), "store: 8 files, no findings", "cache: not scanned")
 
         there = "/%s/openviking/default/resources/" % service.bucket
         service.ask("DELETE", there + "d/e/a")
@@ -124,45 +117,31 @@ def compared(place, service):
         os.truncate(wrong + "/d-e", 1)
         os.chmod(wrong + "/e/a", 0o600)
         os.rmdir(wrong + "/empty")
-        os.link(wrong + "/a", wrong + "/a.zip")
-        found = {"store": ["different /default/resources/a time", "missing /default/resources/d/e/a ", "extra /default/resources/d/f "],
-                 "b1": ["extra /default/resources/a.zip excluded", "different /default/resources/d-e size",
-                        "different /default/resources/e/a mode", "missing /default/resources/empty "], "cache": []}
-        same(told(place), found)
-        same(place.stop(), 0)
-        same(told(place), found)
-        place.start()
-        place.knarr("plan", "--apply", "--wait")
-        place.in_sync()
-        for name, count in ("store", "1 file"), ("b1", "2 files"):  # other bytes are set aside
+        found = {("a", "store"): "different", ("d/e/a", "store"): "missing", ("d-e", "b1"): "different",
+                 ("e/a", "b1"): "different", ("empty", "b1"): "missing"}
+        held = {("d/f", "store"): "held"}
+        same(verify(place), found | held)
+        same(repair(place, left=held), found)
+        for name, count in ("store", "2 files"), ("b1", "1 file"):  # other bytes are set aside
             has(place.knarr("prune", name, "--yes"), count)
         place.in_sync()
-        same(told(place), {"store": ["extra /default/resources/d/f "],
-                           "b1": [], "cache": []})
+        same(verify(place), {})
 
 
 def each_byte(place, service):
     """What has the right size and time is right for `verify`, and not for `verify --content`."""
-    with Proxy(service) as proxy:
-        configure(place, store(proxy, s3=PARTS), backup("b1", place.path("b1"), encryption={"enabled": False}))
-        place.start()
-        fill(place)
-        proxy.count()
-        same(told(place, "--content"), {"store": [], "b1": []})
-        gets = [path for path, times in proxy.count().items() for _ in range(times) if path[:3] == "GET" and "?" not in path]
-        same({path.rsplit("/")[-1] for path in gets}, {"large"})  # its header, which says how large it is
-        same(len(gets) < 12, True, gets)  # MiB that it has
-        same(place.stop(), 0)
     configure(place, store(service, s3=PARTS), backup("b1", place.path("b1"), encryption={"enabled": False}))
     place.start()
+    fill(place)
+    same(verify(place, "--content"), {})
     large = place.path("b1/default/resources/large")
     time_ns = os.stat(large).st_mtime_ns
     with open(large, "r+b") as file:
         file.seek(11 * MIB)
         file.write(b"another")
     os.utime(large, ns=(time_ns, time_ns))
-    same(told(place), {"store": [], "b1": []})
-    same(told(place, "--content"), {"store": [], "b1": ["different /default/resources/large content"]})
+    same(verify(place), {})
+    same(verify(place, "--content"), {("large", "b1"): "damaged"})
 
 
 def other_bytes(place, service):
@@ -173,8 +152,8 @@ def other_bytes(place, service):
     found = labels(service, "a-b")
     same(service.ask("PUT", "/%s/openviking/default/resources/a-b" % service.bucket, body=b"a+b",
                      x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
-    same(told(place), {"store": []})
-    same(told(place, "--content"), {"store": ["different /default/resources/a-b content"]})
+    same(verify(place), {})
+    same(verify(place, "--content"), {("a-b", "store"): "damaged"})
 
 
 def unreachable(place, service):
@@ -184,10 +163,10 @@ def unreachable(place, service):
     place.write(ROOT + "a", "hello")
     same(place.stop(), 0)
     place.configure([store(service, s3={"bucket": "nobodys"}), backup("b1", place.path("b1"))])
+    place.start()
     done = place.run("verify")
     same(done.returncode, 1)
-    has(done.stdout.decode(), "store: not compared: ", "NoSuchBucket", "b1: not compared: ")
-    same(os.path.exists(place.path("b1")), False)
+    has(done.stdout.decode(), "store: not seen: ", "NoSuchBucket", "b1: 1 file, no findings")
 
 
 def left_uploads(place, service):

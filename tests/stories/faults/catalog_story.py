@@ -180,7 +180,7 @@ def taken_over(place):
         rot(at(place, PRIMARY, name), 4)
     same(read(place, "read"), b"pay 100")
     await_content(place, PRIMARY, "read", b"pay 100")
-    same(repair(place), {("repaired", "primary"): ("damaged", "b1", "mended")})
+    same(repair(place), {("repaired", "primary"): "damaged"})
 
 
 def scan_after_a_restore(place):
@@ -431,7 +431,7 @@ def edits_are_kept(place):
     forge(at(place, "b1", "song"), b"title: OURS")
     has(place.knarr("grep", "title"), "title: none")
     await_content(place, PRIMARY, "song", b"title: none")
-    has(place.knarr("verify", "--repair"), "the old bytes are set aside")
+    has(place.knarr("verify", "--repair"), "1 mended")
     place.knarr("verify", "--content")
     same(place.stop(), 0)
     shutil.rmtree(place.path("data/.knarr"))

@@ -14,7 +14,7 @@ import http_support
 import knarr
 import s3_api_support
 from read_story import reading
-from repair_story import KEEPERS, PRIMARY, ROOT, ask, at, edit, put, rot
+from repair_story import PRIMARY, ROOT, at, await_keepers, edit, put, rot
 from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
@@ -147,9 +147,7 @@ def redirected(place):
                       agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.bin$"], "target": ["b1", "b2"]}]})
     reads = write_files(place)
     for read in reads:
-        path = "/" + os.path.relpath(read.at(place, PRIMARY), place.path(PRIMARY))
-        until(lambda: not os.path.exists(read.at(place, PRIMARY)) and
-              ask(place, "LIST_RECORDS", path, 0, 0, "")[1][KEEPERS] == 0b11, "both keep the content")
+        await_keepers(place, os.path.relpath(read.at(place, PRIMARY), at(place, PRIMARY)))
         rot(read.at(place, FIRST), read.middle)
     same(wrong(reads, clients), [])
     for read in reads[:4]:

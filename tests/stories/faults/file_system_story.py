@@ -37,7 +37,7 @@ def has_all(place):
     place.in_sync()
     applied = place.status("usb")["applied"]
     place.knarr("plan", "--apply", "--wait")
-    has(place.knarr("verify"), "0 missing, 0 extra, 0 different")
+    has(place.knarr("verify"), "no findings")
     return applied
 
 

@@ -67,13 +67,12 @@ def interrupted(place):
     configure(place)
     with Hanging(place) as far:
         far.hang()
-        for command, first in (("doctor", "Backup near"), ("verify", "near: ")):
-            client = place.begin(command)
-            said = b""
-            while first.encode() not in said:
-                said += client.stdout.readline()
-            client.send_signal(signal.SIGINT)
-            same(client.wait(SOON_SECONDS), -signal.SIGINT)
+        client = place.begin("doctor")
+        said = b""
+        while b"Backup near" not in said:
+            said += client.stdout.readline()
+        client.send_signal(signal.SIGINT)
+        same(client.wait(SOON_SECONDS), -signal.SIGINT)
 
 
 def with_server(place):
@@ -89,7 +88,7 @@ def with_server(place):
         has(done.stdout.decode(), "a server is running", "Backup near:", "Backup far:")
         done = place.run("verify", patience=SOON_SECONDS)
         same(done.returncode, 1)
-        has(done.stdout.decode(), "near: 2 files, 0 missing", "far: not compared: ")
+        has(done.stdout.decode(), "near: 2 files, no findings", "far: not seen: ")
 
 
 def files_with_server(place):
@@ -102,8 +101,8 @@ def files_with_server(place):
         for words in ("restore", "far", "--newer"), ("key", "audit"):
             done = place.run(*words, patience=SOON_SECONDS)
             same(done.returncode, 1, words)
-            has(done.stderr.decode(), "'far' does not answer")
-        has(place.knarr("prune", "far"), "no file that the primary does not have")
+            has((done.stdout + done.stderr).decode(), "far", "does not answer")
+        has(place.knarr("prune", "far"), "no file to prune")
 
 
 def hangs_at_the_start(place):

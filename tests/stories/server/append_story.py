@@ -70,7 +70,7 @@ def cost(place):
     everywhere(place, content + b"more")
     same(written(place) - before < len(LOG), True, "after a restart")
     rot(at(place, PRIMARY, "log"))
-    same(repair(place), {("log", "primary"): ("damaged", "b1", "mended")})
+    same(repair(place), {("log", "primary"): "damaged"})
 
 
 def other_names(place):

@@ -252,15 +252,15 @@ def repaired(place):
     os.setxattr(at(place, "b2", "small"), "user.knarr", b"etag: other\n")
     rot(at(place, PRIMARY, "both"))
     place.knarr("verify")
-    has(place.knarr("verify", "--content", code=1), 'different  b2  "/default/resources/small"  attributes\n')
-    same(repair(place), {("empty", "b1"): ("attributes", "primary", "mended"),
-                         ("small", "b2"): ("attributes", "primary", "mended"),
-                         ("d/large", "primary"): ("attributes", "b2", "mended"),
-                         ("d/large", "b1"): ("attributes", "b2", "mended"),
-                         ("both", "primary"): ("damaged", "b1", "mended"),
-                         ("both", "b1"): ("attributes", "b1", "mended"),
-                         ("both", "b2"): ("attributes", "b1", "mended"),
-                         ("a.zip", "b1"): ("attributes", "b1", "mended")})
+    has(place.knarr("verify", "--content", code=1), "damaged    b2  viking://resources/small")
+    same(repair(place), {("empty", "b1"): "damaged",
+                         ("small", "b2"): "damaged",
+                         ("d/large", "primary"): "damaged",
+                         ("d/large", "b1"): "damaged",
+                         ("both", "primary"): "damaged",
+                         ("both", "b1"): "damaged",
+                         ("both", "b2"): "damaged",
+                         ("a.zip", "b1"): "damaged"})
     has_only(place, "primary", *FILES, "both")
     all_have(place, "b1", expected=expected)
     all_have(place, "b2")
@@ -344,8 +344,8 @@ def exfat_backup(place):
     restart(place, "usb")
     for path in glob.glob(at(place, "disk/usb", "d/.knarr-attributes-*")):  # as if another program had copied the files
         os.remove(path)
-    same(repair(place), {("d/large", "usb"): ("attributes", "primary", "mended")})
-    has(place.knarr("verify", "--content"), "0 missing, 0 extra, 0 different")
+    same(repair(place), {("d/large", "usb"): "damaged"})
+    has(place.knarr("verify", "--content"), "no findings")
     same(place.stop(), 0)
     same("attributes" in place.run("doctor").stdout.decode().replace(place.path(), ""), False)
     lose(place, catalog=True)

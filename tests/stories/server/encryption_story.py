@@ -258,8 +258,8 @@ def rotated(place):
     place.start()
     for name, size in sizes.items():
         same(place.knarr("read", ROOT + name), "x" * size)
-    found = json.loads(place.knarr("key", "audit", "--json"))
-    same([(f["backend"], f["files"], f["current"]) for f in found], [("primary", 4, True), ("one", 4, True)])
+    found = json.loads(place.knarr("key", "audit", "--json"))["keys"]
+    same([(f["place"], f["files"], f["current"]) for f in found], [("primary", 4, True), ("one", 4, True)])
 
 
 def unread(place):
@@ -272,10 +272,9 @@ def unread(place):
     for words in ((), ("--json",)):
         done = place.run("key", "audit", *words)
         same(done.returncode, 1)
-        has(done.stdout.decode(), "unknown")
-        has(done.stderr.decode(), "1 files could not be read")
-    place.say("control", "read fail refused not_found path=/b")  # it went meanwhile
-    assert "unknown" not in place.knarr("key", "audit")
+        has(done.stdout.decode(), "unread", ROOT + "b", "1 file that the server cannot read")
+    place.say("control", "")
+    place.knarr("key", "audit")
 
 
 def maps_rotated(place):

@@ -145,7 +145,7 @@ def new_backup(place):
     place.configure([old, new])
     same(json.loads(place.knarr("reload", "--json"))["status"], "done")
     place.in_sync()
-    has(place.knarr("verify"), "new: 1 files, 0 missing, 0 extra, 0 different")
+    has(place.knarr("verify"), "new: 1 file, no findings")
     same(apply(place, "--wait"), {"status": "done", "moved": 0})
 
 

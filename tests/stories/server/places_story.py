@@ -267,7 +267,7 @@ def backup_is_away(place):
     place.start()
     place.write(ROOT + "b", "two")
     is_down(place, "b", "there is nothing of 'b' at", "knarr accept b")
-    has(place.knarr("prune", "b"), "'b' is down", "there is nothing of 'b' at", "from the last comparison")
+    has(place.knarr("prune", "b"), "'b' is down", "there is nothing of 'b' at", "from the last scan")
     same(os.listdir(place.path("b")), [])
     os.rmdir(place.path("b"))
     os.rename(place.path("away"), place.path("b"))
@@ -502,7 +502,7 @@ def newer_is_set_aside(place, *names):
     for name in names:
         place.knarr("accept", name)
     for name in names:
-        until(lambda: place.status(name)["held"] > 0, "%s holds the newer version" % name)
+        until(lambda: place.status(name)["set_aside"] > 0, "%s holds the newer version" % name)
     place.in_sync()
     same(place.knarr("read", ROOT + "a"), "one")
     for name in names:

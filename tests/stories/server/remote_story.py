@@ -79,11 +79,11 @@ def like_any_other(place):
     place.knarr("rm", ROOT + "b")
     place.in_sync()
     equal(place)
-    has(place.knarr("verify", "--content"), "far: 3 files, 0 missing, 0 extra, 0 different")
+    has(place.knarr("verify", "--content"), "far: 3 files, no findings")
     os.remove(place.path("far/default/resources/a"))
     same(memory_of(worker.process) < 32 * MIB, True)
+    has(place.knarr("verify", code=1), "missing    far  viking://resources/a")
     same(place.stop(), 0)
-    has(place.knarr("verify", code=1), "missing    far  \"/default/resources/a\"\n")  # the worker comes to it
     same(worker.stop(), 0)
 
 

@@ -399,7 +399,7 @@ def other_names(place, service):
     place.in_sync()
     for name, (_, key) in ways.items():
         same(objects(service, name + "/default/resources/"), {"": 0, key: 1}, name)
-    has(place.knarr("verify"), *("%s: 1 files, 0 missing, 0 extra, 0 different" % name for name in ways))
+    has(place.knarr("verify"), *("%s: 1 file, no findings" % name for name in ways))
 
 
 def keys_of_the_tools(place, service):

@@ -44,7 +44,7 @@ def put(place):
 
 
 def verify_and_restore(place, name):
-    has(place.knarr("verify"), "0 missing, 0 extra, 0 different")
+    has(place.knarr("verify"), "no findings")
     same(place.stop(), 0)
     lose(place, catalog=True)
     place.knarr("restore", name)
@@ -59,7 +59,7 @@ def copies(place):
     place.knarr("get", "-r", ROOT, place.path("back"))
     for directory in PRIMARY, "b1" + BELOW, "far" + BELOW, "back":
         same(times_in(place, directory), TIMES, directory)
-    has(place.knarr("verify"), "0 missing, 0 extra, 0 different")
+    has(place.knarr("verify"), "no findings")
 
 
 def existing(place):

@@ -1,4 +1,4 @@
-#include "actors/server/findings.h"
+#include "actors/server/remarks.h"
 
 #include "actors/server/keyring.h"
 #include "base/log.h"
@@ -7,29 +7,29 @@
 #include <string.h>
 
 static void
-add(struct findings *findings, const struct message_finding *finding)
+add(struct remarks *remarks, const struct message_remark *remark)
 {
-    struct message message = { .tag = FINDING, .finding = *finding };
+    struct message message = { .tag = REMARK, .remark = *remark };
 
-    if (findings->room - findings->used < HEADER_BYTES_MAX) {
-        findings->room = findings->used + 4 * HEADER_BYTES_MAX;
-        findings->at = memory_resize(findings->at, findings->room);
+    if (remarks->room - remarks->used < HEADER_BYTES_MAX) {
+        remarks->room = remarks->used + 4 * HEADER_BYTES_MAX;
+        remarks->at = memory_resize(remarks->at, remarks->room);
     }
-    findings->used +=
-        message_pack(&message, findings->at + findings->used, findings->room - findings->used);
-    findings->count++;
+    remarks->used +=
+        message_pack(&message, remarks->at + remarks->used, remarks->room - remarks->used);
+    remarks->count++;
 }
 
 static void
-add_problems(struct findings *findings, const struct conf_problems *problems)
+add_problems(struct remarks *remarks, const struct conf_problems *problems)
 {
     for (size_t i = 0; i < problems->count; i++) {
         const struct conf_problem *problem = &problems->at[i];
         bool is_warning = strncmp(problem->text, "warning: ", 9) == 0;
         char *line = conf_problem_line(problem, problems->file);
 
-        add(findings,
-            &(struct message_finding){
+        add(remarks,
+            &(struct message_remark){
                 .what = view_of(is_warning ? "warning" : "problem"),
                 .path = view_of(problem->path),
                 .text = view_of(line),
@@ -39,7 +39,7 @@ add_problems(struct findings *findings, const struct conf_problems *problems)
 }
 
 static void
-add_changes(struct findings *findings, const struct conf_changes *changes)
+add_changes(struct remarks *remarks, const struct conf_changes *changes)
 {
     bool needs_restart = conf_changes_need_restart(changes);
 
@@ -47,8 +47,8 @@ add_changes(struct findings *findings, const struct conf_changes *changes)
         const struct conf_change *change = &changes->at[i];
 
         if (change->needs_restart == needs_restart)
-            add(findings,
-                &(struct message_finding){
+            add(remarks,
+                &(struct message_remark){
                     .what = view_of(needs_restart ? "restart" : "changed"),
                     .path = view_of(change->path),
                     .from = view_of(change->from),
@@ -58,7 +58,7 @@ add_changes(struct findings *findings, const struct conf_changes *changes)
 }
 
 struct conf *
-findings_read(struct findings *findings, const struct conf *old, const char *named)
+remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
 {
     struct conf_problems problems = { 0 };
     struct conf_changes changes;
@@ -66,13 +66,13 @@ findings_read(struct findings *findings, const struct conf *old, const char *nam
     enum outcome outcome = conf_load(&next, named, &problems);
     struct report report;
 
-    add_problems(findings, &problems);
+    add_problems(remarks, &problems);
     conf_problems_free(&problems);
     if (outcome != DONE)
         return NULL;
     if (keyring_fetch(next, &report) != DONE) {
-        add(findings,
-            &(struct message_finding){
+        add(remarks,
+            &(struct message_remark){
                 .what = view_of("problem"),
                 .path = view_of("encryption.vault"),
                 .text = view_of(report.text),
@@ -81,7 +81,7 @@ findings_read(struct findings *findings, const struct conf *old, const char *nam
         return NULL;
     }
     conf_compare(old, next, &changes);
-    add_changes(findings, &changes);
+    add_changes(remarks, &changes);
     if (conf_changes_need_restart(&changes))
         conf_free(&next);
     conf_changes_free(&changes);
@@ -89,7 +89,7 @@ findings_read(struct findings *findings, const struct conf *old, const char *nam
 }
 
 static void
-log_finding(const struct message_finding *m)
+log_remark(const struct message_remark *m)
 {
     char *text = view_dup(m->text), *from = view_dup(m->from), *to = view_dup(m->to);
 
@@ -104,10 +104,10 @@ log_finding(const struct message_finding *m)
 }
 
 void
-findings_send(const struct findings *findings, struct inbox *inbox, uint64_t request,
+remarks_send(const struct remarks *remarks, struct inbox *inbox, uint64_t request,
     const struct report *refused)
 {
-    struct view all = { findings->at, findings->used };
+    struct view all = { remarks->at, remarks->used };
     struct message message;
     struct body body;
 
@@ -115,7 +115,7 @@ findings_send(const struct findings *findings, struct inbox *inbox, uint64_t req
     if (refused)
         LOG(WARN, "reload_refused", "reason=%s", log_quote(refused->text));
     while (!refused && message_next(&all, &message))
-        log_finding(&message.finding);
+        log_remark(&message.remark);
     if (request > 0)
         inbox_post(inbox, "router",
             &(struct message){
@@ -124,14 +124,14 @@ findings_send(const struct findings *findings, struct inbox *inbox, uint64_t req
                     .outcome = refused ? REFUSED : DONE,
                     .cause = refused ? refused->cause : CAUSE_NONE,
                     .reason = view_of(refused ? refused->text : ""),
-                    .count = findings->count },
+                    .count = remarks->count },
             },
             &body);
     body_clear(&body);
 }
 
 void
-findings_fini(struct findings *findings)
+remarks_fini(struct remarks *remarks)
 {
-    free(findings->at);
+    free(remarks->at);
 }

@@ -1,0 +1,115 @@
+/*
+ * scan - the manifest as the source of a scan (actors/scan/scan.h).
+ *
+ * The manifest has the hash of the stored bytes, so a scan needs no key and no transfer.
+ */
+#include "actors/scan/scan.h"
+
+#include "actors/backup/backup_internal.h"
+#include "backends/place/place.h"
+#include "base/bucket/bucket.h"
+#include "base/names/past.h"
+
+enum { PAGE_ITEMS = 256, WIDTH = 16 };
+
+static enum outcome
+find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *paths,
+    struct report *report)
+{
+    struct backup *self = backup;
+    struct bytes found = { NULL, 0, 0 };
+    struct message message;
+
+    (void) fiber;
+    catalog_items(self->manifest.index,
+        &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
+    for (struct view rest = bytes_view(&found);
+         message_next(&rest, &message) && message.tag == ITEM && !path_flaw(message.item.path);) {
+        bytes_add(paths, message.item.path);
+        bytes_add(paths, (struct view){ "", 1 });
+    }
+    bytes_free(&found);
+    return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
+}
+
+static void
+expect_internal(struct view path, const struct item *item, struct expected *expected)
+{
+    if (path_overlaps(path, view_of(KEPT_DIRECTORY))) {
+        expected->kind = view_is(path, KEPT_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_FILE;
+        expected->content = item->copy.stored;
+        expected->content.mtime_ns = 0;
+    } else if (path_overlaps(path, view_of(VERSIONS_DIRECTORY))) {
+        expected->kind = EXPECT_VERSION;
+    }
+}
+
+/* Equal attributes differ after encryption. */
+static void
+expect_row(const struct backup *self, const struct item *item, struct expected *expected)
+{
+    expected->kind = item->row.excluded ? EXPECT_ANYTHING
+        : item->row.kind == MKDIR       ? EXPECT_DIRECTORY
+                                        : EXPECT_FILE;
+    expected->content = item->copy.stored;
+    expected->content.mtime_ns = copy_mtime_ns(item->row.mtime_ns);
+    expected->mode = (uint32_t) item->row.mode;
+    expected->compares =
+        is_encrypting(&self->args.backend.encrypted) ? SAME_LENGTH : SAME_ATTRIBUTES;
+    attributes_fill(&expected->attributes, item->row.attributes);
+}
+
+/* Names at the top that are no accounts belong to other programs. */
+static enum outcome
+expect(void *backup, struct fiber *fiber, const char *path, struct expected *expected,
+    struct report *report)
+{
+    struct backup *self = backup;
+    struct item item = { .path = NULL };
+
+    (void) fiber;
+    manifest_get(&self->manifest, path, &item);
+    expected->position = item.row.position;
+    if (path_is_internal(view_of(path)))
+        expect_internal(view_of(path), &item, expected);
+    else if (item.row.state != ITEM_APPLIED || job_of_path(self, path))
+        expected->kind = EXPECT_ANYTHING;
+    else if (item.row.kind < REMOVE && item.row.series == self->manifest.head.series)
+        expect_row(self, &item, expected);
+    else if (strchr(path + 1, '/'))
+        expected->kind = EXPECT_NOTHING;
+    else if (item.path || claim_has_account(self->claim, path + 1))
+        expected->kind = EXPECT_ANYTHING;
+    item_fini(&item);
+    return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
+}
+
+static void
+post(void *backup, const struct message *message, struct body *take)
+{
+    backup_post(backup, "journal", *message, take);
+}
+
+/* A place that began empty has no extra files after its first pass. */
+void
+on_scan(void *arg, struct envelope *envelope)
+{
+    const struct message_scan *m = &envelope_message(envelope)->scan;
+    struct backup *self = arg;
+    const struct bucket *bucket = self->args.backend.bucket;
+    const struct scan_source source = { self->host, backup_place(self, NULL),
+        !bucket || bucket->marker != MARKER_NONE, WIDTH, self, find_paths, expect, post };
+    struct report report;
+
+    if (self->phase != FOLLOWING || m->session != self->session)
+        return;
+    if (claim_check_path(self, &report) != DONE)
+        backup_fail(self, &report);
+    else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)
+        post(self,
+            &(struct message){ .tag = SCANNED,
+                .scanned = { .session = m->session, .ticket = m->ticket, .is_over = true } },
+            NULL);
+    else
+        scanner_order(&self->scanner, &source, m);
+}

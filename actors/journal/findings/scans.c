@@ -1,0 +1,410 @@
+/*
+ * scans - each place has one scan at a time (actors/scan/scan.h).
+ *
+ *     scan        when                                   looks at                 then
+ *     ---------   ------------------------------------   ----------------------   ----------------
+ *     first       after the first pass of a backup       paths without a row      the fill is over
+ *     scheduled   scan_interval_s after the last scan    all content, gently      remedies
+ *     asked       at a VERIFY; interrupts other scans    as the client says
+ *
+ * The catalog has the progress of a scheduled scan, so that scan goes on after a restart.  Downloads
+ * cost money, so the scheduled scan of a bucket reads only the headers.
+ */
+#include "actors/journal/journal_internal.h"
+#include "backends/place/aside.h"
+#include "backends/place/place.h"
+#include "base/clock.h"
+#include "base/crypto/cipher.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/names/past.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    SILENT_MS = 30000,
+    AGAIN_MS = 60000, /* after a failure; the wall clock may also be set meanwhile */
+    FIRST_AGAIN_MS = 1000,
+    FORSAKEN_MS = 60000, /* then the client of an asked scan is gone */
+};
+
+struct scanning *
+scanning_of(struct journal *self, unsigned place)
+{
+    return place > 0 ? &self->feeds[place - 1].scanning : &self->scanning;
+}
+
+const char *
+scan_skipped_by(const struct journal *self, unsigned place)
+{
+    if (place > 0 ? self->backups[place - 1].is_fresh
+                  : !(self->primary.kind->traits & KEEPS_OVER_RESTART))
+        return "is only in memory";
+    return place == 0 || self->backups[place - 1].receives ? NULL : "receives no writes";
+}
+
+/* ---- the schedule -------------------------------------------------------------------------- */
+
+/* Returns the age in seconds.  A time in the future comes from a wrong clock. */
+static uint64_t
+load_schedule(struct journal *self, unsigned place, struct catalog_scan *saved)
+{
+    const uint64_t now_s = clock_wall_ns() / 1000000000;
+
+    catalog_scan_get(self->catalog, place_id(self, place), saved);
+    if (saved->since_s == 0 || saved->since_s > now_s) {
+        saved->since_s = now_s;
+        catalog_scan_put(self->catalog, place_id(self, place), saved);
+    }
+    return now_s - saved->since_s;
+}
+
+uint64_t
+scan_ended_s(struct journal *self, unsigned place)
+{
+    struct catalog_scan saved;
+
+    load_schedule(self, place, &saved);
+    return saved.has_ended ? saved.since_s : 0;
+}
+
+bool
+scan_is_overdue(struct journal *self, unsigned place)
+{
+    const uint64_t interval_s = self->conf->settings.scan_interval_s;
+    struct catalog_scan saved;
+
+    return interval_s > 0 && !scan_skipped_by(self, place) &&
+        load_schedule(self, place, &saved) > 2 * interval_s;
+}
+
+/* NULL: the scan has ended. */
+static void
+save_progress(struct journal *self, unsigned place, const char *after)
+{
+    struct catalog_scan saved = { clock_wall_ns() / 1000000000, true, "" };
+
+    if (after) {
+        load_schedule(self, place, &saved);
+        strcpy(saved.after, after);
+    }
+    catalog_scan_put(self->catalog, place_id(self, place), &saved);
+    journal_touch(self);
+}
+
+/* ---- orders -------------------------------------------------------------------------------- */
+
+static void
+send_order(struct journal *self, unsigned place)
+{
+    struct scanning *scan = scanning_of(self, place);
+    struct message message = { .tag = SCAN, .scan = scan->order };
+
+    message.scan.ticket = scan->running ? scan->order.ticket : 0;
+    message.scan.after = view_of(scan->after);
+    scan->heard_ms = clock_ms();
+    if (place > 0)
+        feed_post(self, place - 1, message, NULL);
+    else
+        host_post(self->host, "reader", &message, NULL);
+}
+
+static bool
+awaits_first_scan(const struct journal *self, unsigned place)
+{
+    return place > 0 && feed_is_filling(self, place - 1) &&
+        self->feeds[place - 1].standing.cursor >= self->feeds[place - 1].standing.since;
+}
+
+static void
+begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan_depth depth,
+    const char *after)
+{
+    struct scanning *scan = scanning_of(self, place);
+
+    scan->running = purpose;
+    scan->ends_fill = awaits_first_scan(self, place);
+    scan->order =
+        (struct message_scan){ .session = place > 0 ? self->feeds[place - 1].session.number : 0,
+            .ticket = (self->epoch << 32) + ++self->scans,
+            .depth = depth,
+            .keys = self->conf->keys && depth >= SCAN_KEYS,
+            .gently = purpose == SCHEDULED_SCAN };
+    strcpy(scan->after, after);
+    send_order(self, place);
+}
+
+void
+scan_ask(struct journal *self, unsigned place, enum scan_depth depth)
+{
+    begin(self, place, ASKED_SCAN, depth, "");
+}
+
+void
+scan_give_up(struct journal *self, unsigned place, const char *reason)
+{
+    struct scanning *scan = scanning_of(self, place);
+
+    LOG(INFO, "scan_interrupted", "place=%s reason=%s", place_name(self, place), log_quote(reason));
+    if (scan->running == ASKED_SCAN) {
+        scan->asked.is_open = false;
+        report_set(&scan->asked.unseen, RETRY, CAUSE_NONE, "%s", reason);
+    }
+    scan->running = NO_SCAN;
+    scan->due_ms = clock_ms() + AGAIN_MS;
+    send_order(self, place);
+}
+
+static uint64_t
+follow_schedule(struct journal *self, unsigned place)
+{
+    const uint64_t interval_s = self->conf->settings.scan_interval_s;
+    const bool is_bucket =
+        place > 0 ? self->backups[place - 1].args.bucket : self->primary.args.bucket;
+    struct scanning *scan = scanning_of(self, place);
+    struct catalog_scan saved;
+    uint64_t age_s;
+
+    if (clock_ms() < scan->due_ms && scan->epoch == self->epoch)
+        return scan->due_ms;
+    age_s = load_schedule(self, place, &saved);
+    scan->epoch = self->epoch;
+    scan->due_ms = clock_ms();
+    if (interval_s > 0 && (age_s >= interval_s || saved.after[0])) {
+        LOG(INFO, "scan_begins", "place=%s after=%s", place_name(self, place),
+            log_quote(saved.after));
+        begin(self, place, SCHEDULED_SCAN, is_bucket ? SCAN_KEYS : SCAN_CONTENT, saved.after);
+    } else {
+        scan->due_ms += interval_s > 0 && interval_s - age_s < AGAIN_MS / 1000
+            ? 1000 * (interval_s - age_s)
+            : AGAIN_MS;
+    }
+    return scan->due_ms;
+}
+
+/* Only a client needs to hear of a place that hangs.  The other scans wait. */
+static uint64_t
+scan_work(struct journal *self, unsigned place)
+{
+    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+    struct scanning *scan = scanning_of(self, place);
+
+    if (scan->running && feed && feed->session.number != scan->order.session) {
+        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
+        scan->due_ms = 0;
+    } else if (scan->running == ASKED_SCAN && clock_ms() > scan->heard_ms + SILENT_MS) {
+        scan_give_up(self, place, "the place does not answer");
+    } else if (scan->running == ASKED_SCAN && clock_ms() > self->verifying.asked_ms + FORSAKEN_MS) {
+        scan_give_up(self, place, "the client has stopped asking");
+    }
+    if (scan->running || scan_skipped_by(self, place) || (feed && !feed->session.is_open))
+        return UINT64_MAX;
+    if (!feed || !feed_is_filling(self, place - 1))
+        return follow_schedule(self, place);
+    if (scan->failed_ms > 0 && clock_ms() < scan->failed_ms + FIRST_AGAIN_MS)
+        return scan->failed_ms + FIRST_AGAIN_MS;
+    if (awaits_first_scan(self, place))
+        begin(self, place, FIRST_SCAN, SCAN_EXTRAS, "");
+    return UINT64_MAX;
+}
+
+uint64_t
+scans_work(struct journal *self)
+{
+    uint64_t first_ms = UINT64_MAX;
+
+    if (self->redo || self->is_broken || self->is_finishing)
+        return UINT64_MAX;
+    for (unsigned place = 0; place <= self->backup_count; place++) {
+        const uint64_t due_ms = scan_work(self, place);
+
+        first_ms = due_ms < first_ms ? due_ms : first_ms;
+    }
+    remedies_work(self);
+    return first_ms;
+}
+
+/* ---- reports ------------------------------------------------------------------------------- */
+
+/* The key depends on the account.  False: no root key opens a file that is still needed. */
+static bool
+count_key(struct journal *self, unsigned place, const char *path, struct view header)
+{
+    const bool is_version = path_is_under(view_of(path), view_of(VERSIONS_DIRECTORY));
+    const char *inner = is_version ? strchr(path + sizeof VERSIONS_DIRECTORY, '/') : path;
+    const bool is_plain =
+        !(place > 0 ? &self->conf->backups[place - 1] : &self->conf->primary)->is_encrypted;
+    struct scanning *scan = scanning_of(self, place);
+    struct file_key key = { .root = KEY_NONE };
+    char owner[PATH_BYTES_MAX + 1];
+    struct report untold;
+    unsigned root;
+
+    if (!inner || !finding_owner(self, place, inner, owner) || path_is_internal(view_of(owner)))
+        return true;
+    if (header.length == CIPHER_HEADER &&
+        file_key_unwrap(self->conf->keys, owner, header.at, &key, &untold) != DONE)
+        key.root = is_plain ? KEY_NONE : KEY_UNKNOWN;
+    root = key.root;
+    file_key_erase(&key);
+    scan->asked.keys[root] += scan->running == ASKED_SCAN;
+    return root != KEY_UNKNOWN;
+}
+
+static bool
+is_unsettled(struct journal *self, unsigned place, const struct catalog_row *row)
+{
+    return row->is_doubted || journal_is_changing(self, row->path) ||
+        (place > 0 && feed_lacks(self, place - 1, row));
+}
+
+static void
+note_on_primary(struct journal *self, const char *path, enum finding_kind kind,
+    const struct message_seen *m)
+{
+    struct catalog_redirected redirected;
+
+    if ((catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_released) ||
+        (kind == FINDING_HELD && m->is_directory))
+        return;
+    finding_note(self, 0, path,
+        kind == FINDING_HELD            ? FINDING_ADDED
+            : kind == FINDING_DIFFERENT ? FINDING_CHANGED
+                                        : kind,
+        m->size);
+}
+
+/* A difference counts only if the row is still the same. */
+static void
+take_seen(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
+{
+    const struct scanning *scan = scanning_of(self, place);
+    enum finding_kind kind = m->kind <= FINDING_HELD ? (enum finding_kind) m->kind : FINDING_KINDS;
+    struct catalog_row row;
+
+    if (m->has_header && scan->order.keys && !count_key(self, place, path, m->header) &&
+        kind == FINDING_KINDS)
+        kind = FINDING_NO_KEY;
+    if (kind == FINDING_KINDS)
+        return;
+    catalog_row_get(self->catalog, path, &row);
+    if (path_is_under(m->path, view_of(KEPT_DIRECTORY)) && place > 0) {
+        finding_note_copy(self, place - 1, path, kind);
+    } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
+        finding_note(self, place, path, kind == FINDING_HELD ? FINDING_ASIDE : kind, m->size);
+    } else if (kind == FINDING_HELD && place > 0) {
+        if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
+            extras_found(self, place - 1, path, m->size, m->is_directory);
+    } else if (row.position == m->position && !is_unsettled(self, place, &row)) {
+        if (place > 0)
+            finding_note(self, place, path, kind, m->size);
+        else
+            note_on_primary(self, path, kind, m);
+    }
+}
+
+static bool
+would_have_seen(struct journal *self, unsigned place, const struct catalog_finding *finding)
+{
+    const struct message_scan *order = &scanning_of(self, place)->order;
+    char owner[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+    const bool has_row = catalog_row_get(self->catalog, finding->path, &row);
+
+    if (is_unsettled(self, place, &row))
+        return false;
+    if (!finding_owner(self, place, finding->path, owner))
+        return true;
+    switch (finding->kind) {
+    case FINDING_DAMAGED:
+    case FINDING_BAD_VERSION: return order->depth == SCAN_CONTENT;
+    case FINDING_UNREAD:
+    case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
+    case FINDING_LOST:
+    case FINDING_HELD:
+        return !has_row && !self->has_unknown_maps && !scan_is_incomplete(self->catalog);
+    default: return order->depth > SCAN_EXTRAS;
+    }
+}
+
+/* End the findings that the scan has passed without a report.  NULL: up to the end. */
+static void
+clear_passed(struct journal *self, unsigned place, const char *last)
+{
+    const struct scanning *scan = scanning_of(self, place);
+    struct catalog_finding finding;
+
+    strcpy(finding.path, scan->after[0] ? scan->after : "/");
+    while (catalog_finding_next(self->catalog, place_id(self, place), &finding) &&
+        (!last || strcmp(finding.path, last) <= 0))
+        if (finding.scan != scan->order.ticket && would_have_seen(self, place, &finding))
+            finding_clear(self, place, finding.path);
+}
+
+static void
+end(struct journal *self, unsigned place, const struct message_scanned *m)
+{
+    struct scanning *scan = scanning_of(self, place);
+
+    if (m->after.length > 0 || scan->running != FIRST_SCAN)
+        clear_passed(self, place, NULL);
+    if (scan->ends_fill)
+        feed_note_filled(self, place - 1);
+    if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {
+        save_progress(self, place, NULL);
+        LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);
+    }
+    scan->wants_remedies |= scan->running == SCHEDULED_SCAN;
+    scan->asked.is_open &= scan->running != ASKED_SCAN;
+    scan->running = NO_SCAN;
+}
+
+static void
+take_report(struct journal *self, unsigned place, const struct message_scanned *m, struct view seen)
+{
+    struct scanning *scan = scanning_of(self, place);
+    char text[PATH_BYTES_MAX + 1];
+    struct message message;
+
+    while (message_next(&seen, &message) && message.tag == SEEN && !path_flaw(message.seen.path) &&
+        message.seen.path.length > 1) {
+        snprintf(text, sizeof text, "%.*s", VIEW(message.seen.path));
+        take_seen(self, place, text, &message.seen);
+    }
+    snprintf(text, sizeof text, "%.*s", VIEW(m->after));
+    clear_passed(self, place, text);
+    strcpy(scan->after, text);
+    if (scan->running == SCHEDULED_SCAN)
+        save_progress(self, place, scan->after);
+    if (scan->running == ASKED_SCAN) {
+        scan->asked.files = m->files;
+        scan->asked.bytes = m->bytes;
+    }
+    snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
+    scan->failed_ms = text[0] ? clock_ms() : 0;
+    if (text[0])
+        scan_give_up(self, place, text);
+    else if (m->is_over)
+        end(self, place, m);
+    else
+        send_order(self, place);
+}
+
+/* The hub lets no worker speak for the primary. */
+void
+on_scanned(void *arg, struct envelope *envelope)
+{
+    const struct message_scanned *m = &envelope_message(envelope)->scanned;
+    struct journal *self = arg;
+    unsigned place = 0;
+
+    if (m->session > 0 &&
+        (!feed_find(self, m->backup, m->session, &place) ||
+            m->session != self->feeds[place].session.number))
+        return;
+    place += m->session > 0;
+    if (scanning_of(self, place)->running && scanning_of(self, place)->order.ticket == m->ticket &&
+        !self->is_finishing)
+        take_report(self, place, m, body_view(envelope_body(envelope)));
+}

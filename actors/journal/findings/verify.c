@@ -1,0 +1,209 @@
+/*
+ * verify - one client at a time scans all places, and may then ask for remedies.
+ *
+ * The client repeats its VERIFY until no place is busy and the findings are durable.  A scan skips
+ * pending paths.  So a backup gets a moment to catch up, and otherwise counts as not seen.
+ */
+#include "actors/journal/journal_internal.h"
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    CATCH_UP_MS = 10000,
+    DOWN_MS = 2000,  /* for a backup that may be about to return */
+    CLAIM_MS = 3000, /* after this silence, another client may begin */
+};
+
+static bool
+has_caught_up(const struct journal *self, const struct feed *feed)
+{
+    return feed->session.is_open && feed->standing.cursor >= self->verifying.position &&
+        !feed->suspects;
+}
+
+static void
+begin_scan(struct journal *self, unsigned place)
+{
+    const uint64_t waited_ms = clock_ms() - self->verifying.began_ms;
+    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+    const bool is_paused = feed && limits_is_paused(self, place - 1);
+    const char *down = feed ? feed_down_by(self, place - 1) : NULL;
+    struct asked_scan *asked = &scanning_of(self, place)->asked;
+
+    if (feed && !is_paused &&
+        (down ? waited_ms < DOWN_MS : !has_caught_up(self, feed) && waited_ms < CATCH_UP_MS))
+        return;
+    asked->is_open = !feed || (feed->session.is_open && !down && !is_paused);
+    if (asked->is_open)
+        scan_ask(self, place, self->verifying.depth);
+    else
+        report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
+            down            ? down
+                : is_paused ? "the backup is paused"
+                            : "the place does not answer");
+}
+
+/* A mended file of the primary makes its failed paths due, and these get a moment, too. */
+static bool
+is_busy(struct journal *self, unsigned place)
+{
+    const struct verifying *run = &self->verifying;
+    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+
+    if (run->work < VERIFY_MEND)
+        return scanning_of(self, place)->asked.is_open;
+    if (!feed)
+        return remedies_are_busy(self) ||
+            (run->work == VERIFY_ADOPT && self->settling.backoff_ms < DOWN_MS &&
+                catalog_has_doubts(self->catalog));
+    return run->work == VERIFY_MEND && feed->session.is_open && !feed_down_by(self, place - 1) &&
+        (feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS));
+}
+
+static void
+describe_unseen(struct journal *self, unsigned place, struct report *unseen)
+{
+    const struct backlog *backlog;
+
+    *unseen = scanning_of(self, place)->asked.unseen;
+    if (place == 0 || unseen->text[0])
+        return;
+    backlog = feed_backlog(self, place - 1);
+    if (backlog->faults > 0 || self->feeds[place - 1].standing.cursor < self->verifying.position)
+        report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr sync status",
+            backlog->rows);
+}
+
+/* These functions return the number of messages. */
+static uint64_t
+pack_keys(const struct journal *self, const struct asked_scan *asked, struct bytes *packed)
+{
+    uint64_t count = 0;
+    char id[24];
+
+    for (unsigned root = 0; root < KEY_COUNTS; root++) {
+        if (asked->keys[root] == 0)
+            continue;
+        if (root < ROOTS_MAX)
+            snprintf(id, sizeof id, "%016" PRIx64, keys_id(self->conf->keys, root));
+        else
+            strcpy(id, root == KEY_NONE ? "none" : "unknown");
+        message_append(&(struct message){ .tag = COUNTER,
+                           .counter = { view_of(root == 0          ? "current"
+                                                : root < ROOTS_MAX ? "retired"
+                                                                   : "other"),
+                               view_of(id), view_of(""), asked->keys[root] } },
+            packed);
+        count++;
+    }
+    return count;
+}
+
+static uint64_t
+pack_place(struct journal *self, unsigned place, struct bytes *packed)
+{
+    const struct asked_scan *asked = &scanning_of(self, place)->asked;
+    const char *skipped = scan_skipped_by(self, place);
+    const bool is_over = !self->verifying.is_busy;
+    struct report unseen = { CAUSE_NONE, "" };
+    char findings[FINDINGS_TEXT_BYTES];
+
+    findings_describe(self, place, findings);
+    if (is_over && !skipped)
+        describe_unseen(self, place, &unseen);
+    message_append(
+        &(struct message){ .tag = VERIFIED,
+            .verified = { view_of(place_name(self, place)), !is_over, asked->files, asked->bytes,
+                view_of(skipped ? skipped : ""), view_of(unseen.text), view_of(findings) } },
+        packed);
+    return 1 + pack_keys(self, asked, packed);
+}
+
+static void
+advance(struct journal *self)
+{
+    struct verifying *run = &self->verifying;
+
+    run->asked_ms = clock_ms();
+    run->is_busy = false;
+    if (remedies_are_busy(self))
+        run->worked_ms = clock_ms();
+    for (unsigned place = 0; place <= self->backup_count; place++) {
+        if (scanning_of(self, place)->asked.is_open &&
+            scanning_of(self, place)->running != ASKED_SCAN)
+            begin_scan(self, place);
+        run->is_busy |= is_busy(self, place);
+    }
+    if (!run->is_busy && self->has_new_findings && !run->has_saved) {
+        run->has_saved = true;
+        journal_commit_soon(self);
+    }
+    run->is_busy |= self->awaits_commit;
+}
+
+static enum outcome
+begin_run(struct journal *self, const struct message_verify *m, struct report *report)
+{
+    struct verifying *run = &self->verifying;
+
+    if (m->run != run->run && run->run != 0 && clock_ms() < run->asked_ms + CLAIM_MS)
+        return report_set(report, RETRY, CAUSE_BUSY, "another client scans the places");
+    if (m->work == VERIFY_KEYS && !self->conf->keys)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the server has no root key");
+    *run = (struct verifying){ m->run, (enum scan_depth) m->work, .epoch = self->epoch,
+        .position = catalog_head(self->catalog), .began_ms = clock_ms() };
+    for (unsigned place = 0; place <= self->backup_count; place++) {
+        if (scanning_of(self, place)->running == ASKED_SCAN)
+            scan_give_up(self, place, "another client has asked");
+        scanning_of(self, place)->asked =
+            (struct asked_scan){ .is_open = !scan_skipped_by(self, place) };
+    }
+    return DONE;
+}
+
+static enum outcome
+begin_work(struct journal *self, const struct message_verify *m, struct report *report)
+{
+    struct verifying *run = &self->verifying;
+
+    if (m->work > VERIFY_END || m->run == 0)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "VERIFY: work is 0 to 6, and run is not 0");
+    if (m->work >= VERIFY_ENTRIES && m->work <= VERIFY_CONTENT)
+        return begin_run(self, m, report);
+    if (m->run != run->run || run->epoch != self->epoch)
+        return report_set(report, RETRY, CAUSE_CONFLICT,
+            "a restart, a reload or another client has ended the scan. Run the command again");
+    if (m->work == VERIFY_END)
+        run->run = 0;
+    if (m->work != VERIFY_MEND && m->work != VERIFY_ADOPT)
+        return DONE;
+    run->work = (enum verify_work) m->work;
+    run->has_saved = false;
+    for (unsigned place = 0; place <= self->backup_count && m->work == VERIFY_MEND; place++)
+        scanning_of(self, place)->wants_remedies = true;
+    return m->work == VERIFY_ADOPT ? remedies_adopt(self, m->uri, report) : DONE;
+}
+
+/* The router has turned the URI into a path. */
+void
+on_verify_places(void *arg, struct envelope *envelope)
+{
+    const struct message_verify *m = &envelope_message(envelope)->verify;
+    struct journal *self = arg;
+    struct report report = { CAUSE_NONE, "" };
+    struct message_surveyed page = { .request = m->id, .outcome = begin_work(self, m, &report) };
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    if (page.outcome == DONE)
+        advance(self);
+    for (unsigned place = 0; place <= self->backup_count && page.outcome == DONE; place++)
+        page.count += pack_place(self, place, &packed);
+    page.cause = report.cause;
+    page.reason = view_of(report.text);
+    body_take(&body, &packed);
+    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+}

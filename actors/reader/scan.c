@@ -1,0 +1,60 @@
+/*
+ * scan - the catalog as the source of a scan of the primary (actors/scan/scan.h).
+ *
+ * Clients see the modes and the directories of the rows, so the primary's own do not matter.
+ */
+#include "actors/scan/scan.h"
+
+#include "actors/catalog/files.h"
+#include "actors/reader/source.h"
+#include "backends/openviking/state.h"
+#include "backends/place/place.h"
+
+enum { WIDTH = 16 };
+
+static enum outcome
+find_paths(void *sources, struct fiber *fiber, const char *after, struct bytes *paths,
+    struct report *report)
+{
+    return files_paths(((struct sources *) sources)->catalog, fiber, after, paths, report);
+}
+
+static enum outcome
+expect(void *sources, struct fiber *fiber, const char *path, struct expected *expected,
+    struct report *report)
+{
+    const struct sources *self = sources;
+    enum outcome outcome;
+    struct file file;
+
+    if (path_is_internal(view_of(path)) || openviking_is_leftover(path) ||
+        (!strchr(path + 1, '/') && place_is_own_name(path + 1)))
+        return DONE;
+    outcome = files_find(self->catalog, fiber, path, &file, &expected->attributes, report);
+    if (file.is_doubted || file.content_id)
+        expected->kind = EXPECT_ANYTHING;
+    else if (outcome != DONE)
+        expected->kind = EXPECT_NOTHING;
+    else
+        expected->kind = file.entry.is_directory ? EXPECT_DIRECTORY : EXPECT_FILE;
+    expected->position = file.position;
+    expected->content = file.recorded;
+    expected->compares = SAME_ATTRIBUTES;
+    return outcome == RETRY ? RETRY : DONE;
+}
+
+static void
+post(void *sources, const struct message *message, struct body *take)
+{
+    host_post(((struct sources *) sources)->host, "journal", message, take);
+}
+
+/* A handle keeps only one decrypted file. */
+void
+sources_scan(struct sources *self, const struct message_scan *m)
+{
+    const struct scan_source source = { self->host, source_primary(self, NULL), false,
+        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths, expect, post };
+
+    scanner_order(&self->scanner, &source, m);
+}

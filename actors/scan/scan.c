@@ -1,0 +1,518 @@
+#include "actors/scan/scan.h"
+
+#include "backends/place/aside.h"
+#include "backends/place/place.h"
+#include "base/clock.h"
+#include "base/crypto/cipher.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+#include "base/system/pool.h"
+
+#include <utlist.h>
+
+enum {
+    PAGE_NAMES = 1000,
+    PIECE_BYTES = 1 << 20,
+    TURN_MS = 4,
+    GENTLE_RESTS = 4, /* for each turn of work */
+    REST_MAX_MS = 2000,
+    REPORT_EVERY_MS = 250,
+    REPORT_BYTES = 32 << 10,
+};
+
+#define NO_DIFFERENCE FINDING_KINDS
+
+/* A directory that is partly listed. */
+struct level {
+    struct level *prev, *next;
+    char *directory;
+    char *path; /* of the name before `at` */
+    struct names page;
+    size_t at;
+};
+
+struct scanner {
+    struct scan_source source;
+    struct message_scan order; /* without `after` */
+    struct fibers fibers;
+    struct level *levels;
+    struct bytes rows, seen;
+    size_t row; /* the offset of the next path in `rows` */
+    char after[PATH_BYTES_MAX + 1];
+    uint64_t files, bytes;
+    uint64_t turn_ms, reported_ms; /* the start of this turn or the next; the last SCANNED */
+    bool may_report;
+    struct report failure; /* an empty text: the scan goes on */
+};
+
+/* One path. */
+struct look {
+    struct scanner *scanner;
+    struct blocking place;
+    struct expected expected;
+    struct entry entry;
+    struct message_seen seen;
+    const char *path;
+    char header[CIPHER_HEADER];
+    struct report report;
+};
+
+/* ---- turns and reports --------------------------------------------------------------------- */
+
+static bool
+goes_on(const struct scanner *self, const struct fiber *fiber)
+{
+    return !self->failure.text[0] && !fiber_is_cancelled(fiber);
+}
+
+static bool
+rest_until(struct scanner *self, struct fiber *fiber, uint64_t until_ms)
+{
+    return pool_wait(&(struct waiter){ .pool = host_pool(self->source.host), .fiber = fiber },
+        until_ms);
+}
+
+static void
+send_report(struct scanner *self, struct fiber *fiber, bool is_over)
+{
+    struct body body;
+
+    self->reported_ms = clock_ms();
+    while (!self->may_report && rest_until(self, fiber, clock_ms() + 1))
+        ;
+    if (fiber_is_cancelled(fiber))
+        return;
+    self->may_report = false;
+    body_copy(&body, bytes_view(&self->seen));
+    self->seen.length = 0;
+    self->source.post(self->source.owner,
+        &(struct message){ .tag = SCANNED,
+            .scanned = { self->order.backup, self->order.session, self->order.ticket,
+                view_of(self->after), self->files, self->bytes, is_over,
+                view_of(self->failure.text) } },
+        &body);
+}
+
+static void
+take_turns(struct scanner *self, struct fiber *fiber)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (self->seen.length >= REPORT_BYTES || now_ms >= self->reported_ms + REPORT_EVERY_MS)
+        send_report(self, fiber, false);
+    if (now_ms >= self->turn_ms + TURN_MS) {
+        const uint64_t rest_ms = self->order.gently ? GENTLE_RESTS * (now_ms - self->turn_ms) : 0;
+
+        self->turn_ms = now_ms + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
+    } else if (now_ms >= self->turn_ms) {
+        return;
+    }
+    rest_until(self, fiber, self->turn_ms);
+}
+
+/* ---- one path ------------------------------------------------------------------------------ */
+
+/* A failure of the whole place says nothing about the file, and ends the scan. */
+static enum finding_kind
+judge_failure(struct scanner *self, enum outcome outcome, const struct report *report)
+{
+    if (cause_is_absent(report->cause))
+        return FINDING_MISSING;
+    if (report->cause == CAUSE_INVALID_PATH || report->cause == CAUSE_IS_A_DIRECTORY)
+        return FINDING_BLOCKED;
+    if (report->cause == CAUSE_DAMAGED)
+        return FINDING_DAMAGED;
+    if (outcome == RETRY && report->cause != CAUSE_CONFLICT &&
+        !(self->source.place.kind->traits & IS_NEAR))
+        self->failure = *report;
+    return FINDING_UNREAD;
+}
+
+static enum finding_kind
+judge_entry(const struct expected *expected, const struct entry *entry)
+{
+    const struct fingerprint *content = &expected->content;
+    const struct entry wanted = { .size = entry->size,
+        .mtime_ns = content->mtime_ns,
+        .has_no_mode = true };
+
+    if (expected->kind == EXPECT_NOTHING)
+        return FINDING_HELD;
+    if (expected->kind == EXPECT_ANYTHING)
+        return NO_DIFFERENCE;
+    if (entry->is_directory != (expected->kind == EXPECT_DIRECTORY))
+        return FINDING_BLOCKED;
+    if (entry->is_directory || !fingerprint_is_known(content))
+        return NO_DIFFERENCE;
+    if (entry->size > content->size ||
+        (content->mtime_ns && !mtime_is_near(entry->mtime_ns, content->mtime_ns) &&
+            entry_difference(entry, &wanted)))
+        return FINDING_DIFFERENT;
+    if (entry->size < content->size)
+        return FINDING_DAMAGED;
+    return expected->mode && !entry->has_no_mode && entry->mode != expected->mode
+        ? FINDING_DIFFERENT
+        : NO_DIFFERENCE;
+}
+
+static bool
+has_attributes(const struct expected *expected, const struct attributes *found)
+{
+    if (expected->compares == ANY_ATTRIBUTES || found->are_unsupported ||
+        expected->attributes.length == 0)
+        return true;
+    return expected->compares == SAME_LENGTH
+        ? found->length == expected->attributes.length
+        : view_equal(attributes_view(found), attributes_view(&expected->attributes));
+}
+
+/* A bad sector is an I/O error.  A bucket reports a wrong checksum of a later piece as a conflict. */
+static enum finding_kind
+judge_content(struct look *self)
+{
+    const size_t length =
+        self->entry.size < PIECE_BYTES ? (size_t) self->entry.size + 1 : PIECE_BYTES;
+    const struct fingerprint *wanted = &self->expected.content;
+    struct attributes attributes = { .length = 0 };
+    struct reading reading = { .path = self->path,
+        .into = memory_resize(NULL, length),
+        .length = length,
+        .attributes = &attributes };
+    struct content_hash *hash = content_hash_new();
+    enum outcome outcome;
+    bool is_right;
+
+    do {
+        take_turns(self->scanner, self->place.fiber);
+        outcome = blocking_read(self->place, &reading, &self->report);
+        content_hash_add(hash, reading.into, outcome == DONE ? reading.got : 0);
+        reading.offset += reading.got;
+        reading.attributes = NULL;
+    } while (outcome == DONE && reading.got > 0 && reading.offset < self->entry.size);
+    is_right = outcome == DONE && has_attributes(&self->expected, &attributes) &&
+        (!fingerprint_is_known(wanted) || content_hash_is(hash, wanted->hash));
+    content_hash_free(&hash);
+    free(reading.into);
+    if (outcome != DONE &&
+        self->report.cause != (self->place.kind->traits & IS_NEAR ? CAUSE_IO : CAUSE_CONFLICT))
+        return judge_failure(self->scanner, outcome, &self->report);
+    return is_right ? NO_DIFFERENCE : FINDING_DAMAGED;
+}
+
+/* No plain content leaves the place. */
+static enum finding_kind
+read_header(struct look *self)
+{
+    struct reading reading = { .path = self->path,
+        .into = self->header,
+        .length = CIPHER_HEADER,
+        .shows_damage = true,
+        .wants_stored = true };
+    const enum outcome outcome = blocking_read(self->place, &reading, &self->report);
+    const struct view header = { self->header, reading.got };
+
+    if (outcome != DONE)
+        return judge_failure(self->scanner, outcome, &self->report);
+    self->seen.has_header = true;
+    if (reading.got == CIPHER_HEADER && cipher_is_encrypted(header))
+        self->seen.header = header;
+    return NO_DIFFERENCE;
+}
+
+/* The listing may be old, so only a lookup shows a difference. */
+static enum finding_kind
+judge(struct look *self, bool is_listed)
+{
+    const struct message_scan *order = &self->scanner->order;
+    enum finding_kind kind =
+        is_listed ? judge_entry(&self->expected, &self->entry) : FINDING_MISSING;
+    enum finding_kind unread;
+
+    if (kind != NO_DIFFERENCE) {
+        struct lookup lookup = { .path = self->path };
+        const enum outcome outcome = blocking_lookup(self->place, &lookup, &self->report);
+
+        if (outcome != DONE)
+            return judge_failure(self->scanner, outcome, &self->report);
+        self->entry = lookup.entry;
+        kind = judge_entry(&self->expected, &self->entry);
+    }
+    unread = order->keys && !self->entry.is_directory && self->entry.size > 0 ? read_header(self)
+                                                                              : NO_DIFFERENCE;
+    if (kind != NO_DIFFERENCE)
+        return kind;
+    return order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE ? judge_content(self)
+                                                                              : unread;
+}
+
+static bool
+expect(struct scanner *self, struct fiber *fiber, const char *path, struct expected *expected)
+{
+    const bool is_aside = path_overlaps(view_of(path), view_of(ASIDE_DIRECTORY));
+    struct report report;
+
+    *expected = (struct expected){ .kind = is_aside ? EXPECT_NOTHING : EXPECT_NO_LOOK };
+    if (!is_aside &&
+        self->source.expect(self->source.owner, fiber, path, expected, &report) != DONE)
+        self->failure = report;
+    return goes_on(self, fiber);
+}
+
+static bool
+must_exist(const struct scanner *self, const struct expected *expected)
+{
+    return expected->kind == EXPECT_FILE ||
+        (expected->kind == EXPECT_DIRECTORY && self->source.has_directories);
+}
+
+static enum finding_kind
+confirm(struct look *self, enum finding_kind kind)
+{
+    const struct expected *before = &self->expected;
+    struct expected now;
+
+    if (kind == NO_DIFFERENCE || (kind == FINDING_MISSING && !must_exist(self->scanner, before)) ||
+        !expect(self->scanner, self->place.fiber, self->path, &now) || now.kind != before->kind ||
+        now.position != before->position)
+        return NO_DIFFERENCE;
+    if (before->kind == EXPECT_NOTHING)
+        return FINDING_HELD;
+    return before->kind == EXPECT_VERSION && kind != FINDING_UNREAD ? FINDING_BAD_VERSION : kind;
+}
+
+static enum outcome
+look_job(struct fiber *fiber, void *scanner, void *take_look, struct report *unused)
+{
+    struct scanner *self = scanner;
+    struct look *look = take_look;
+    struct message_seen *seen = &look->seen;
+
+    (void) unused;
+    look->place.fiber = fiber;
+    seen->kind = confirm(look, judge(look, look->entry.version != 0));
+    seen->path = view_of(look->path);
+    seen->position = look->expected.position;
+    seen->size = seen->kind == FINDING_MISSING ? look->expected.content.size : look->entry.size;
+    seen->is_directory = look->entry.is_directory;
+    if (seen->kind != NO_DIFFERENCE || seen->has_header)
+        message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
+    if (look->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {
+        self->files++;
+        self->bytes += seen->size;
+    }
+    free(look);
+    return DONE;
+}
+
+/* ---- the listing, in the order of paths ---------------------------------------------------- */
+
+static void
+level_free(struct scanner *self, struct level *level)
+{
+    DL_DELETE(self->levels, level);
+    names_free(&level->page);
+    free(level->directory);
+    free(level->path);
+    free(level);
+}
+
+static void
+list_page(struct scanner *self, struct blocking place, struct level *level)
+{
+    struct report report;
+    const enum outcome outcome = blocking_list(place,
+        &(struct listing){ .path = level->directory, .limit = PAGE_NAMES }, &level->page, &report);
+
+    level->at = 0;
+    if (outcome != DONE && !level->directory[1])
+        self->failure = report;
+    else if (outcome != DONE && judge_failure(self, outcome, &report) == FINDING_UNREAD &&
+        goes_on(self, place.fiber))
+        message_append(
+            &(struct message){ .tag = SEEN,
+                .seen = { view_of(level->directory), FINDING_UNREAD, .is_directory = true } },
+            &self->seen);
+}
+
+/* Go to the next name.  After the last name, the level is gone. */
+static void
+level_advance(struct scanner *self, struct blocking place, struct level *level)
+{
+    do {
+        if (level->at == level->page.count && level->page.has_more)
+            list_page(self, place, level);
+        if (level->at == level->page.count) {
+            level_free(self, level);
+            return;
+        }
+        free(level->path);
+        level->path = memory_print("%s/%s", level->directory[1] ? level->directory : "",
+            level->page.at[level->at++].name);
+    } while (path_flaw(view_of(level->path)));
+}
+
+/* An earlier scan may have seen the whole tree.  '0' follows '/'. */
+static void
+enter(struct scanner *self, struct blocking place, const char *directory)
+{
+    const int order = strncmp(directory, self->after, strlen(directory));
+    struct level *level;
+
+    if (directory[1] &&
+        (order < 0 || (order == 0 && (uint8_t) self->after[strlen(directory)] >= '0')))
+        return;
+    level = memory_new(sizeof *level);
+    level->directory = view_dup(view_of(directory));
+    level->page.has_more = true;
+    DL_PREPEND(self->levels, level);
+    level_advance(self, place, level);
+}
+
+/* "/a-b" lies between "/a" and "/a/b", so the deepest level does not always come next. */
+static struct level *
+first_level(const struct scanner *self)
+{
+    struct level *first = self->levels;
+
+    for (struct level *level = self->levels; level; level = level->next)
+        if (strcmp(level->path, first->path) < 0)
+            first = level;
+    return first;
+}
+
+/* ---- the merge ----------------------------------------------------------------------------- */
+
+static void
+load_rows(struct scanner *self, struct fiber *fiber, const char *after)
+{
+    struct report report;
+
+    self->rows.length = self->row = 0;
+    if (self->order.depth > SCAN_EXTRAS &&
+        self->source.paths(self->source.owner, fiber, after, &self->rows, &report) != DONE)
+        self->failure = report;
+}
+
+/* False at the end.  The version of the entry is 0 if only a row has the path. */
+static bool
+next_path(struct scanner *self, struct blocking place, char *path, struct entry *entry)
+{
+    struct level *level = first_level(self);
+    const char *row = self->row < self->rows.length ? self->rows.at + self->row : NULL;
+    const int order = !level ? 1 : !row ? -1 : strcmp(level->path, row);
+
+    if (!level && !row)
+        return false;
+    strcpy(path, order <= 0 ? level->path : row);
+    *entry = order <= 0 ? level->page.at[level->at - 1].entry : (struct entry){ .size = 0 };
+    entry->version = order <= 0;
+    if (order <= 0)
+        level_advance(self, place, level);
+    self->row += order >= 0 ? strlen(path) + 1 : 0;
+    if (order >= 0 && self->row == self->rows.length)
+        load_rows(self, place.fiber, path);
+    return true;
+}
+
+static void
+visit(struct scanner *self, struct blocking place, const char *path, const struct entry *entry)
+{
+    struct look *look = memory_new(sizeof *look + strlen(path) + 1);
+    const struct expected *expected = &look->expected;
+    const bool is_ours =
+        expect(self, place.fiber, path, &look->expected) && expected->kind != EXPECT_NO_LOOK;
+
+    look->scanner = self;
+    look->place = place;
+    look->entry = *entry;
+    look->path = strcpy((char *) (look + 1), path);
+    if (is_ours && entry->is_directory)
+        enter(self, place, path);
+    if (!is_ours || strcmp(path, self->after) <= 0 ||
+        (entry->version == 0 && !must_exist(self, expected)) ||
+        (entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path))) ||
+        (self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING))
+        free(look);
+    else if (place.kind->traits & IS_NEAR)
+        look_job(place.fiber, self, look, NULL);
+    else
+        fiber_start(&self->fibers, look_job, NULL, look);
+}
+
+static void
+await_looks(struct scanner *self, struct fiber *fiber)
+{
+    while (self->fibers.running_count > 1 && rest_until(self, fiber, clock_ms() + 1))
+        ;
+}
+
+static enum outcome
+scan_job(struct fiber *fiber, void *scanner, void *arg, struct report *unused)
+{
+    struct scanner *self = scanner;
+    const struct blocking place = { self->source.place.kind, self->source.place.backend, fiber };
+    char path[PATH_BYTES_MAX + 1];
+    struct entry entry;
+
+    (void) arg, (void) unused;
+    rest_until(self, fiber, 0); /* a job that is still starting cannot start other jobs */
+    load_rows(self, fiber, self->after);
+    enter(self, place, "/");
+    while (goes_on(self, fiber) && next_path(self, place, path, &entry)) {
+        visit(self, place, path, &entry);
+        if (self->fibers.running_count > self->source.width)
+            await_looks(self, fiber);
+        if (self->fibers.running_count == 1 && goes_on(self, fiber) &&
+            strcmp(path, self->after) > 0)
+            strcpy(self->after, path);
+        take_turns(self, fiber);
+    }
+    await_looks(self, fiber);
+    send_report(self, fiber, true);
+    while (self->levels)
+        level_free(self, self->levels);
+    return DONE;
+}
+
+/* ---- orders -------------------------------------------------------------------------------- */
+
+void
+scanner_order(struct scanner **scanner, const struct scan_source *source,
+    const struct message_scan *m)
+{
+    struct scanner *self = *scanner;
+
+    if (self && self->order.ticket == m->ticket) {
+        self->may_report = true;
+        return;
+    }
+    scanner_stop(scanner);
+    if (m->ticket == 0)
+        return;
+    self = *scanner = memory_new(sizeof *self);
+    *self = (struct scanner){ *source, *m, { .owner = self, .limit = 1 + source->width },
+        .turn_ms = clock_ms(), .reported_ms = clock_ms(), .may_report = true };
+    snprintf(self->after, sizeof self->after, "%.*s", VIEW(m->after));
+    fiber_start(&self->fibers, scan_job, NULL, NULL);
+}
+
+void
+scanner_work(struct scanner *self)
+{
+    if (self && fibers_resume(&self->fibers))
+        host_wake_at(self->source.host, clock_ms());
+}
+
+void
+scanner_stop(struct scanner **scanner)
+{
+    struct scanner *self = *scanner;
+
+    if (!self)
+        return;
+    fibers_cancel(&self->fibers);
+    bytes_free(&self->rows);
+    bytes_free(&self->seen);
+    free(self);
+    *scanner = NULL;
+}

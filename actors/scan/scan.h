@@ -1,0 +1,68 @@
+#ifndef ACTORS_SCAN_SCAN_H
+#define ACTORS_SCAN_SCAN_H
+
+/*
+ * scan - compares one place with its rows, in the actor that reads the place.
+ *
+ *     the rows, by path ─────┐
+ *                            ├──▶ each path: expect, look, expect again ──▶ SCANNED
+ *     the listing, by path ──┘
+ *
+ * A scan changes no file, needs no lock, and can begin after any path.  A difference counts only if
+ * the row is the same before and after the look.  The journal turns differences into findings
+ * (actors/journal/findings/findings.h).  The scan works in short turns, so its actor goes on.
+ */
+#include "actors/catalog/catalog.h"
+#include "actors/runtime/actor.h"
+#include "backends/backend.h"
+#include "transport/verify.h"
+
+#define VERSIONS_DIRECTORY "/" INTERNAL_PREFIX "-versions"
+
+enum scan_depth {
+    SCAN_EXTRAS, /* only paths without a row */
+    SCAN_ENTRIES = VERIFY_ENTRIES,
+    SCAN_KEYS = VERIFY_KEYS,
+    SCAN_CONTENT = VERIFY_CONTENT,
+};
+
+/* What should lie at a path. */
+struct expected {
+    enum {
+        EXPECT_ANYTHING, /* a change is under way, or a copy is optional */
+        EXPECT_NO_LOOK,  /* the same, and for all paths below */
+        EXPECT_NOTHING,
+        EXPECT_DIRECTORY,
+        EXPECT_FILE,
+        EXPECT_VERSION, /* like a file, but may go at any time */
+    } kind;
+    uint64_t position;
+    struct fingerprint content; /* without a hash, any readable file is right; time 0: any time */
+    uint32_t mode;              /* 0: any mode */
+    enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
+    struct attributes attributes;
+};
+
+/* The actor's part. */
+struct scan_source {
+    struct host *host;
+    struct blocking place; /* without a fiber */
+    bool has_directories;  /* a missing directory is a difference */
+    size_t width;          /* files at once, in a bucket */
+    void *owner;
+    /* Append some paths that have rows, each with a NUL.  No path: the end. */
+    enum outcome (
+        *paths)(void *owner, struct fiber *, const char *after, struct bytes *, struct report *);
+    enum outcome (
+        *expect)(void *owner, struct fiber *, const char *path, struct expected *, struct report *);
+    void (*post)(void *owner, const struct message *, struct body *take);
+};
+
+struct scanner;
+
+/* Begin, continue or end a scan.  Start with NULL. */
+void scanner_order(struct scanner **, const struct scan_source *, const struct message_scan *);
+void scanner_work(struct scanner *);  /* at the end of each turn; accepts NULL */
+void scanner_stop(struct scanner **); /* before the handle closes */
+
+#endif

@@ -1,0 +1,299 @@
+#include "cli/knarr/commands/verify.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/json.h"
+#include "cli/knarr/output/progress.h"
+#include "cli/knarr/output/text.h"
+#include "client/pages.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+enum { LOOK_MS = 20 };
+
+struct verify {
+    struct call *call;
+    struct message_verify asked;
+    struct bytes answer; /* the messages of the last page */
+    bool is_busy;
+    uint64_t files, bytes;
+
+    struct json json;
+    const char *place, *prefix; /* of the faults that are being printed */
+    uint64_t faults;
+};
+
+static int reads_content, repairs;
+
+/* ---- the server's work --------------------------------------------------------------------- */
+
+static enum reading
+keep_message(void *context, const struct message *message, struct texts *texts)
+{
+    struct verify *self = context;
+
+    (void) texts;
+    if (message->tag == VERIFIED) {
+        self->is_busy |= message->verified.is_busy;
+        self->files += message->verified.files;
+        self->bytes += message->verified.bytes;
+    }
+    message_append(message, &self->answer);
+    return message->tag == VERIFIED || message->tag == COUNTER ? READ_ON : READ_GARBLED;
+}
+
+static bool
+ask(struct verify *self, enum verify_work work, struct knarr_result *result)
+{
+    self->asked.work = work;
+    self->answer.length = self->files = self->bytes = 0;
+    self->is_busy = false;
+    return pages_read(&(struct pages){ self->call->knarr, { .tag = VERIFY, .verify = self->asked },
+                          .each = keep_message, .context = self },
+               result) == KNARR_DONE;
+}
+
+/* Waits also for the run of another client.  False: the failure is printed. */
+static bool
+await_work(struct verify *self, enum verify_work work)
+{
+    struct knarr_result result;
+    struct progress progress;
+
+    progress_begin_files(&progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    while (ask(self, work, &result) ? self->is_busy
+                                    : strcmp(result.cause, cause_name(CAUSE_BUSY)) == 0) {
+        work = result.outcome == KNARR_DONE ? VERIFY_REPORT : work;
+        knarr_result_clear(&result);
+        progress_set(&progress, self->files, self->bytes);
+        nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+    }
+    progress_end(&progress);
+    return call_end(&result) == EXIT_DONE;
+}
+
+/* ---- output -------------------------------------------------------------------------------- */
+
+static void
+json_view(struct json *json, const char *key, struct view view)
+{
+    char *text = view_dup(view);
+
+    json_text(json, key, text);
+    free(text);
+}
+
+static bool
+print_fault(void *context, const struct knarr_finding *finding)
+{
+    struct verify *self = context;
+
+    if (!finding->is_fault)
+        return true;
+    self->faults++;
+    if (!options.json) {
+        text_line(stdout, "%s%-9s  %s  %s", self->prefix, finding->kind, self->place, finding->uri);
+        return true;
+    }
+    json_open(&self->json, NULL, '{');
+    json_text(&self->json, "kind", finding->kind);
+    json_text(&self->json, "place", self->place);
+    json_text(&self->json, "path", finding->path);
+    json_text(&self->json, "uri", finding->uri);
+    json_number(&self->json, "since_ns", finding->since_ns);
+    json_close(&self->json, '}');
+    return true;
+}
+
+static void
+open_list(struct verify *self, const char *key)
+{
+    if (options.json)
+        json_open(&self->json, key, '[');
+}
+
+static void
+close_list(struct verify *self)
+{
+    if (options.json)
+        json_close(&self->json, ']');
+}
+
+static bool
+print_faults(struct verify *self, const char *key, const char *prefix)
+{
+    struct knarr_result result;
+    struct message message;
+    bool is_listed = true;
+
+    self->prefix = prefix;
+    self->faults = 0;
+    open_list(self, key);
+    for (struct view rest = bytes_view(&self->answer);
+         is_listed && message_next(&rest, &message);) {
+        char *place = message.tag == VERIFIED ? view_dup(message.verified.place) : NULL;
+
+        if (!place)
+            continue;
+        self->place = place;
+        knarr_findings(self->call->knarr, place, print_fault, self, &result);
+        is_listed = call_end(&result) == EXIT_DONE;
+        free(place);
+    }
+    close_list(self);
+    return is_listed;
+}
+
+static void
+print_key(struct verify *self, struct view place, const struct message_counter *m)
+{
+    if (!options.json) {
+        text_line(stdout, "%-20.*s %10" PRIu64 " files  key %.*s%s", VIEW(place), m->value,
+            VIEW(m->subject),
+            view_is(m->name, "current")       ? " (current)"
+                : view_is(m->name, "retired") ? " (retired)"
+                                              : "");
+        return;
+    }
+    json_open(&self->json, NULL, '{');
+    json_view(&self->json, "place", place);
+    json_view(&self->json, "key", m->subject);
+    json_flag(&self->json, "current", view_is(m->name, "current"));
+    json_number(&self->json, "files", m->value);
+    json_close(&self->json, '}');
+}
+
+static void
+print_keys(struct verify *self)
+{
+    struct view place = view_of("");
+    struct message message;
+
+    open_list(self, "keys");
+    for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
+        if (message.tag == VERIFIED)
+            place = message.verified.place;
+        else
+            print_key(self, place, &message.counter);
+    close_list(self);
+}
+
+static void
+print_place(struct verify *self, const struct message_verified *m)
+{
+    if (options.json) {
+        json_open(&self->json, NULL, '{');
+        json_view(&self->json, "name", m->place);
+        json_number(&self->json, "files", m->files);
+        json_view(&self->json, "skipped", m->skipped);
+        json_view(&self->json, "not_seen", m->unseen);
+        json_view(&self->json, "findings", m->findings);
+        json_close(&self->json, '}');
+        return;
+    }
+    if (m->findings.length > 0)
+        text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->findings));
+    if (m->skipped.length > 0)
+        text_line(stdout, "%.*s: not scanned: the place %.*s", VIEW(m->place), VIEW(m->skipped));
+    else if (m->unseen.length > 0)
+        text_line(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
+    else if (m->findings.length == 0)
+        text_line(stdout, "%.*s: %" PRIu64 " file%s, no findings", VIEW(m->place), m->files,
+            m->files == 1 ? "" : "s");
+}
+
+/* True: all places were seen, and are well. */
+static bool
+print_places(struct verify *self)
+{
+    struct message message;
+    bool is_well = true;
+
+    open_list(self, "places");
+    for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
+        if (message.tag == VERIFIED) {
+            print_place(self, &message.verified);
+            is_well &= message.verified.findings.length + message.verified.unseen.length == 0;
+        }
+    close_list(self);
+    return is_well;
+}
+
+/* ---- the commands -------------------------------------------------------------------------- */
+
+static bool
+await_remedy(struct verify *self, enum verify_work remedy)
+{
+    const uint64_t found = self->faults;
+
+    if ((found > 0 && !await_work(self, remedy)) || !print_faults(self, "left", "left: "))
+        return false;
+    if (!options.json)
+        printf("%" PRIu64 " %s, %" PRIu64 " left\n",
+            found > self->faults ? found - self->faults : 0,
+            remedy == VERIFY_MEND ? "mended" : "adopted", self->faults);
+    return true;
+}
+
+static bool
+conclude(struct verify *self, enum verify_work scan, enum verify_work remedy)
+{
+    if (scan == VERIFY_KEYS)
+        print_keys(self);
+    return print_faults(self, "found", "") &&
+        (remedy == VERIFY_REPORT || await_remedy(self, remedy)) && print_places(self);
+}
+
+enum exit_code
+verify_places(struct call *call, enum verify_work scan, enum verify_work remedy, const char *uri)
+{
+    struct verify self = { call, { .run = clock_wall_ns(), .uri = view_of(uri) },
+        .json = { stdout, false } };
+    struct knarr_result result;
+    bool is_well = false;
+
+    if (!call_connect(call))
+        return call->status;
+    if (await_work(&self, scan)) {
+        if (options.json)
+            json_open(&self.json, NULL, '{');
+        is_well = conclude(&self, scan, remedy);
+        if (options.json)
+            puts("}");
+        ask(&self, VERIFY_END, &result);
+        knarr_result_clear(&result);
+    }
+    bytes_free(&self.answer);
+    return is_well ? EXIT_DONE : EXIT_FAILED;
+}
+
+enum exit_code
+run_verify(struct call *call)
+{
+    return verify_places(call, reads_content || repairs ? VERIFY_CONTENT : VERIFY_ENTRIES,
+        repairs ? VERIFY_MEND : VERIFY_REPORT, "");
+}
+
+enum exit_code
+run_adopt(struct call *call)
+{
+    return verify_places(call, VERIFY_ENTRIES, VERIFY_ADOPT,
+        call->count > 0 ? call->arguments[0] : "");
+}
+
+enum exit_code
+run_key_audit(struct call *call)
+{
+    return verify_places(call, VERIFY_KEYS, VERIFY_REPORT, "");
+}
+
+const struct poptOption verify_options[] = {
+    { "content", 0, POPT_ARG_NONE, &reads_content, 0, "compare every byte and the attributes, too",
+        NULL },
+    { "repair", 0, POPT_ARG_NONE, &repairs, 0, "the same, and mend each file from a right copy",
+        NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};

@@ -1,0 +1,15 @@
+#ifndef TRANSPORT_VERIFY_H
+#define TRANSPORT_VERIFY_H
+
+/* The field `work` of VERIFY. */
+enum verify_work {
+    VERIFY_REPORT,
+    VERIFY_ENTRIES,
+    VERIFY_KEYS,
+    VERIFY_CONTENT,
+    VERIFY_MEND,
+    VERIFY_ADOPT,
+    VERIFY_END
+};
+
+#endif
