@@ -55,6 +55,15 @@ enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, CHANGE_
 
 const char *change_name(enum change_kind); /* "put" */
 
+/* For a place with keep_days: how a change follows the file at its path. Zeros if not known. */
+struct succession {
+    uint64_t changed_ns;         /* the time of the client's change; 0: now */
+    struct fingerprint replaced; /* of the stored bytes */
+    bool has_gap;                /* the place has missed a change in between */
+    bool is_repeated;            /* an earlier attempt may have kept the file */
+    bool is_repair;              /* the file is a damaged copy of the same version */
+};
+
 struct change {
     enum change_kind kind;
     const char *path;
@@ -71,6 +80,8 @@ struct change {
      * NOT_FOUND if the file lacks the head. A crash or DAMAGED may leave a part of the tail.
      */
     uint64_t whole;
+
+    struct succession succession;
 
     /* The content of a PUT. */
     uint64_t size;     /* or SIZE_UNKNOWN */
@@ -126,6 +137,10 @@ struct entry {
     uint64_t mtime_ns;
     uint64_t version; /* changes with a file's content; stays with a directory, also in a RENAME */
 
+    /* Only for the paths of base/names/past.h. */
+    uint64_t since_ns; /* the version or the absence counts from this time; 0: unknown */
+    bool has_gap;      /* a change that the place has missed may have ended the version earlier */
+
     /* Limits of the place. */
     bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     bool has_no_mode;
@@ -139,6 +154,7 @@ struct lookup {
     const char *path;
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
+    struct fingerprint *kept;      /* a disk sets this result if it finds a kept version; or NULL */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);
@@ -231,6 +247,13 @@ struct space {
     uint64_t free_bytes, total_bytes, free_files; /* UINT64_MAX: unknown */
 };
 
+/* The kept versions that ended up to a time. */
+struct old_versions {
+    uint64_t before_ns;
+    bool removes;   /* only on a disk */
+    uint64_t bytes; /* a result */
+};
+
 struct backend_kind {
     const char *name; /* as in conf: "local" */
     unsigned traits;
@@ -255,6 +278,9 @@ struct backend_kind {
     enum outcome (*finish)(struct backend *, struct upload *, struct report *);
     void (*drop)(struct backend *, struct draft *);
 
+    /* Optional: visit all kept versions. The job pauses, so its owner must call fibers_resume(). */
+    enum outcome (
+        *versions)(struct backend *, struct fiber *, struct old_versions *, struct report *);
     /* Optional: the handle's descriptor of the root, or -1. */
     int (*directory)(struct backend *);
     /* Optional: overwrite the start of a file's first sector. The version and the time stay. */

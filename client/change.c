@@ -179,6 +179,18 @@ knarr_sync_retry(struct knarr *self, const char *uri, struct knarr_result *resul
 }
 
 enum knarr_outcome
+knarr_prune_versions(struct knarr *self, const char *backup, uint64_t before_ns, bool is_dry,
+    struct knarr_result *result)
+{
+    struct message message = { .tag = PRUNE,
+        .prune = { .backup = view_of(backup),
+            .before_ns = before_ns > 0 ? before_ns : 1,
+            .is_dry = is_dry } };
+
+    return pages_ask(self, &message, result);
+}
+
+enum knarr_outcome
 knarr_prune(struct knarr *self, const char *backup, struct knarr_result *result)
 {
     struct message message = { .tag = PRUNE, .prune = { .backup = view_of(backup) } };

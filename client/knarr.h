@@ -148,6 +148,9 @@ struct knarr_entry {
     uint64_t version;
     const char *attributes;
     char hash[65]; /* as in knarr_result; only with the three fields above */
+    /* Of a kept version: the time of its change; whether the backup has missed the next change. */
+    uint64_t since_ns;
+    bool has_gap;
 };
 
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
@@ -286,6 +289,8 @@ struct knarr_lag {
     uint64_t faults;    /* open findings, without the files that are set aside */
     const char *findings; /* these faults and an overdue scan in words; "": the place is well */
     uint64_t scanned_s;   /* the end of the last full scan, since the epoch; or 0 */
+    uint64_t keep_days, versions_bytes; /* 0 days: no versions are kept, or not counted yet */
+    bool has_excludes;                  /* rules keep some files from the backup */
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */
@@ -315,6 +320,9 @@ enum knarr_outcome knarr_findings(struct knarr *, const char *place,
     struct knarr_result *);
 /* Remove the held files from the backup. result->acked is the number of files. */
 enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
+/* Remove the versions that ended up to a time, unless `is_dry`. result->acked is their size. */
+enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, uint64_t before_ns,
+    bool is_dry, struct knarr_result *);
 
 /* The callbacks are called in this order, and may be NULL. `uri` NULL: no calls of `target`. */
 enum knarr_outcome knarr_status(struct knarr *, const char *uri,

@@ -64,6 +64,9 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .missing = m->missing,
         .left_out = m->left_out,
         .whole_ms = m->whole_ms,
+        .keep_days = m->keep_days,
+        .versions_bytes = m->versions_bytes,
+        .has_excludes = m->has_excludes,
         .gap = texts_add(texts, m->gap),
     };
 

@@ -139,6 +139,7 @@ struct conf {
     size_t backup_count;
     struct policies *redirects; /* files that go to backups instead of the primary; or NULL */
     struct conf_targets *redirect_targets; /* for each rule */
+    size_t redirect_count;
 
     enum sync_type sync_type;
     uint64_t write_ack_count;      /* UINT64_MAX: all eligible backups */

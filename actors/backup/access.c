@@ -20,7 +20,26 @@ struct access {
     bool is_running;
     struct message_accessed answer;
     struct bytes found, body;
+    struct old_versions pruned;
 };
+
+static void
+answer_prune(struct backup *self, const struct access *access, enum outcome outcome,
+    const struct report *report)
+{
+    const struct message_access *m = &envelope_message(access->envelope)->access;
+
+    if (m->kind == ACCESS_PRUNE && !self->args.relay)
+        host_post(self->host, "router",
+            &(struct message){ .tag = COMMITTED,
+                .committed = { .request = m->ticket,
+                    .outcome = outcome,
+                    .cause = report->cause,
+                    .reason = view_of(report->text),
+                    .is_final = true,
+                    .acked = access->pruned.bytes } },
+            NULL);
+}
 
 static void
 access_free(struct backup *self, struct access *access)
@@ -37,8 +56,11 @@ access_free(struct backup *self, struct access *access)
 void
 accesses_drop(struct backup *self)
 {
-    while (self->accesses)
+    while (self->accesses) {
+        answer_prune(self, self->accesses, RETRY,
+            &(struct report){ CAUSE_BUSY, "the backup has stopped" });
         access_free(self, self->accesses);
+    }
 }
 
 /* On a slow link, small parts show the server that the worker is alive. */
@@ -67,7 +89,6 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         m->continues = rest.length > 0;
         backup_post(self, "prover", message, &body);
     } while (m->continues);
-    access_free(self, access);
 }
 
 /* Append a FOUND. The attributes may be NULL. */
@@ -82,6 +103,8 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
                            .size = entry->size,
                            .mtime_ns = entry->mtime_ns,
                            .version = entry->version,
+                           .since_ns = entry->since_ns,
+                           .has_gap = entry->has_gap,
                            .is_dated_late = entry->is_dated_late,
                            .has_no_mode = entry->has_no_mode,
                            .least_ns = entry->least_ns,
@@ -92,8 +115,8 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
 }
 
 static enum outcome
-read_file(struct blocking place, struct access *access, const struct message_access *m,
-    struct report *report)
+read_file(struct backup *self, struct fiber *fiber, struct access *access,
+    const struct message_access *m, struct report *report)
 {
     struct attributes attributes = { .length = 0 };
     struct reading reading = { .path = access->path,
@@ -107,8 +130,8 @@ read_file(struct blocking place, struct access *access, const struct message_acc
     enum outcome outcome;
 
     reading.into = bytes_more(&access->body, reading.length + 1);
-    outcome =
-        is_read ? blocking_read(place, &reading, report) : blocking_lookup(place, &lookup, report);
+    outcome = is_read ? versions_read(self, fiber, &reading, report)
+                      : blocking_lookup(backup_place(self, fiber), &lookup, report);
     access->body.length = outcome == DONE ? reading.got : 0;
     found_pack("", is_read ? &reading.entry : &lookup.entry, &attributes, &access->found);
     return outcome;
@@ -278,19 +301,29 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     enum outcome outcome = fiber_is_cancelled(fiber) ? RETRY : DONE;
 
     access->found.length = access->body.length = 0;
+    access->pruned =
+        (struct old_versions){ m->offset, m->limit > 0, m->limit > 0 ? access->pruned.bytes : 0 };
     if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
         outcome = open_for_now(self, fiber, m, report);
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
         outcome = list(self, fiber, access, m->limit, report);
+    else if (outcome == DONE && m->kind == ACCESS_PRUNE)
+        outcome = versions_prune(self, fiber, &access->pruned, report);
     else if (outcome == DONE && m->kind == ACCESS_SPACE)
         outcome = measure(backup_place(self, fiber), &access->answer, report);
     else if (outcome == DONE)
-        outcome = read_file(backup_place(self, fiber), access, m, report);
+        outcome = read_file(self, fiber, access, m, report);
     access->is_running = false;
-    if (!fiber_is_cancelled(fiber))
+    if (fiber_is_cancelled(fiber))
+        return outcome;
+    if (m->kind == ACCESS_PRUNE)
+        answer_prune(self, access, outcome,
+            outcome == DONE ? &(struct report){ CAUSE_NONE, "" } : report);
+    else
         answer(self, access, outcome, report);
+    access_free(self, access);
     return outcome;
 }
 
@@ -327,6 +360,8 @@ accesses_work(struct backup *self)
         access->is_running = true;
         fiber_start(&self->readers, access_job, NULL, access);
     }
+    if (fibers_resume(&self->readers))
+        host_wake_at(self->host, 0);
     if (self->phase == CLOSED && !self->accesses && backup_has(self, IS_NEAR))
         self->args.kind->close(&self->backend);
 }

@@ -76,6 +76,7 @@ backup_fail(struct backup *self, const struct report *report)
         return;
     self->phase = CLOSING;
     self->down = *report;
+    versions_advise(self, &self->down);
     self->open_ms = clock_ms() +
         (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : AGAIN_MIN_MS);
     self->outages++;
@@ -88,6 +89,9 @@ close_handle(struct backup *self)
     fibers_cancel(&self->readers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
+    proved_fini(&self->versions.proved);
+    if (backup_has(self, IS_NEAR)) /* the next disk may be another disk */
+        self->versions.count_ms = 0;
     self->args.kind->close(&self->backend);
 }
 
@@ -316,6 +320,7 @@ follow(struct backup *self)
         claim_check_path(self, &report) != DONE)
         backup_fail(self, &report); /* an idle disk was exchanged */
     scanner_work(self->scanner);
+    versions_work(self);
     has_more |= jobs_start(self);
     host_wake_at(self->host, rounds_work(self));
     if (self->phase != FOLLOWING)

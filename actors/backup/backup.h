@@ -105,6 +105,16 @@ enum pull_kind {
 };
 
 /* A lower value is an enum change_kind. */
-enum access_kind { ACCESS_LOOKUP = CHANGE_KINDS, ACCESS_READ, ACCESS_LIST, ACCESS_SPACE };
+enum access_kind {
+    ACCESS_LOOKUP = CHANGE_KINDS,
+    ACCESS_READ,
+    ACCESS_LIST,
+    ACCESS_SPACE,
+    ACCESS_PRUNE, /* measure the versions up to the time `offset`; with a `limit`, remove them */
+};
+
+/* Advice for the places whose versions a server must not be able to destroy. */
+#define FREE_AT_WORKER "at the worker, run knarr-worker --config FILE --versions-before TIME"
+#define FREE_IN_BUCKET "shorten the bucket's lifecycle rule and keep_days"
 
 #endif

@@ -17,12 +17,14 @@
  *     tasks.c     redirected content, and prunes
  *     scan.c      compares the place with the manifest
  *     access.c    reads and listings for the server
+ *     versions.c  times, proofs and the size of kept versions
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
 #include "backends/place/judge.h"
 #include "backends/place/prefixes.h"
 #include "backends/place/proof.h"
+#include "backends/place/proved.h"
 #include "base/memory.h"
 #include "base/path_locks.h"
 #include "base/rate.h"
@@ -67,9 +69,10 @@ struct job {
     struct mark floor; /* the cursor stays here until the job is durable */
     uint64_t reserved; /* bytes of memory */
     struct fiber *fiber;
-    const char *source;     /* a path that no other job may change; or NULL */
-    bool is_awaited_source; /* another job waits to change that path */
-    bool is_replacing;      /* the old file at the path may go at any moment */
+    const char *source;           /* a path that no other job may change; or NULL */
+    bool is_awaited_source;       /* another job waits to change that path */
+    bool is_replacing;            /* the old file at the path may go at any moment */
+    bool is_repair, is_extension; /* the old file does not become a kept version */
     bool is_woken;
     struct message_result result;
 };
@@ -150,6 +153,12 @@ struct retries {
     char *probed;    /* the path of the last probe; or NULL */
 };
 
+struct kept_versions {
+    uint64_t bytes, count_ms; /* their size; the time for the next count */
+    bool is_counted, is_counting;
+    struct proved proved;
+};
+
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
 
 struct backup {
@@ -178,6 +187,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
+    struct kept_versions versions;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -341,6 +351,16 @@ enum outcome task_run(struct job *, struct report *);
 
 /* scan.c */
 void on_scan(void *, struct envelope *);
+
+/* versions.c */
+struct succession versions_succession(const struct job *);
+void versions_note_aside(struct job *, const struct proof *);
+void versions_note_row(const struct job *); /* after its change */
+void versions_work(struct backup *);
+void versions_advise(const struct backup *, struct report *); /* adds the remedy for a full place */
+enum outcome versions_read(struct backup *, struct fiber *, struct reading *, struct report *);
+enum outcome versions_prune(struct backup *, struct fiber *, struct old_versions *,
+    struct report *);
 
 /* access.c */
 void on_access(void *, struct envelope *);

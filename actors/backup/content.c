@@ -94,6 +94,7 @@ content_set_aside(struct job *job, const struct proof *wrong, bool is_newer, str
     enum outcome outcome =
         aside_link(job_place(job), self->args.backend.name, ++self->number, wrong, name, report);
 
+    versions_note_aside(job, wrong);
     if (outcome == DONE && job_await_index(job)) {
         content_hash_of(view_of(name), unknown.stored.hash); /* fits no content */
         if (strlen(listed) <= PATH_BYTES_MAX)
@@ -125,6 +126,7 @@ content_change(const struct job *job, uint64_t stored_size)
         .mode = (uint32_t) row->mode,
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .as_of = row->seq,
+        .succession = versions_succession(job),
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job) };
 }
@@ -262,7 +264,7 @@ content_fetch(struct job *job, struct report *report)
     return outcome;
 }
 
-/* Only the row's hash shows that the copy is the head of the file. A kept version needs a file. */
+/* Only the row's hash shows that the copy is the head of the file. */
 bool
 content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct report *report)
@@ -272,9 +274,8 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct source source = { .path = job->item.path, .whole.size = head->size };
     struct body body;
 
-    if (!backup_has(self, EXTENDS) || !is_plain(job) || self->args.backend.keep_days > 0 ||
-        head->size >= row->size || job->old.row.mode != row->mode ||
-        job->old.copy.label != row->label || job->offer.moved)
+    if (!backup_has(self, EXTENDS) || !is_plain(job) || head->size >= row->size ||
+        job->old.row.mode != row->mode || job->old.copy.label != row->label || job->offer.moved)
         return false;
     source.hash = content_hash_new();
     if (prefixes_get(&self->prefixes, job->item.path, head, source.hash))
@@ -285,6 +286,7 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     if (*outcome == DONE)
         *outcome = fetch_rest(job, &source, report);
     content_hash_free(&source.hash);
+    job->is_extension = *outcome == DONE;
     return !source.has_failed && *outcome != REFUSED;
 }
 

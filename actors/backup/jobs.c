@@ -260,6 +260,8 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
 void
 job_record(struct job *job, enum outcome outcome, const struct report *report)
 {
+    if (job->run == apply_row && outcome == DONE)
+        versions_note_row(job);
     if (job->run == apply_row)
         record_row(job, outcome, report);
     if (job->item.path)
@@ -353,6 +355,8 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     }
     self->jobs.running_count -= job->item.path != NULL;
     self->jobs.reserved -= job->reserved;
+    if (outcome != DONE)
+        versions_advise(self, report);
     job_record(job, outcome, report);
     rounds_want(self, job->offer.awaited || is_starved(&self->jobs));
     return outcome;
@@ -479,6 +483,7 @@ enum outcome
 job_change(struct job *job, struct change change, struct report *report)
 {
     change.seq = ++job->backup->number;
+    change.succession = versions_succession(job);
     return blocking_change(job_place(job), &change, body_view(&job->body).at, report);
 }
 

@@ -67,7 +67,7 @@ static const char schema[] =
     "CREATE TABLE file (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, changed_ns INTEGER NOT NULL,"
     " kind INTEGER NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
     " mode INTEGER NOT NULL, is_doubted INTEGER NOT NULL, hash BLOB, attributes BLOB,"
-    " position INTEGER NOT NULL, is_append INTEGER NOT NULL) WITHOUT ROWID;"
+    " position INTEGER NOT NULL, is_append INTEGER NOT NULL, previous_seq INTEGER) WITHOUT ROWID;"
     "CREATE INDEX file_positions ON file (position, seq, kind, size, mtime_ns);"
     "CREATE INDEX file_tombstones ON file (position) WHERE " IS_TOMBSTONE ";"
     "CREATE INDEX file_unsettled ON file (path) WHERE " IS_UNSETTLED ";"

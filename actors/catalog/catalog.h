@@ -55,6 +55,7 @@ struct catalog_row {
     uint64_t position;     /* unique, and higher for each new row; a cursor is a position */
     uint64_t seq;          /* 0: a scan has found the path */
     uint64_t changed_ns;   /* the time of the change, since the epoch */
+    uint64_t previous_seq; /* the change of the path before `seq`, or 0; set by the catalog */
     enum change_kind kind; /* a directory always has MKDIR */
     uint64_t size;
     uint64_t mtime_ns; /* of a directory: from the last request that named it; else 0 */

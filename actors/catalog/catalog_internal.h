@@ -55,7 +55,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " ORDER BY retired, id DESC LIMIT 1")                                                      \
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
     STATEMENT(FILE_PUT,                                                                            \
-        "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)")  \
+        "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
+        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1))")                   \
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
@@ -78,14 +79,14 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_doubted, hash, attributes, step(1), 0 FROM file" IN_BATCH " AND " MAY_BE_SHOWN)       \
+        " is_doubted, hash, attributes, step(1), 0, 0 FROM file" IN_BATCH " AND " MAY_BE_SHOWN)    \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
-        " position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                                      \
+        " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
     STATEMENT(BATCH_DOUBT, "UPDATE file SET is_doubted = 1" IN_BATCH)                              \
     STATEMENT(BATCH_DOUBT_MOVED,                                                                   \
-        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0"      \
+        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0"   \
         " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \

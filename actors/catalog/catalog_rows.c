@@ -83,6 +83,7 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .attributes = attributes_view(&self->attributes),
         .position = catalog_column_number(statement, 10),
         .is_append = catalog_column_number(statement, 11),
+        .previous_seq = catalog_column_number(statement, 12),
     };
     content_hash_from(row->hash, attributes_view(&hash));
 }

@@ -204,6 +204,9 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->whole_ms = feed_whole_age_ms(self, b);
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
+    lag->keep_days = feed->keep_days;
+    lag->versions_bytes = feed->versions_bytes;
+    lag->has_excludes = plan_has_excludes(self->conf, b);
     lag->left_out = feed->standing.older_files;
     lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
     lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);

@@ -67,3 +67,12 @@ plan_placement(const struct conf *conf, const char *path, uint64_t size, bool ha
         return CONTENT_IS_KEPT;
     return has_keeper ? CONTENT_LEAVES : CONTENT_WAITS;
 }
+
+bool
+plan_has_excludes(const struct conf *conf, unsigned backup)
+{
+    for (size_t i = 0; i < conf->redirect_count; i++)
+        if (!(conf->redirect_targets[i].set >> backup & 1))
+            return true;
+    return conf->backups[backup].excludes;
+}

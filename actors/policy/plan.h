@@ -26,6 +26,7 @@ uint64_t plan_targets(const struct conf *, uint64_t receivers, const struct subj
 
 /* The rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *plan_rule(const struct conf *, unsigned backup, const char *path, uint64_t size);
+bool plan_has_excludes(const struct conf *, unsigned backup); /* for some file */
 
 /* The rule that redirects a file, and the targets. NULL: the file stays on the primary. */
 const struct policy *plan_redirect(const struct conf *, const char *path, uint64_t size,

@@ -10,6 +10,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/reader/reader.h"
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -517,13 +518,43 @@ on_findings(void *arg, struct envelope *envelope)
             NULL);
 }
 
+/* The backup answers with COMMITTED. */
+static void
+prune_versions(struct request *r, const struct message_prune *m)
+{
+    const struct conf_backend *backup = r->router->conf->backups;
+    char mailbox[MAILBOX_NAME_BYTES];
+    struct report report;
+
+    if (!is_backup(r, m->backup))
+        return;
+    while (!view_is(m->backup, backup->name))
+        backup++;
+    if (!backup->bucket && !backup_has_worker(backup)) {
+        host_post(r->router->host, backup_mailbox(backup, mailbox),
+            &(struct message){ .tag = ACCESS,
+                .access = { .ticket = r->number,
+                    .kind = ACCESS_PRUNE,
+                    .offset = m->before_ns,
+                    .limit = !m->is_dry } },
+            NULL);
+        return;
+    }
+    report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
+        "the server cannot remove the versions of '%s': %s", backup->name,
+        backup->bucket ? FREE_IN_BUCKET : FREE_AT_WORKER);
+    request_answer(r, REFUSED, &report);
+}
+
 void
 on_prune(void *arg, struct envelope *envelope)
 {
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
+    if (r && m->before_ns > 0)
+        prune_versions(r, m);
+    else if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
                 .tag = RETRY_PATHS,

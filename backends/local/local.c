@@ -6,8 +6,8 @@
  * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
  * another file system mounted below the root is refused with an explanation.
  */
-#include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -228,6 +228,7 @@ const struct backend_kind backend_local = {
     .read = local_read,
     .list = local_list,
     .space = local_space,
+    .versions = local_versions,
     .directory = local_directory,
     .patch = local_patch,
 };

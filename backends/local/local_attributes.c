@@ -17,11 +17,10 @@
 
 #include "backends/local/local_internal.h"
 
-#include "backends/local/local_versions.h"
+#include "backends/local/local_internal.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
-#include "base/names/past.h"
 #include "base/sums/sums.h"
 
 #include <errno.h>
@@ -174,7 +173,7 @@ write_file(struct backend *self, const char *path, struct view bytes, struct rep
 int
 attributes_find(struct backend *self, int fd, const char *path, struct attributes *into)
 {
-    char bytes[FILE_BYTES_MAX], check[CHECK_BYTES + 1], *record = NULL;
+    char bytes[FILE_BYTES_MAX], check[CHECK_BYTES + 1];
     struct view text = { bytes + CHECK_BYTES, 0 };
     ssize_t got;
 
@@ -182,13 +181,7 @@ attributes_find(struct backend *self, int fd, const char *path, struct attribute
         return attributes_read(fd, into);
     into->length = 0;
     into->are_unsupported = false;
-    if (past_time(view_of(path)) > 0) {
-        if (past_record(self, path, &record) != 0)
-            return -1;
-        path = record ? record : past_plain(view_of(path)).at;
-    }
     got = read_file(self, path, bytes);
-    free(record);
     if (got <= CHECK_BYTES)
         return got < 0 ? -1 : 0;
     text.length = (size_t) got - CHECK_BYTES;

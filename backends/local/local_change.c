@@ -153,7 +153,10 @@ static enum outcome
 set_attributes(struct backend *self, int dir, int fd, const struct change *change,
     struct report *report)
 {
-    const struct change put = { .kind = PUT, .path = change->path, .seq = change->seq };
+    const struct change put = { .kind = PUT,
+        .path = change->path,
+        .seq = change->seq,
+        .succession = change->succession };
     enum outcome outcome = versions_keep(self, &put, true, report);
     struct stat found;
 

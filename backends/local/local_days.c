@@ -6,9 +6,11 @@
  */
 #include "backends/local/local_versions.h"
 
+#include "backends/place/walk.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,8 +19,9 @@
 #include <time.h>
 
 #define EXPIRED INTERNAL_PREFIX "-expired"
+#define FROM "from-%" PRIu64
 
-enum { S_PER_DAY = 86400, TEND_MS = 30000, REMOVAL_MS = 500 };
+enum { S_PER_DAY = 86400, TEND_MS = 30000, REMOVAL_MS = 500, STEP_NAMES = 256 };
 
 int
 directory_names(struct backend *self, const char *path, struct bytes *names)
@@ -83,8 +86,9 @@ days_read(struct backend *self, struct days *days)
     const int result = directory_names(self, VERSIONS, &names);
     struct day day;
 
-    *days = (struct days){ NULL, 0 };
+    *days = (struct days){ NULL, 0, 0 };
     for (size_t at = 0; result == 0 && at < names.length; at += strlen(names.at + at) + 1) {
+        sscanf(names.at + at, FROM, &days->from_ns);
         if (!day_parse(names.at + at, &day))
             continue;
         days->at = memory_resize(days->at, (days->count + 1) * sizeof day);
@@ -141,6 +145,29 @@ expire(struct backend *self, int dir, const struct days *days, const struct day 
         LOG(WARN, "versions_not_expired", "reason=%s", log_quote(report.text));
 }
 
+/* A rename needs no room on the disk. */
+static enum outcome
+set_horizon(struct backend *self, const struct days *days, uint64_t from_ns, struct report *report)
+{
+    char old[DAY_PATH_BYTES], new[DAY_PATH_BYTES];
+    struct parent *parent;
+    enum outcome outcome;
+    int fd;
+
+    snprintf(old, sizeof old, FROM, days->from_ns);
+    snprintf(new, sizeof new, VERSIONS "/" FROM, from_ns);
+    outcome = parent_open(self, new, false, &parent, report);
+    if (outcome != DONE)
+        return outcome;
+    fd = disk->openat(parent->fd, old, O_RDONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
+        0600);
+    if (fd < 0 || disk->close(fd) != 0 ||
+        disk_rename(parent->fd, old, parent->fd, name_of(new)) != 0)
+        outcome = local_failed(self, errno, "create", new, report);
+    parent_release(&parent);
+    return outcome;
+}
+
 /* Expired days go first, because the disk may be full. */
 static enum outcome
 begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
@@ -153,6 +180,9 @@ begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
     today = day_find(&days, date);
     expire(self, dir, &days, &today);
     free(days.at);
+    if (days.count == 0 &&
+        set_horizon(self, &days, clock_wall_ns() / MTIME_SECOND * MTIME_SECOND, report) != DONE)
+        return RETRY;
     if (disk->mkdirat(dir, name_of(today.path), PARENT_MODE) != 0 && errno != EEXIST)
         return local_failed(self, errno, "make", today.path, report);
     memcpy(self->day_path, today.path, sizeof today.path);
@@ -187,4 +217,71 @@ days_tend(struct backend *self)
 
     if (self->keeps_versions)
         days_enter(self, clock_wall_ns(), &report);
+}
+
+/* ---- all records ----------------------------------------------------------------------------- */
+
+/* Also removes the directories that become empty, except the day. */
+static enum outcome
+remove_record(struct backend *self, const struct day *day, const char *record,
+    struct report *report)
+{
+    char *path = view_dup(view_of(record));
+    struct change change = { .kind = REMOVE, .path = path };
+    const enum outcome outcome = local_change(self, NULL, &change, report);
+
+    do
+        *strrchr(path, '/') = '\0';
+    while (strlen(path) > strlen(day->path) &&
+        disk->unlinkat(self->root, path + 1, AT_REMOVEDIR) == 0);
+    parents_forget(self);
+    free(path);
+    return outcome;
+}
+
+/* Both times count, so a false time from a server brings no version into a prune. */
+static enum outcome
+visit_day(struct backend *self, struct fiber *fiber, const struct day *day,
+    struct old_versions *old, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct past_record record;
+    struct walk walk;
+
+    walk_init(&walk, backend_kind_find("local"), self, day->path, view_of(""));
+    walk.fiber = fiber;
+    walk.shows_internal = true;
+    for (uint64_t count = 1; outcome == DONE && walk_next(&walk) == WALK_ENTRY; count++) {
+        if (!walk.entry.is_directory && past_record_parse(name_of(walk.path), &record) &&
+            record.until_ns <= old->before_ns && record.made_ns <= old->before_ns) {
+            old->bytes += walk.entry.size;
+            outcome = old->removes ? remove_record(self, day, walk.path, report) : DONE;
+        }
+        if (count % STEP_NAMES == 0)
+            fiber_pause(fiber);
+    }
+    if (walk.outcome != DONE && !is_absent(walk.outcome, &walk.report)) {
+        outcome = walk.outcome;
+        *report = walk.report;
+    }
+    walk_fini(&walk);
+    return outcome;
+}
+
+enum outcome
+local_versions(struct backend *self, struct fiber *fiber, struct old_versions *old,
+    struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct days days;
+
+    days_tend(self);
+    if (days_read(self, &days) != 0)
+        return local_failed(self, errno, "list", VERSIONS, report);
+    if (old->removes && days.count > 0 && old->before_ns > days.from_ns)
+        outcome = set_horizon(self, &days, old->before_ns, report);
+    for (size_t i = 0; i < days.count && outcome == DONE; i++)
+        outcome = visit_day(self, fiber, &days.at[i], old, report);
+    free(days.at);
+    return outcome;
 }

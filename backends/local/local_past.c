@@ -1,24 +1,21 @@
 /*
  * Answers for the paths of the past (base/names/past.h), from the records of local_versions.h.
- *
- * The writer makes a record before the change. So a reader opens the present file first, and looks
- * for a record afterwards: without a record, the open file is the right file.
+ * The backup's thread both writes and reads the records, so no change comes in between.
  */
 #include "backends/local/local_versions.h"
 
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/mtime.h"
-#include "base/names/past.h"
+#include "base/names/moment.h"
 
 #include <errno.h>
-#include <fcntl.h>
 
 struct past {
     struct backend *place;
-    uint64_t at_ns;
     struct report *report;
+    uint64_t at_ns, horizon_ns;
+    struct days days;
 };
 
 static enum outcome
@@ -27,205 +24,239 @@ past_failed(const struct past *past, int error, const char *path)
     return local_failed(past->place, error, "find an earlier version of", path, past->report);
 }
 
+/* The caller frees the days. A horizon in the future has come from a wrong clock. */
 static enum outcome
-check_time(const struct past *past)
+past_init(struct past *past, struct backend *self, const char *path, struct report *report)
 {
-    const struct backend *self = past->place;
-    enum outcome outcome = DONE;
-    struct days days;
+    char time[MOMENT_BYTES];
 
+    *past = (struct past){ self, report, .at_ns = past_time(view_of(path)) };
+    if (path_check(self->name, path, report) != DONE)
+        return REFUSED;
     if (self->keep_days == 0)
-        return report_set(past->report, REFUSED, CAUSE_UNSUPPORTED,
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
             "backup '%s' keeps no versions: its \"keep_days\" is not set", self->name);
-    if (days_read(past->place, &days) != 0)
+    if (days_read(self, &past->days) != 0)
         return past_failed(past, errno, "/");
-    if (days.count == 0)
-        outcome = report_set(past->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+    if (past->days.count == 0)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "backup '%s' has no versions yet", self->name);
-    else if (past->at_ns / NS_PER_DAY < days.at[0].date)
-        outcome = report_set(past->report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "backup '%s' has no versions from before %.10s (UTC)", self->name,
-            name_of(days.at[0].path));
-    free(days.at);
-    return outcome;
+    past->horizon_ns = past->days.at[0].date * NS_PER_DAY;
+    if (past->days.from_ns > past->horizon_ns && past->days.from_ns < clock_wall_ns() + NS_PER_DAY)
+        past->horizon_ns = past->days.from_ns;
+    if (past->at_ns >= past->horizon_ns)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "backup '%s' has no versions from before %s", self->name,
+        moment_print(past->horizon_ns, time));
 }
 
 /* ---- one path -------------------------------------------------------------------------------- */
 
-struct finding {
-    char *record; /* the first record after the time; or NULL */
-    uint64_t until_ns;
-    char *directory; /* a directory with records of paths below; or NULL */
+struct located {
+    struct past_record record;
+    char *path; /* NULL: no such record */
 };
 
+struct version {
+    struct located next, file; /* the first record after the time; the first such .file */
+    uint64_t since_ns;         /* of the last record up to the time */
+    bool has_tree;             /* some path below may have had a file */
+    const char *content;       /* the path of the bytes */
+    struct entry entry;
+};
+
+static void
+take_earlier(struct located *first, const struct past_record *record, const char *directory,
+    const char *name)
+{
+    if (first->path &&
+        (record->until_ns == first->record.until_ns ? record->made_ns > first->record.made_ns
+                                                    : record->until_ns > first->record.until_ns))
+        return;
+    free(first->path);
+    *first = (struct located){ *record, memory_print("%s/%s", directory, name) };
+}
+
 static int
-search_day(const struct past *past, const struct day *day, const char *path, struct finding *found)
+search_day(const struct past *past, const struct day *day, const char *path, struct version *found)
 {
     char *directory = memory_print("%s%s", day->path, path[1] ? path : "");
     struct bytes names;
     const int result = directory_names(past->place, directory, &names);
-    uint64_t ns;
+    struct past_record record;
 
     for (size_t at = 0; at < names.length; at += strlen(names.at + at) + 1) {
         const char *name = names.at + at;
 
-        if (!record_time(name, &ns)) {
-            if (!found->directory && !name_is_temporary(name) && !name_is_attribute_file(name))
-                found->directory = memory_copy(directory, strlen(directory));
-            continue;
+        if (!past_record_parse(name, &record)) {
+            found->has_tree = true;
+        } else if (record.until_ns > past->at_ns) {
+            take_earlier(&found->next, &record, directory, name);
+            if (record.kind == RECORD_FILE)
+                take_earlier(&found->file, &record, directory, name);
+        } else if (record.until_ns > found->since_ns) {
+            found->since_ns = record.until_ns;
         }
-        ns += day->date * NS_PER_DAY;
-        if (ns <= past->at_ns || (found->record && ns >= found->until_ns))
-            continue;
-        free(found->record);
-        found->record = memory_print("%s/%s", directory, name);
-        found->until_ns = ns;
     }
     bytes_free(&names);
     free(directory);
     return result;
 }
 
-static int
-search(const struct past *past, const char *path, struct finding *found)
+/* A file without a birth and an earlier record was written without keep_days. Its time must do. */
+static uint64_t
+start_of(const struct past *past, const struct version *found, uint64_t mtime_ns)
 {
-    struct days days;
-    int result = days_read(past->place, &days);
+    const uint64_t until_ns = found->next.path ? found->next.record.until_ns : clock_wall_ns();
+    uint64_t start_ns = birth_of(past->place, found->content);
 
-    for (size_t i = 0; i < days.count && result == 0; i++)
-        if (days.at[i].date >= past->at_ns / NS_PER_DAY)
-            result = search_day(past, &days.at[i], path, found);
-    free(days.at);
-    return result;
+    if (start_ns == 0 && found->since_ns == 0 && mtime_ns < until_ns)
+        start_ns = mtime_ns;
+    if (start_ns < found->since_ns)
+        start_ns = found->since_ns;
+    return start_ns > past->horizon_ns ? start_ns : past->horizon_ns;
 }
 
-/* A modification time after the end of the version is no sign of the start of the version. */
-static bool
-is_file_of_then(const struct past *past, int fd, uint64_t until_ns)
+/* The entry stays the same when the present file becomes a record. */
+static void
+take_file(const struct past *past, struct version *found, struct entry entry)
 {
-    struct stat found;
-    uint64_t mtime_ns;
+    if (found->next.record.kind == RECORD_HEAD) {
+        struct lookup head = { .path = found->next.path };
 
-    if (disk->stat(fd, &found) != 0)
-        return true; /* the caller meets the error, too */
-    mtime_ns = entry_of(past->place, &found).mtime_ns;
-    return S_ISREG(found.st_mode) &&
-        (mtime_is_before(mtime_ns, 0) || mtime_ns <= past->at_ns || mtime_ns > until_ns);
-}
-
-static bool
-is_directory(int fd)
-{
-    struct stat found;
-
-    return fd >= 0 && disk->stat(fd, &found) == 0 && S_ISDIR(found.st_mode);
-}
-
-/* Returns `present`, another fd, or -1 with errno. */
-static int
-choose(const struct past *past, const struct finding *found, int present, int flags)
-{
-    const int root = past->place->root;
-
-    if (found->record && !strstr(name_of(found->record), ABSENT)) {
-        const int fd = disk->openat(root, found->record + 1, flags, 0);
-
-        if (fd < 0 && errno == ENOENT)
-            errno = EAGAIN; /* the writer has just renewed the record */
-        if (fd < 0 || is_file_of_then(past, fd, found->until_ns))
-            return fd;
-        disk->close(fd);
+        local_lookup(past->place, NULL, &head, past->report);
+        entry.mtime_ns = head.entry.mtime_ns;
+        entry.size = found->next.record.stored.size;
     }
-    if (is_directory(present) ||
-        (present >= 0 && !found->record && is_file_of_then(past, present, clock_wall_ns())))
-        return present;
-    errno = ENOENT;
-    return found->directory ? disk->openat(root, found->directory + 1, flags, 0) : -1;
+    entry.since_ns = start_of(past, found, entry.mtime_ns);
+    entry.version = entry.since_ns + entry.size + 1;
+    entry.has_gap = found->next.record.has_gap;
+    if (entry.since_ns <= past->at_ns)
+        found->entry = entry;
+}
+
+/* Start with zeros. */
+static enum outcome
+version_find(const struct past *past, const char *path, struct version *found)
+{
+    struct lookup file = { .path = path };
+    enum outcome outcome = local_lookup(past->place, NULL, &file, past->report);
+
+    found->has_tree = file.entry.is_directory;
+    for (size_t i = 0; i < past->days.count; i++)
+        if (search_day(past, &past->days.at[i], path, found) != 0)
+            return past_failed(past, errno, path);
+    found->entry = (struct entry){ .is_directory = true,
+        .version = 1,
+        .since_ns = found->since_ns,
+        .mtime_ns = past->at_ns,
+        .mode = file.entry.is_directory ? file.entry.mode : PARENT_MODE };
+    if (found->next.record.kind == RECORD_ABSENT)
+        return DONE;
+    found->content = file.path = found->file.path ? found->file.path : path;
+    if (found->file.path)
+        outcome = local_lookup(past->place, NULL, &file, past->report);
+    if (outcome == DONE && !file.entry.is_directory)
+        take_file(past, found, file.entry);
+    return outcome == REFUSED && !found->next.path && past->report->cause != CAUSE_PERMISSION_DENIED
+        ? DONE
+        : outcome;
+}
+
+static void
+version_fini(struct version *version)
+{
+    free(version->next.path);
+    free(version->file.path);
 }
 
 static enum outcome
-open_then(const struct past *past, const char *path, int flags, int *fd)
+resolve(struct backend *self, const char *path, struct version *found, struct report *report)
 {
-    struct backend *self = past->place;
-    struct finding found = { NULL, 0, NULL };
-    enum outcome outcome = DONE;
-    int present = -1;
+    struct past past;
+    enum outcome outcome = past_init(&past, self, path, report);
 
-    *fd = -1;
-    if (!names_differ(self, path, NULL)) {
-        present = disk->openat(self->root, path[1] ? path + 1 : ".", flags, 0);
-        if (present < 0 && errno != ENOENT && errno != ENOTDIR && errno != ELOOP)
-            return past_failed(past, errno, path);
-    }
-    if (search(past, path, &found) == 0)
-        *fd = choose(past, &found, present, flags);
-    if (*fd < 0)
-        outcome = past_failed(past, errno, path);
-    if (present >= 0 && present != *fd)
-        disk->close(present);
-    free(found.record);
-    free(found.directory);
+    if (outcome == DONE && path_is_internal(past_plain(view_of(path))))
+        outcome = past_failed(&past, ENOENT, path);
+    if (outcome == DONE)
+        outcome = version_find(&past, past_plain(view_of(path)).at, found);
+    free(past.days.at);
     return outcome;
 }
 
 enum outcome
-past_open(struct backend *self, const char *path, int flags, int *fd, struct report *report)
+past_lookup(struct backend *self, struct lookup *lookup, struct report *report)
 {
-    const struct past past = { self, past_time(view_of(path)), report };
-    const enum outcome outcome = check_time(&past);
+    struct version found = { .content = NULL };
+    enum outcome outcome = resolve(self, lookup->path, &found, report);
 
-    return outcome == DONE ? open_then(&past, past_plain(view_of(path)).at, flags, fd) : outcome;
+    if (outcome == DONE && !found.entry.is_directory && lookup->attributes)
+        outcome = local_lookup(self, NULL,
+            &(struct lookup){ .path = found.content, .attributes = lookup->attributes }, report);
+    if (lookup->kept && found.next.path)
+        *lookup->kept = found.next.record.stored;
+    lookup->entry = found.entry;
+    version_fini(&found);
+    return outcome;
 }
 
-int
-past_record(struct backend *self, const char *path, char **record)
+static enum outcome
+read_found(struct backend *self, const struct version *found, struct reading *reading,
+    struct report *report)
 {
-    const struct past past = { self, past_time(view_of(path)), NULL };
-    struct finding found = { NULL, 0, NULL };
-    const int result = search(&past, past_plain(view_of(path)).at, &found);
+    const uint64_t left =
+        found->entry.size > reading->offset ? found->entry.size - reading->offset : 0;
+    struct reading real = *reading;
+    enum outcome outcome;
 
-    free(found.directory);
-    if (result == 0)
-        *record = found.record;
-    else
-        free(found.record);
-    return result;
+    if (found->entry.is_directory)
+        return local_failed(self, ENOENT, "read", reading->path, report);
+    if (reading->if_version && reading->if_version != found->entry.version)
+        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: a late change has replaced %s",
+            self->name, path_excerpt(reading->path).text);
+    real.path = found->content;
+    real.if_version = 0;
+    outcome = local_read(self, NULL, &real, report);
+    reading->got = real.got < left ? real.got : (size_t) left;
+    reading->entry = found->entry;
+    return outcome;
+}
+
+enum outcome
+past_read(struct backend *self, struct reading *reading, struct report *report)
+{
+    struct version found = { .content = NULL };
+    enum outcome outcome = resolve(self, reading->path, &found, report);
+
+    if (outcome == DONE)
+        outcome = read_found(self, &found, reading, report);
+    version_fini(&found);
+    return outcome;
 }
 
 /* ---- a directory ----------------------------------------------------------------------------- */
-
-static int
-add_names(const struct past *past, const char *path, struct bytes *all)
-{
-    struct bytes some;
-    const int result = directory_names(past->place, path, &some);
-
-    if (some.length > 0)
-        bytes_add(all, bytes_view(&some));
-    bytes_free(&some);
-    return result;
-}
 
 /* The names of the present directory, and of the same directory in each day. */
 static enum outcome
 gather(const struct past *past, const char *path, struct names *names)
 {
-    struct bytes all = { NULL, 0, 0 };
-    struct days days;
-    int result = days_read(past->place, &days) == 0 ? add_names(past, path, &all) : -1;
+    struct bytes all, some;
+    int result = directory_names(past->place, path, &all);
     enum outcome outcome;
 
-    for (size_t i = 0; i < days.count && result == 0; i++) {
-        char *directory = memory_print("%s%s", days.at[i].path, path[1] ? path : "");
+    for (size_t i = 0; i < past->days.count && result == 0; i++) {
+        char *directory = memory_print("%s%s", past->days.at[i].path, path[1] ? path : "");
 
-        if (days.at[i].date >= past->at_ns / NS_PER_DAY)
-            result = add_names(past, directory, &all);
+        result = directory_names(past->place, directory, &some);
+        if (some.length > 0)
+            bytes_add(&all, bytes_view(&some));
+        bytes_free(&some);
         free(directory);
     }
     outcome = result == 0 ? DONE : past_failed(past, errno, path);
     rest_fill(names, &all);
     bytes_free(&all);
-    free(days.at);
     return outcome;
 }
 
@@ -233,36 +264,29 @@ static enum outcome
 emit_name(const struct past *past, const char *directory, const char *name, struct names *names)
 {
     char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
-    enum outcome outcome = DONE;
-    struct stat found;
-    int fd = -1;
+    struct version found = { .entry.is_directory = true };
+    const enum outcome outcome =
+        path_is_internal(view_of(path)) ? DONE : version_find(past, path, &found);
 
-    if (!path_is_internal(view_of(path)))
-        outcome = open_then(past, path, O_PATH | O_NOFOLLOW | O_CLOEXEC, &fd);
-    if (fd >= 0 && disk->stat(fd, &found) != 0) {
-        outcome = past_failed(past, errno, path);
-    } else if (fd >= 0) {
-        const struct entry entry = entry_of(past->place, &found);
-
-        names_add(names, name, &entry);
-    }
-    if (fd >= 0)
-        disk->close(fd);
+    if (!found.entry.is_directory || found.has_tree)
+        names_add(names, name, &found.entry);
+    version_fini(&found);
     free(path);
-    return outcome != DONE && past->report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    return outcome;
 }
 
 enum outcome
 past_list(struct backend *self, const struct listing *listing, struct names *names,
     struct report *report)
 {
-    const struct past past = { self, past_time(view_of(listing->path)), report };
     const char *directory = past_plain(view_of(listing->path)).at, *name;
-    enum outcome outcome = check_time(&past);
+    struct past past;
+    enum outcome outcome = past_init(&past, self, listing->path, report);
 
     if (outcome == DONE && names->rest.length == 0)
         outcome = gather(&past, directory, names);
     while (outcome == DONE && rest_next(names, listing->limit, &name))
         outcome = emit_name(&past, directory, name, names);
+    free(past.days.at);
     return outcome;
 }

@@ -67,6 +67,8 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     const bool has_attributes = change->attributes.length > 0;
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
+    if (outcome == DONE && change->whole > 0)
+        outcome = versions_keep(self, change, true, report);
     if (outcome != DONE)
         return outcome;
     if (change->whole > 0)
@@ -80,7 +82,9 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
             temporary_settle(self, temporary->fd, temporary->parent->fd, name_of(change->path),
                 has_attributes) != 0))
         return local_failed(self, errno, "finish", change->path, report);
-    outcome = versions_keep(self, change, true, report);
+    outcome = versions_date(self, change, temporary->fd, report);
+    if (outcome == DONE)
+        outcome = versions_keep(self, change, true, report);
     if (outcome == DONE)
         outcome = attributes_forget(self, change->path, report);
     if (outcome != DONE)

@@ -68,8 +68,6 @@ open_path(struct backend *self, const char *act, const char *path, int flags, in
 {
     if (path_check(self->name, path, report) != DONE)
         return REFUSED;
-    if (past_time(view_of(path)) > 0)
-        return past_open(self, path, flags, fd, report);
     if (names_differ(self, path, NULL))
         return local_failed(self, ENOENT, act, path, report);
     *fd = disk->openat(self->root, below_root(path), flags, 0);
@@ -85,10 +83,12 @@ local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     struct attributes *attributes = lookup->attributes;
     struct stat found;
     int fd = -1, result;
-    enum outcome outcome =
-        open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_LOOK, &fd, report);
+    enum outcome outcome;
 
     (void) fiber;
+    if (past_time(view_of(lookup->path)) > 0)
+        return past_lookup(self, lookup, report);
+    outcome = open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_LOOK, &fd, report);
     if (outcome != DONE && attributes && report->cause == CAUSE_PERMISSION_DENIED) {
         attributes = NULL; /* only a readable file shows its attributes */
         outcome = open_path(self, "look at", lookup->path, TO_LOOK, &fd, report);
@@ -191,6 +191,8 @@ local_read(struct backend *self, struct fiber *fiber, struct reading *reading,
 
     (void) fiber;
     days_tend(self); /* an idle backup only reads its marker, once a minute */
+    if (past_time(view_of(reading->path)) > 0)
+        return past_read(self, reading, report);
     outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);
     if (outcome != DONE)
         return outcome;

@@ -14,8 +14,8 @@
  * cached parent is no longer certain, the parent is looked up again. The file is then renamed from
  * the current directory to the correct directory.
  */
-#include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/sums/sums.h"
 
@@ -305,8 +305,10 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
         /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
         if (local_set_time(temporary.fd, source.st_mtim) == 0 &&
             copy_attributes(self, from, temporary.fd) == 0 &&
-            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0)
+            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0) {
+            birth_copy(self, from, temporary.fd);
             return temporary_place(self, &temporary, path, report);
+        }
     }
     outcome = local_failed(self, errno, "copy to", path, report);
     temporary_drop(&temporary);

@@ -9,15 +9,12 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-
-#define NS_PER_S UINT64_C(1000000000)
-#define RECORD "until-%02u.%02u.%02u.%09u"
-
-enum { COMPARE_BYTES = 64 << 10 };
 
 enum fate { REPLACED, REMOVED, RENAMED };
 
@@ -25,32 +22,9 @@ struct keeping {
     struct backend *place;
     const struct change *change;
     enum fate fate;
-    uint64_t until_ns; /* the same for all files of the change; 0 before the first record */
+    uint64_t made_ns; /* the same for all files of the change; 0 before the first record */
     struct report *report;
 };
-
-static void
-record_name(char name[RECORD_NAME_BYTES], uint64_t ns)
-{
-    const unsigned seconds = (unsigned) (ns % NS_PER_DAY / NS_PER_S);
-
-    snprintf(name, RECORD_NAME_BYTES, RECORD, seconds / 3600, seconds / 60 % 60, seconds % 60,
-        (unsigned) (ns % NS_PER_S));
-}
-
-bool
-record_time(const char *name, uint64_t *ns)
-{
-    unsigned hours, minutes, seconds, rest;
-    char expected[RECORD_NAME_BYTES];
-
-    if (sscanf(name, RECORD, &hours, &minutes, &seconds, &rest) != 4)
-        return false;
-    *ns = (hours * 3600 + minutes * 60 + seconds) * NS_PER_S + rest;
-    record_name(expected, *ns);
-    return strncmp(name, expected, strlen(expected)) == 0 &&
-        (!name[strlen(expected)] || strcmp(name + strlen(expected), ABSENT) == 0);
-}
 
 /* Returns 0, or -1 with errno. */
 static int
@@ -81,86 +55,40 @@ choose_time(struct keeping *keeping)
 {
     struct backend *self = keeping->place;
     const uint64_t now = clock_wall_ns();
-    const bool is_used = now <= self->record_ns && self->record_ns - now < NS_PER_S;
+    const bool is_used = now <= self->record_ns && self->record_ns - now < MTIME_SECOND;
 
-    if (keeping->until_ns > 0)
+    if (keeping->made_ns > 0)
         return DONE;
-    keeping->until_ns = self->record_ns = is_used ? self->record_ns + 1 : now;
-    return days_enter(self, keeping->until_ns, keeping->report);
+    keeping->made_ns = self->record_ns = is_used ? self->record_ns + 1 : now;
+    return days_enter(self, keeping->made_ns, keeping->report);
 }
 
 static bool
-have_same_bytes(const struct backend *self, const char *one, const char *other)
+is_same_file(int dir, const char *name, const struct stat *file)
 {
-    const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-    const int a = disk->openat(self->root, one + 1, flags, 0);
-    const int b = disk->openat(self->root, other + 1, flags, 0);
-    char *bytes = memory_resize(NULL, 2 * COMPARE_BYTES), *others = bytes + COMPARE_BYTES;
-    bool is_same = a >= 0 && b >= 0;
-    ssize_t got = 1;
-
-    for (off_t at = 0; is_same && got > 0; at += got) {
-        got = disk_read_all(a, bytes, COMPARE_BYTES, at);
-        is_same = got >= 0 && disk_read_all(b, others, COMPARE_BYTES, at) == got &&
-            memcmp(bytes, others, (size_t) got) == 0;
-    }
-    if (a >= 0)
-        disk->close(a);
-    if (b >= 0)
-        disk->close(b);
-    free(bytes);
-    return is_same;
-}
-
-/* On a disk with coarse times, two versions may have the same size and time. */
-static bool
-is_record_of(const struct backend *self, const char *record, const char *path,
-    const struct stat *file)
-{
-    const bool is_absence = strstr(name_of(record), ABSENT);
     struct stat kept;
 
-    if (is_absence || !file)
-        return is_absence && !file;
-    return stat_path(self, record, &kept) == 0 && kept.st_size == file->st_size &&
-        kept.st_mtim.tv_sec == file->st_mtim.tv_sec &&
-        kept.st_mtim.tv_nsec == file->st_mtim.tv_nsec &&
-        ((kept.st_ino == file->st_ino && file->st_nlink > 1) ||
-            have_same_bytes(self, record, path));
+    return disk->statat(dir, name, &kept) == 0 && kept.st_ino == file->st_ino && file->st_nlink > 1;
 }
 
-/*
- * A change that fails is repeated many times. If an earlier attempt has left the last record, that
- * record gets the new time. The search is costly, so it needs a sign: a RENAME, or a second name.
- */
+/* A change that fails is repeated many times, and needs only one record. */
 static bool
-renew_record(const struct keeping *keeping, const char *path, int dir, const char *record,
+has_record(struct backend *self, const struct parent *parent, const struct past_record *wanted,
     const struct stat *file)
 {
-    char *directory, *earlier;
-    const char *last = "";
+    struct past_record found;
     struct bytes names;
-    uint64_t ns;
-    bool is_renewed;
+    bool is_found = false;
 
-    if (keeping->change->kind != RENAME && file && file->st_nlink < 2)
-        return false;
-    directory = view_dup(path_parent(view_of(record)));
-    directory_names(keeping->place, directory, &names);
-    for (size_t at = 0; at < names.length; at += strlen(names.at + at) + 1)
-        if (record_time(names.at + at, &ns) && strcmp(names.at + at, last) > 0)
-            last = names.at + at;
-    earlier = memory_print("%s/%s", directory, last);
-    is_renewed = *last && strcmp(earlier, record) < 0 &&
-        is_record_of(keeping->place, earlier, path, file) &&
-        attributes_copy(keeping->place, earlier, record, keeping->report) == DONE &&
-        disk_rename(dir, last, dir, name_of(record)) == 0;
-    if (is_renewed)
-        attributes_forget(keeping->place, earlier, keeping->report);
-    free(earlier);
+    directory_names(self, parent->path, &names);
+    for (size_t at = 0; !is_found && at < names.length; at += strlen(names.at + at) + 1)
+        is_found = past_record_parse(names.at + at, &found) && found.kind == wanted->kind &&
+            found.until_ns == wanted->until_ns &&
+            (found.kind != RECORD_FILE || is_same_file(parent->fd, names.at + at, file) ||
+                (fingerprint_is_known(&found.stored) &&
+                    memcmp(found.stored.hash, wanted->stored.hash, CONTENT_HASH_BYTES) == 0));
     bytes_free(&names);
-    free(directory);
-    return is_renewed;
+    return is_found;
 }
 
 static enum outcome
@@ -183,12 +111,12 @@ static enum outcome
 record_file(const struct keeping *keeping, const char *path, int dir, const char *record,
     const struct stat *file)
 {
-    struct parent *from;
+    struct parent *from = NULL;
     enum outcome outcome = parent_open(keeping->place, path, false, &from, keeping->report);
 
-    if (outcome != DONE)
-        return outcome;
-    if (disk->linkat(from->fd, name_of(path), dir, name_of(record)) != 0 &&
+    if (outcome == DONE) /* first, because the file may move to the record */
+        outcome = attributes_copy(keeping->place, path, record, keeping->report);
+    if (outcome == DONE && disk->linkat(from->fd, name_of(path), dir, name_of(record)) != 0 &&
         (keeping->fate != REMOVED ||
             disk_rename(from->fd, name_of(path), dir, name_of(record)) != 0))
         outcome = copy_file(keeping, from->fd, path, record, file);
@@ -197,37 +125,61 @@ record_file(const struct keeping *keeping, const char *path, int dir, const char
 }
 
 static enum outcome
-record_absence(const struct keeping *keeping, int dir, const char *record)
+record_empty(const struct keeping *keeping, int dir, const char *record, const struct stat *head)
 {
     const int fd =
         disk->openat(dir, name_of(record), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     if (fd < 0)
         return local_failed(keeping->place, errno, "create", record, keeping->report);
+    if (head)
+        local_set_time(fd, head->st_mtim);
     disk->close(fd);
     return DONE;
+}
+
+/* The succession describes one file: the client's file at the target, or else at the path. */
+static struct past_record
+describe(const struct keeping *keeping, const char *path, const struct stat *file)
+{
+    const struct change *change = keeping->change;
+    const struct succession *succession = &change->succession;
+    const bool has_target = change->to && !path_is_internal(view_of(change->to));
+    struct past_record record = { .kind = RECORD_ABSENT,
+        .made_ns = keeping->made_ns,
+        .until_ns = succession->changed_ns > 0 ? succession->changed_ns : keeping->made_ns };
+
+    if (!file)
+        return record;
+    if (strcmp(path, has_target ? change->to : change->path) == 0)
+        record.stored = succession->replaced;
+    record.kind = change->kind == PUT && change->whole > 0 ? RECORD_HEAD : RECORD_FILE;
+    record.stored.size = (uint64_t) file->st_size;
+    record.has_gap = succession->has_gap;
+    return record;
 }
 
 /* `file` NULL: the path has no file. */
 static enum outcome
 write_record(struct keeping *keeping, const char *path, const struct stat *file)
 {
+    struct backend *self = keeping->place;
     enum outcome outcome = choose_time(keeping);
+    const struct past_record facts = describe(keeping, path, file);
     char name[RECORD_NAME_BYTES], *record;
     struct parent *parent = NULL;
 
     if (outcome != DONE)
         return outcome;
-    record_name(name, keeping->until_ns);
-    record = memory_print("%s%s/%s%s", keeping->place->day_path, path, name, file ? "" : ABSENT);
-    outcome = parent_open(keeping->place, record, true, &parent, keeping->report);
-    if (outcome == DONE && file) /* first, because the file may move to the record */
-        outcome = attributes_copy(keeping->place, path, record, keeping->report);
-    if (outcome == DONE && !renew_record(keeping, path, parent->fd, record, file))
-        outcome = file ? record_file(keeping, path, parent->fd, record, file)
-                       : record_absence(keeping, parent->fd, record);
+    past_record_name(&facts, name);
+    record = memory_print("%s%s/%s", self->day_path, path, name);
+    outcome = parent_open(self, record, true, &parent, keeping->report);
+    if (outcome == DONE &&
+        !(keeping->change->succession.is_repeated && has_record(self, parent, &facts, file)))
+        outcome = facts.kind == RECORD_FILE ? record_file(keeping, path, parent->fd, record, file)
+                                            : record_empty(keeping, parent->fd, record, file);
     if (outcome != DONE)
-        attributes_forget(keeping->place, record, &(struct report){ .cause = CAUSE_NONE });
+        attributes_forget(self, record, &(struct report){ .cause = CAUSE_NONE });
     parent_release(&parent);
     free(record);
     return outcome;
@@ -235,14 +187,23 @@ write_record(struct keeping *keeping, const char *path, const struct stat *file)
 
 /* ---- the files of a change ------------------------------------------------------------------- */
 
-/* A target with a file has its record already. */
+/* A path with a file gets the record of that file instead. */
+static enum outcome
+record_absence(struct keeping *keeping, const char *path)
+{
+    struct stat found;
+
+    if (path_is_internal(view_of(path)) ||
+        (stat_path(keeping->place, path, &found) == 0 && S_ISREG(found.st_mode)))
+        return DONE;
+    return write_record(keeping, path, NULL);
+}
+
 static enum outcome
 record_target(struct keeping *keeping, const char *path)
 {
     char *target = memory_print("%s%s", keeping->change->to, path + strlen(keeping->change->path));
-    struct stat found;
-    const bool has_file = stat_path(keeping->place, target, &found) == 0 && S_ISREG(found.st_mode);
-    const enum outcome outcome = has_file ? DONE : write_record(keeping, target, NULL);
+    const enum outcome outcome = record_absence(keeping, target);
 
     free(target);
     return outcome;
@@ -320,8 +281,8 @@ keep_for_move(struct keeping *keeping)
     outcome = keep_above(keeping, change->to);
     if (outcome == DONE)
         outcome = keep(keeping, change->to, true);
-    if (outcome == DONE && change->kind == LINK && !path_is_internal(view_of(change->to)))
-        outcome = record_target(keeping, change->path);
+    if (outcome == DONE && (change->kind == LINK || path_is_internal(view_of(change->path))))
+        outcome = record_absence(keeping, change->to);
     keeping->fate = RENAMED;
     return outcome == DONE && change->kind == RENAME ? keep(keeping, change->path, true) : outcome;
 }
@@ -333,8 +294,9 @@ versions_keep(struct backend *self, const struct change *change, bool is_placing
     struct keeping keeping = { self, change, REPLACED, 0, report };
     enum outcome outcome;
 
-    if (!self->keeps_versions || change->kind == CHMOD)
+    if (!self->keeps_versions || change->kind == CHMOD || change->succession.is_repair)
         return DONE;
+    days_tend(self);
     if (change->kind == RENAME || change->kind == LINK)
         return keep_for_move(&keeping);
     if (change->kind == REMOVE || change->kind == REMOVE_TREE) {
@@ -348,4 +310,59 @@ versions_keep(struct backend *self, const struct change *change, bool is_placing
     if (outcome != DONE || (change->kind == PUT && !is_placing))
         return outcome;
     return keep(&keeping, change->path, change->kind == PUT || change->clear);
+}
+
+/* ---- births ---------------------------------------------------------------------------------- */
+
+static uint64_t
+read_birth(int fd)
+{
+    uint64_t little;
+
+    return disk->getxattr(fd, BIRTH_XATTR, &little, sizeof little) == sizeof little
+        ? le64toh(little)
+        : 0;
+}
+
+static bool
+write_birth(int fd, uint64_t birth_ns)
+{
+    const uint64_t little = htole64(birth_ns);
+
+    return disk_write_xattr(fd, BIRTH_XATTR, &little, sizeof little) == 0;
+}
+
+uint64_t
+birth_of(const struct backend *self, const char *path)
+{
+    const int fd =
+        disk->openat(self->root, path + 1, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    const uint64_t birth_ns = fd < 0 ? 0 : read_birth(fd);
+
+    if (fd >= 0)
+        disk->close(fd);
+    return birth_ns;
+}
+
+void
+birth_copy(const struct backend *self, int from, int to)
+{
+    if (self->keeps_versions)
+        write_birth(to, read_birth(from));
+}
+
+enum outcome
+versions_date(struct backend *self, const struct change *change, int fd, struct report *report)
+{
+    uint64_t birth_ns = change->succession.changed_ns;
+
+    if (!self->keeps_versions || path_is_internal(view_of(change->path)))
+        return DONE;
+    if (change->succession.is_repair)
+        birth_ns = birth_of(self, change->path);
+    else if (birth_ns == 0)
+        birth_ns = clock_wall_ns();
+    if (write_birth(fd, birth_ns))
+        return DONE;
+    return record_absence(&(struct keeping){ self, change, REPLACED, 0, report }, change->path);
 }

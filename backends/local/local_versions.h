@@ -4,37 +4,43 @@
 /*
  * local_versions - keeps files that are replaced, removed or renamed, for `keep_days` days.
  *
- *     /.knarr-versions/2026-05-12.7/default/resources/a.txt/until-10.02.03.000000000
- *                      └─ a day ──┘└─────── the path ─────┘ └────── a record ──────┘
+ *     /.knarr-versions/2026-05-12.7/default/resources/a.txt/until-TIME_MADE_SIZE_HASH.file
+ *                      └─ a day ──┘└─────── the path ─────┘ └───────── a record ─────────┘
  *
- * Before a change takes a file from its path, the file gets a second name: a record. The name says
- * until when (UTC) the file was at the path. An empty record that ends in ".absent" says that the
- * path had no file until then; RENAME and LINK write such records for their targets.
+ * Before a change, the path gets a record (struct past_record). Until the time of that change,
  *
- * The file of a path at the time T is the first record after T, or else the present file. A file
- * with a modification time after T did not exist yet. So a new file needs no record.
+ *     .file    the path had this file
+ *     .head    the path had the first SIZE bytes of the next file: the change was an append
+ *     .absent  the path had no file
+ *
+ * The file of a path at the time T is the first record after T, or else the present file, unless
+ * the file was born after T. The birth is an extended attribute, so a new file needs no record. An
+ * absence stands for the birth after a RENAME or a LINK, and where the attribute cannot be set.
  *
  * A record is complete before the change begins. After a crash between the two steps, the file is
  * at its path and in a record, and both give the same answer. The flush of the change covers the
  * record, too. If the record cannot be made, the change fails.
  *
- * A day has a serial number, which counts the dates on which the place was in use. A day expires as
- * a whole, when both the date and the serial number are more than `keep_days` behind. So a wrong
+ * The day and MADE come from this machine's clock, so no server can make a version expire. A day
+ * has a serial number, which counts the dates on which the place was in use. A day expires as a
+ * whole, when both the date and the serial number are more than `keep_days` behind. So a wrong
  * clock costs one day for each wrong date, however wrong the date is.
  *
- *     local_days.c      creates and removes days
+ * The records are complete from the horizon on: the start of the first day, or the time in the name
+ * /.knarr-versions/from-NS, which the first use and each prune set.
+ *
+ *     local_days.c      creates, measures and removes days
  *     local_versions.c  writes records
  *     local_past.c      reads the paths of base/names/past.h
  */
 
 #include "backends/local/local_internal.h"
 #include "base/bytes.h"
+#include "base/names/past.h"
 
 #define VERSIONS "/" INTERNAL_PREFIX "-versions"
-#define ABSENT ".absent"
+#define BIRTH_XATTR "user.knarr.at" /* so short that it fits into an inode beside the sums */
 #define NS_PER_DAY (86400 * UINT64_C(1000000000))
-
-enum { RECORD_NAME_BYTES = 32 };
 
 struct day {
     uint64_t date; /* days since 1970 */
@@ -45,6 +51,7 @@ struct day {
 struct days {
     struct day *at; /* by date; the caller frees the array */
     size_t count;
+    uint64_t from_ns; /* in the name from-NS; or 0 */
 };
 
 /* These functions return 0, or -1 with errno. A missing directory counts as empty. */
@@ -57,8 +64,8 @@ enum outcome days_enter(struct backend *, uint64_t now_ns, struct report *);
 /* Like days_enter for the present time, also without a change. Mostly returns at once. */
 void days_tend(struct backend *);
 
-/* The time in the name of a record, in ns since the start of the day. False: no record. */
-bool record_time(const char *name, uint64_t *ns);
+enum outcome local_versions(struct backend *, struct fiber *, struct old_versions *,
+    struct report *);
 
 /*
  * Keep the files that the change will take from their paths. A PUT needs two calls: at the start,
@@ -67,10 +74,13 @@ bool record_time(const char *name, uint64_t *ns);
 enum outcome versions_keep(struct backend *, const struct change *, bool is_placing,
     struct report *);
 
-/* Open the file of a path of the past, or a directory. `flags` are as in openat(). */
-enum outcome past_open(struct backend *, const char *path, int flags, int *fd, struct report *);
-/* The record for a path of the past, or NULL; the caller frees it. Returns 0, or -1 with errno. */
-int past_record(struct backend *, const char *path, char **record);
+/* Give the new file of a PUT its birth. */
+enum outcome versions_date(struct backend *, const struct change *, int fd, struct report *);
+uint64_t birth_of(const struct backend *, const char *path); /* 0: unknown */
+void birth_copy(const struct backend *, int from, int to);
+
+enum outcome past_lookup(struct backend *, struct lookup *, struct report *);
+enum outcome past_read(struct backend *, struct reading *, struct report *);
 enum outcome past_list(struct backend *, const struct listing *, struct names *, struct report *);
 
 #endif

@@ -155,7 +155,8 @@ take_item(struct walk *self)
     self->path[level->path_bytes] = '/';
     strcpy(self->path + level->path_bytes + 1, item->name);
     self->entry = item->entry;
-    return !path_flaw(view_of(self->path)) && !path_is_internal(view_of(self->path)) &&
+    return !path_flaw(view_of(self->path)) &&
+        (self->shows_internal || !path_is_internal(view_of(self->path))) &&
         (strchr(self->path + 1, '/') || !place_is_own_name(self->path + 1));
 }
 

@@ -33,7 +33,7 @@ struct walk_level;
 struct walk {
     /* Set by the owner between init and the first next. */
     uint64_t depth; /* levels below the start; 0: all */
-    bool tells_closed;
+    bool tells_closed, shows_internal;
     struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
 
     /* Valid after WALK_ENTRY, until the next call. */

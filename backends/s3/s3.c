@@ -7,6 +7,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/s3/directory/s3_past.h"
 #include "base/clock.h"
 
 #include <assert.h>
@@ -139,4 +140,5 @@ const struct backend_kind backend_s3 = {
     .read = s3_read,
     .list = s3_list,
     .space = s3_space,
+    .versions = s3_versions,
 };

@@ -27,7 +27,8 @@ enum {
     VALUE_MAX = 256,
     PIECE_BYTES = VALUE_MAX / 4 * 3,
     NAME_ROOM = 128,
-    HEADERS_MAX = 64, /* Swift allows 90 */
+    HEADERS_MAX = 64,   /* Swift allows 90 */
+    CHANGED_BYTES = 36, /* the label of s3_past.h */
     SMALL_BYTES =
         1650, /* Amazon allows 2048 bytes of metadata; knarr's other headers need the rest */
 };
@@ -146,7 +147,7 @@ is_small(const struct backend *self, struct view attributes, bool has_metadata)
         free(header->value);
     }
     free(trial.headers);
-    return bytes <= SMALL_BYTES;
+    return bytes + (self->keep_days > 0 ? CHANGED_BYTES : 0) <= SMALL_BYTES;
 }
 
 /* A backup must get the content even if the service has no room for all attributes. */

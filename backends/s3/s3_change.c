@@ -15,6 +15,7 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
+#include "backends/s3/directory/s3_past.h"
 
 static enum outcome
 refuse(struct task *task, enum cause cause, const char *why)
@@ -58,6 +59,8 @@ delete_file(struct task *task)
     struct job *job = &task->job;
     enum outcome outcome = keep_parent(task);
 
+    if (outcome == DONE)
+        outcome = past_note_removal(task);
     if (outcome != DONE)
         return outcome;
     tag_demand_same(job->place, task->key, ask_next(job));
@@ -85,8 +88,8 @@ static enum outcome
 copy_file(struct task *task, const struct ask *source, const char *to)
 {
     const struct change *change = task->change;
-    const bool relabels =
-        change->kind == CHMOD || (change->kind == LINK && change->attributes.length > 0);
+    const bool relabels = change->succession.changed_ns > 0 || change->kind == CHMOD ||
+        (change->kind == LINK && change->attributes.length > 0);
     char *tag = tag_copy(ask_tag(source));
     struct entry entry;
     enum outcome outcome;

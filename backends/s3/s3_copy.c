@@ -4,6 +4,7 @@
  * A copy inherits the source's metadata (the label), unless a change sets new metadata. A multipart
  * copy does not inherit metadata, so the source's label is fetched first.
  */
+#include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
 #include "base/names/percent.h"
 
@@ -50,7 +51,7 @@ add_attributes(const struct copying *self, struct ask *ask)
     const struct change *change = self->copy->change;
     struct attributes attributes = { .length = 0 };
 
-    if (change && (change->kind == LINK || change->sets_attributes))
+    if (change && (change->kind == LINK ? change->attributes.length > 0 : change->sets_attributes))
         attributes_fill(&attributes, change->attributes);
     else
         object_attributes(self->source, &attributes);
@@ -62,6 +63,8 @@ add_labels(const struct copying *self, struct ask *ask)
 {
     if (self->source)
         add_attributes(self, ask);
+    if (self->copy->change)
+        past_add_label(ask, self->copy->change);
     for (const char *const *name = label_names; self->source && *name; name++)
         if (label_of(self, *name))
             ask_header(ask, *name, "%s", label_of(self, *name));

@@ -7,6 +7,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/s3/directory/s3_past.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/mtime.h"
@@ -61,6 +62,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     object_print_time(time, time_ns);
     ask_header(ask, METADATA "mtime", "%s", time);
     ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);
+    past_add_label(ask, change);
     if (change->as_of)
         ask_header(ask, METADATA "knarr-seq", "%" PRIu64, change->as_of);
     if (part_bytes == 0) {

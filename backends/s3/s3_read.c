@@ -105,21 +105,19 @@ find_present(struct job *job, const char *path, char *key, struct reading *readi
     return refuse_missing(job, path);
 }
 
-/* The past has no lookup of directories. */
 static enum outcome
-find_past(struct job *job, const char *path, const char *key, uint64_t at_ns,
-    struct reading *reading)
+find_past(struct job *job, const char *key, uint64_t at_ns, struct reading *reading)
 {
-    struct versions versions;
-    enum outcome outcome = versions_find(job, key, true, at_ns, &versions);
+    struct entry then = { .is_directory = true, .mode = 0755, .mtime_ns = at_ns };
+    char *id;
+    enum outcome outcome = past_find(job, key, at_ns, &id, &then);
 
-    if (outcome == DONE) {
-        if (versions.count > 0)
-            outcome = read_file(job, key, versions.at->id, reading);
-        if (versions.count == 0 || is_missing(job, outcome))
-            outcome = refuse_missing(job, path);
-    }
-    versions_fini(&versions);
+    reading->entry = then;
+    if (outcome == DONE && id)
+        outcome = read_file(job, key, id, reading);
+    reading->entry.since_ns = then.since_ns;
+    reading->entry.has_gap = then.has_gap;
+    free(id);
     return outcome;
 }
 
@@ -136,7 +134,7 @@ object_lookup(struct job *job, struct reading *reading)
     if (!path[1])
         folder_entry(key, &reading->entry);
     else if (at_ns > 0)
-        outcome = find_past(job, path, key, at_ns, reading);
+        outcome = find_past(job, key, at_ns, reading);
     else
         outcome = find_present(job, path, key, reading);
     free(key);

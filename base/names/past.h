@@ -11,13 +11,18 @@
  * these paths from its versions. The time is part of the path, so wrappers, workers and messages
  * need no field for the time.
  *
- * A listing has exactly the files of that time, but may have directories without a file. A lookup
- * finds only files for certain.
+ * A version counts from the time of its change. A lookup tells that time in entry.since_ns, and
+ * finds a directory wherever no file was. So lookups at PAST_NEWEST, and then at each since_ns - 1,
+ * find all versions of a path. A listing may have directories without a file. In a bucket, only
+ * the lookup of a listed file shows whether the file existed.
  */
 
+#include "base/content_hash.h"
 #include "base/names/path.h"
 
 #include <stdint.h>
+
+#define PAST_NEWEST ((uint64_t) INT64_MAX)
 
 /* The caller frees the result. `at_ns` is greater than 0. */
 char *past_path(uint64_t at_ns, const char *path);
@@ -27,5 +32,21 @@ uint64_t past_time(struct view path);
 
 /* The plain path: a part of `path`, or "/". Any other path is returned unchanged. */
 struct view past_plain(struct view path);
+
+/* ---- the name of a version on a disk; see backends/local/local_versions.h ---- */
+
+enum record_kind { RECORD_FILE, RECORD_HEAD, RECORD_ABSENT, RECORD_KINDS };
+enum { RECORD_NAME_BYTES = 192 };
+
+struct past_record {
+    enum record_kind kind;
+    uint64_t until_ns;         /* the time of the change that has ended the version */
+    uint64_t made_ns;          /* when the backup applied that change, by its own clock */
+    bool has_gap;              /* the backup has missed a change before that change */
+    struct fingerprint stored; /* size and hash */
+};
+
+void past_record_name(const struct past_record *, char name[RECORD_NAME_BYTES]);
+bool past_record_parse(const char *name, struct past_record *);
 
 #endif

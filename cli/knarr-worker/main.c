@@ -8,13 +8,16 @@
  */
 
 #include "actors/worker/worker.h"
+#include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/names/moment.h"
 #include "base/system/notify.h"
 #include "cli/knarr-worker/join.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
+#include <inttypes.h>
 #include <popt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -80,6 +83,35 @@ serve(const struct conf *conf)
     return EXIT_FAILED;
 }
 
+/* Only the operator of this machine frees versions, because the server may be hostile. */
+static int
+prune(const struct conf_backend *backup, const char *time, bool removes)
+{
+    const struct backend_kind *kind = backend_kind_find("local");
+    const struct backend_args args = { .name = backup->name,
+        .place = backup->place,
+        .is_reader = true };
+    struct old_versions old = { .removes = removes };
+    struct backend *backend = NULL;
+    struct report report;
+    bool is_done;
+
+    if (!moment_parse(time, clock_wall_ns(), &old.before_ns) || old.before_ns > clock_wall_ns()) {
+        fprintf(stderr, "knarr-worker: '%s' is no past time. Examples: '2026-05-12 10:02', 3d\n",
+            time);
+        return EXIT_USAGE;
+    }
+    is_done = kind->open(&backend, &args, &report) == DONE &&
+        kind->versions(backend, NULL, &old, &report) == DONE;
+    kind->close(&backend);
+    if (is_done)
+        printf("%s %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
+            old.bytes, removes ? "" : "; add --yes");
+    else
+        fprintf(stderr, "knarr-worker: %s\n", report.text);
+    return is_done ? EXIT_DONE : EXIT_FAILED;
+}
+
 /* The line "-" comes from standard input: other users can see the arguments of a process. */
 static int
 run_join(const char *line, const char *config, const char *directory)
@@ -103,11 +135,14 @@ run_join(const char *line, const char *config, const char *directory)
 int
 main(int argc, char **argv)
 {
-    char *named = NULL, *directory = NULL;
-    int wants_version = 0, status = EXIT_USAGE, got;
+    char *named = NULL, *directory = NULL, *before = NULL;
+    int wants_version = 0, yes = 0, status = EXIT_USAGE, got;
     const struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &named, 0, "the configuration; join writes it", "FILE" },
         { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the place of the files", "DIR" },
+        { "versions-before", 0, POPT_ARG_STRING, &before, 0,
+            "measure the kept versions that ended before this time or age", "TIME" },
+        { "yes", 0, POPT_ARG_NONE, &yes, 0, "remove these versions", NULL },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,
     };
@@ -131,12 +166,13 @@ main(int argc, char **argv)
             "usage: knarr-worker --config FILE\n"
             "       knarr-worker join LINE [--dir DIR] [--config FILE]\n");
     } else if ((conf = load(named))) {
-        status = serve(conf);
+        status = before ? prune(conf->backups, before, yes) : serve(conf);
         conf_free(&conf);
         zsys_shutdown();
     }
     poptFreeContext(words);
     free(named);
     free(directory);
+    free(before);
     return status;
 }

@@ -9,6 +9,7 @@
  */
 
 #include "base/memory.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/complete.h"
 #include "cli/knarr/line/table.h"
@@ -169,7 +170,7 @@ run(poptContext context)
     code = call.command->most < 0 ? arguments_pass_on(&call) : run_command(&call, words + named);
     delay_end();
     knarr_close(&call.knarr);
-    return code;
+    return past_verdict(code);
 }
 
 int

@@ -23,6 +23,7 @@ struct options {
     char *consistency, *min_seq;
     int append, recursive, all, is_long, parents, ignore_case;
     char *uri, *on;
+    const char *at, *from, *versions_before;
     int check;
     char *max_lag;
 };
@@ -37,22 +38,12 @@ bool option_number(const struct call *, const char *name, const char *text, uint
     uint64_t *value);
 /* Seconds as milliseconds; 0 if `text` is NULL.  Accepts fractions and units: 1.5, 60s, 5m, 1d. */
 bool option_seconds(const struct call *, const char *name, const char *text, uint64_t *value_ms);
+bool option_moment(const struct call *, const char *text,
+    uint64_t *at_ns); /* base/names/moment.h */
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 
 /* The common options of changes, and of reads. */
 bool option_wish(const struct call *, struct knarr_wish *);
 bool option_need(const struct call *, struct knarr_need *);
-
-/*
- * moment - reads a point in time from the command line.
- *
- *     2026-05-12                       the start of the day, in local time
- *     2026-05-12 10:02[:03[.25]]       local time; 'T' may replace the space
- *     2026-05-12T10:02:03Z             UTC, or with an offset such as +02:00 (RFC 3339)
- *     45s  90m  2h  3d                 so long before `now_ns`
- */
-
-/* Times are ns since 1970. False for any other text, and outside the years 1970 to 2200. */
-bool moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns);
 
 #endif

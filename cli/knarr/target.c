@@ -2,6 +2,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
 
 #include <errno.h>
@@ -40,7 +41,7 @@ get_proved(struct knarr *knarr, const char *uri,
 {
     const struct knarr_need proved = target_need(need);
 
-    knarr_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
+    past_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
 }
 
 static bool
@@ -307,7 +308,7 @@ target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t len
     if (offset == 0 && length == UINT64_MAX)
         get_proved(knarr, uri, take, &self, need, result);
     else
-        knarr_get(knarr, uri, offset, length, take, &self, need, result);
+        past_get(knarr, uri, offset, length, take, &self, need, result);
     progress_end(&self.progress);
     return self.error ? local_failed(result, "standard output", "written", self.error)
                       : result->outcome;

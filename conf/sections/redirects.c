@@ -224,8 +224,8 @@ read_redirects(struct reader *self, json_t *agfs, const struct spot *agfs_spot)
     comparing.json = json_object_get(agfs, "redirects");
     if (!json_is_array(comparing.json) || json_array_size(comparing.json) == 0)
         return;
-    conf->redirect_targets =
-        memory_new(json_array_size(comparing.json) * sizeof *conf->redirect_targets);
+    conf->redirect_count = json_array_size(comparing.json);
+    conf->redirect_targets = memory_new(conf->redirect_count * sizeof *conf->redirect_targets);
     comparing.targets = conf->redirect_targets;
     read_rules(self, comparing.json, &spot, "redirects", &conf->redirects);
     if (conf->backup_count == 0)

@@ -35,6 +35,8 @@ static const struct {
         "Changes that the backup lacks." },
     { "knarr_backup_pending_bytes", "gauge", OF(pending_bytes), 1, "backup",
         "Bytes of the changes that the backup lacks." },
+    { "knarr_backup_versions_bytes", "gauge", OF(versions_bytes), 1, "backup",
+        "Size of the versions that keep_days keeps." },
     { "knarr_backup_quarantined_paths", "gauge", OF(quarantined), 1, "backup",
         "Paths that rest after too many failures." },
     { "knarr_backup_dead_paths", "gauge", OF(dead), 1, "backup", "Paths that the backup refuses." },

@@ -5,6 +5,7 @@
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"
 
+#include <glob.h>
 #include <unistd.h>
 
 #define MINUTE_NS (60 * UINT64_C(1000000000))
@@ -45,6 +46,7 @@ begin(struct scene *scene)
 {
     static const struct clock_source source = { monotonic_ns, wall_ns };
 
+    setenv("TZ", "UTC", 1);
     clock_source = &source;
     now_ns = FIRST_NS;
     scene_begin(scene, &subject);
@@ -230,13 +232,15 @@ a_change_that_stops_anywhere_loses_no_version(void)
     }
 }
 
-static int
-count_in(const struct scene *scene, const char *below)
+static size_t
+count_in(const struct scene *scene, const char *below, const char *kind)
 {
-    char *path = memory_print("%s/.knarr-versions%s", scene->place, below);
-    const int count = access(path, F_OK) == 0 ? folder_count(path) : 0;
+    char *pattern = memory_print("%s/.knarr-versions%s/*.%s", scene->place, below, kind);
+    glob_t found;
+    const size_t count = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
 
-    free(path);
+    globfree(&found);
+    free(pattern);
     return count;
 }
 
@@ -249,16 +253,29 @@ a_change_that_fails_again_adds_no_record(void)
     write_file(&scene, "/a");
     for (int i = 0; i < 4; i++) {
         char *rules =
-            memory_print("call=rename path=%s/to/b do=EIO;%s", scene.place, i % 2 ? "" : NO_LINKS);
+            memory_print("call=rename path=%s/to/b do=EIO;%s", scene.place, i % 2 ? NO_LINKS : "");
 
         fault_plan(rules);
         free(rules);
-        check(
-            apply(&scene, (struct change){ .kind = RENAME, .path = "/a", .to = "/to/b" }) != DONE);
+        check(apply(&scene,
+                  (struct change){ .kind = RENAME,
+                      .path = "/a",
+                      .to = "/to/b",
+                      .succession = { FIRST_NS + DAY_NS, .is_repeated = i > 0 } }) != DONE);
     }
     fault_plan(NULL);
-    check(count_in(&scene, "/2026-05-12.1/a") == 1);
-    check(count_in(&scene, "/2026-05-12.1/to/b") == 1);
+    check(count_in(&scene, "/2026-05-12.1/a", "file") == 1);
+    check(count_in(&scene, "/2026-05-12.1/to/b", "absent") == 1);
+    write_file(&scene, "/c");
+    fault_plan(NO_LINKS);
+    for (int i = 0; i < 2; i++) /* a copy is known by its hash */
+        check(apply(&scene,
+                  (struct change){ .kind = PUT,
+                      .path = "/c",
+                      .succession = { FIRST_NS + DAY_NS, { .hash = { 1 } },
+                          .is_repeated = true } }) == DONE);
+    fault_plan(NULL);
+    check(count_in(&scene, "/2026-05-12.1/c", "file") == 1);
     scene_end(&scene);
 }
 
@@ -291,10 +308,31 @@ a_day_expires_after_keep_days(void)
     check(lookup(&scene, first) == REFUSED);
     check(strstr(scene.report.text, "no versions from before 2026-05-13"));
     check(names_are(&scene, "/.knarr-versions",
-        "2020-01-01 mine|2026-05-13.2|2026-05-14.3|2026-05-15.4|2026-05-16.5|"));
+        "2020-01-01 mine|2026-05-13.2|2026-05-14.3|2026-05-15.4|2026-05-16.5|"
+        "from-1778580060000000000|"));
     check(lookup(&scene, "/a") == DONE);
     scene_end(&scene);
     free(first);
+}
+
+/* A hostile server may send any time, also the same time twice. */
+static void
+a_false_time_of_a_change_removes_no_version(void)
+{
+    struct old_versions old = { FIRST_NS, .removes = true };
+    struct scene scene;
+
+    begin(&scene);
+    write_file(&scene, "/a");
+    for (int i = 0; i < 2; i++)
+        check(apply(&scene,
+                  (struct change){ .kind = PUT,
+                      .path = "/a",
+                      .succession = { 1, .is_repeated = true } }) == DONE);
+    pass_to(&scene, FIRST_NS + DAY_NS);
+    check(scene.kind->versions(scene.backend, NULL, &old, &scene.report) == DONE);
+    check(count_in(&scene, "/2026-05-12.1/a", "file") == 2);
+    scene_end(&scene);
 }
 
 static void
@@ -309,8 +347,8 @@ a_wrong_clock_removes_no_version(void)
     pass_to(&scene, DAY_NS);
     write_file(&scene, "/a");
     pass_to(&scene, FIRST_NS + DAY_NS);
-    check(count_in(&scene, "/2026-05-12.1/a") == 1);
-    check(count_in(&scene, "/1970-01-02.3/a") == 1);
+    check(count_in(&scene, "/2026-05-12.1/a", "file") == 1);
+    check(count_in(&scene, "/1970-01-02.3/a", "file") == 1);
     scene_end(&scene);
 }
 
@@ -321,6 +359,7 @@ static const struct test tests[] = {
         a_change_that_stops_anywhere_loses_no_version },
     { "a change that fails again adds no record", a_change_that_fails_again_adds_no_record },
     { "a day expires after keep_days, and no other name", a_day_expires_after_keep_days },
+    { "a false time of a change removes no version", a_false_time_of_a_change_removes_no_version },
     { "a wrong clock removes no version", a_wrong_clock_removes_no_version },
 };
 

@@ -113,6 +113,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         feed_counts(self, b, row);
     m.session = feed->session.number;
     m.item = bytes_view(&item);
+    m.previous_seq = row->previous_seq;
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.checks |= row->kind != REMOVE && !m.inlined &&
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));

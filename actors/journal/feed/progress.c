@@ -260,6 +260,8 @@ on_progress(void *arg, struct envelope *envelope)
     feed = &self->feeds[b];
     feed->heard_ms = clock_ms();
     feed->probe_ms = feed->heard_ms + m->probe_ms;
+    feed->keep_days = m->keep_days;
+    feed->versions_bytes = m->versions_bytes;
     report_set(&feed->down, RETRY, CAUSE_IO, "%.*s", VIEW(m->reason));
     if (m->state == PLACE_CLOSED) {
         feed->counts.failures +=

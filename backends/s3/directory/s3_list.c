@@ -237,7 +237,7 @@ static enum outcome
 fill_from_past(struct job *job, struct directory *directory, uint64_t at_ns)
 {
     struct versions versions;
-    const enum outcome outcome = versions_find(job, directory->key, false, at_ns, &versions);
+    const enum outcome outcome = versions_find(job, directory->key, at_ns, &versions);
 
     for (size_t i = 0; i < versions.count && outcome == DONE; i++)
         add_item(directory, &versions.at[i].listed);

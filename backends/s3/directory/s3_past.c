@@ -7,9 +7,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 #define RESULT "ListVersionsResult"
 #define NS_PER_DAY (86400 * UINT64_C(1000000000))
+#define SKEW_NS (900 * UINT64_C(1000000000)) /* a service refuses a clock that differs more */
+#define GAP "-gap"                           /* follows a time, for succession.has_gap */
 #define VERSIONS_OF_ONE "50" /* a page for one key; longer keys with the same start fill the rest */
 
 enum { PAGES_MAX = 10000 /* of 1,000 versions */, ID_BYTES = 1025 };
@@ -20,11 +23,6 @@ past_check(const struct backend *self, uint64_t at_ns, struct report *report)
 {
     const uint64_t now_ns = clock_wall_ns();
 
-    if (at_ns == 0)
-        return DONE;
-    if (self->keep_days == 0)
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "backup '%s' keeps no versions: its \"keep_days\" is not set", self->name);
     if (at_ns < now_ns && now_ns - at_ns > self->keep_days * NS_PER_DAY)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "backup '%s' keeps versions for %" PRIu64
@@ -37,8 +35,12 @@ char *
 past_key(struct job *job, const char *path, bool is_directory, uint64_t *at_ns)
 {
     *at_ns = past_time(view_of(path));
-    if (path_check(job->place->name, path, &job->report) != DONE ||
-        past_check(job->place, *at_ns, &job->report) != DONE)
+    if (*at_ns > 0 && job->place->keep_days == 0) {
+        report_set(&job->report, REFUSED, CAUSE_UNSUPPORTED,
+            "backup '%s' keeps no versions: its \"keep_days\" is not set", job->place->name);
+        return NULL;
+    }
+    if (path_check(job->place->name, path, &job->report) != DONE)
         return NULL;
     return key_of(job->place, past_plain(view_of(path)).at, is_directory, &job->report);
 }
@@ -47,7 +49,7 @@ past_key(struct job *job, const char *path, bool is_directory, uint64_t *at_ns)
 
 struct page {
     struct version *at, now;
-    size_t count;
+    size_t count, number;
     char key[3 * KEY_MAX + 1], id[ID_BYTES];
     char next_key[3 * KEY_MAX + 1], next_id[ID_BYTES];
     bool is_listing, is_encoded, has_more;
@@ -84,6 +86,8 @@ on_field(struct page *page, const char *name, const char *text)
         snprintf(page->id, sizeof page->id, "%s", text);
     else if (strcmp(name, "LastModified") == 0)
         page->now.listed.mtime_ns = exact_time(text);
+    else if (strcmp(name, "IsLatest") == 0)
+        page->now.is_latest = strcmp(text, "true") == 0;
     else if (strcmp(name, "Size") == 0)
         page->now.listed.size = strtoull(text, NULL, 10);
     else if (strcmp(name, "ETag") == 0)
@@ -137,6 +141,8 @@ decode_keys(struct page *page)
 
 /* ---- all pages ------------------------------------------------------------------------------- */
 
+enum scope { ONE_KEY, ONE_DIRECTORY, ALL_BELOW };
+
 static int
 by_key_then_newest(const void *one, const void *other)
 {
@@ -150,48 +156,33 @@ by_key_then_newest(const void *one, const void *other)
     return a->number < b->number ? -1 : a->number > b->number;
 }
 
-static void
-choose_versions(struct versions *versions)
-{
-    size_t kept = 0, next;
-
-    qsort(versions->at, versions->count, sizeof *versions->at, by_key_then_newest);
-    for (size_t i = 0; i < versions->count; i = next) {
-        struct version *newest = &versions->at[i];
-
-        for (next = i + 1; next < versions->count &&
-             strcmp(versions->at[next].listed.key, newest->listed.key) == 0;
-             next++)
-            version_free(&versions->at[next]);
-        if (newest->is_removal)
-            version_free(newest);
-        else
-            versions->at[kept++] = *newest;
-    }
-    versions->count = kept;
-}
-
 /* Replace the page by the next page; a zeroed page by the first page. */
 static enum outcome
-next_page(struct job *job, const char *prefix, bool is_one_key, struct page *page)
+next_page(struct job *job, const char *prefix, enum scope scope, struct page *page)
 {
+    const size_t number = page->number + 1;
     const enum outcome outcome = ask_plain(job, HTTP_GET, NULL,
-        query_of("delimiter", "/", "encoding-type", "url", "key-marker",
+        query_of("delimiter", scope == ALL_BELOW ? NULL : "/", "encoding-type", "url", "key-marker",
             *page->next_key ? page->next_key : NULL, "max-keys",
-            is_one_key ? VERSIONS_OF_ONE : NULL, "prefix", prefix, "version-id-marker",
+            scope == ONE_KEY ? VERSIONS_OF_ONE : NULL, "prefix", prefix, "version-id-marker",
             *page->next_id ? page->next_id : NULL, "versions", "", (char *) NULL));
 
     *page = (struct page){ .at = NULL };
     if (outcome == DONE && !xml_read(ask_answer(&job->ask), on_element, page))
         page->is_listing = false;
     decode_keys(page);
+    page->number = number;
+    if (outcome == DONE &&
+        (!page->is_listing || (page->has_more && !*page->next_key) || number > PAGES_MAX))
+        return report_set(&job->report, RETRY, CAUSE_DAMAGED,
+            "%s: the service gives no complete list of the versions of %.200s", job->place->name,
+            prefix);
     return outcome;
 }
 
-/* Move the page's versions up to the time `at_ns` to `versions`, and free the rest. */
+/* Move the page's wanted versions to `versions`, and free the rest. */
 static void
-take_candidates(struct versions *versions, struct page *page, const char *prefix, bool is_one_key,
-    uint64_t at_ns)
+take_candidates(struct versions *versions, struct page *page, const char *prefix, enum scope scope)
 {
     const size_t length = strlen(prefix);
 
@@ -202,8 +193,7 @@ take_candidates(struct versions *versions, struct page *page, const char *prefix
         const char *key = version->listed.key;
 
         version->number = versions->count;
-        if (version->listed.mtime_ns <= at_ns && strncmp(key, prefix, length) == 0 &&
-            (!is_one_key || !key[length]))
+        if (strncmp(key, prefix, length) == 0 && (scope != ONE_KEY || !key[length]))
             versions->at[versions->count++] = *version;
         else
             version_free(version);
@@ -211,28 +201,54 @@ take_candidates(struct versions *versions, struct page *page, const char *prefix
     free(page->at);
 }
 
-enum outcome
-versions_find(struct job *job, const char *prefix, bool is_one_key, uint64_t at_ns,
+/* True if the version counts from a time up to `at_ns`, whatever its metadata says. */
+static bool
+is_surely_older(const struct version *version, uint64_t at_ns)
+{
+    return version->listed.mtime_ns + SKEW_NS <= at_ns;
+}
+
+static enum outcome
+list_versions(struct job *job, const char *prefix, enum scope scope, uint64_t at_ns,
     struct versions *versions)
 {
     struct page page = { .at = NULL };
-    unsigned pages = 0;
+    enum outcome outcome;
 
     *versions = (struct versions){ NULL, 0 };
     do {
-        const enum outcome outcome = next_page(job, prefix, is_one_key, &page);
+        outcome = next_page(job, prefix, scope, &page);
+        take_candidates(versions, &page, prefix, scope);
+        if (scope == ONE_KEY &&
+            (strcmp(page.next_key, prefix) != 0 ||
+                (versions->count > 1 &&
+                    is_surely_older(&versions->at[versions->count - 2], at_ns))))
+            break;
+    } while (outcome == DONE && page.has_more);
+    qsort(versions->at, versions->count, sizeof *versions->at, by_key_then_newest);
+    return outcome;
+}
 
-        take_candidates(versions, &page, prefix, is_one_key, at_ns);
-        if (outcome != DONE)
-            return outcome;
-        if (!page.is_listing || (page.has_more && !*page.next_key) || ++pages > PAGES_MAX)
-            return report_set(&job->report, RETRY, CAUSE_DAMAGED,
-                "%s: the service gives no complete list of the versions of %.200s",
-                job->place->name, prefix);
-    } while (page.has_more &&
-        (!is_one_key || (versions->count == 0 && strcmp(page.next_key, prefix) == 0)));
-    choose_versions(versions);
-    return DONE;
+enum outcome
+versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versions *versions)
+{
+    const enum outcome outcome = list_versions(job, prefix, ONE_DIRECTORY, at_ns, versions);
+    bool is_decided = false; /* for the present key */
+    size_t kept = 0;
+
+    for (size_t i = 0; i < versions->count; i++) {
+        struct version *version = &versions->at[i];
+        const bool is_wanted = !is_decided && !version->is_removal;
+
+        is_decided = (is_decided || is_wanted || is_surely_older(version, at_ns)) &&
+            i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
+        if (is_wanted)
+            versions->at[kept++] = *version;
+        else
+            version_free(version);
+    }
+    versions->count = kept;
+    return outcome == DONE ? past_check(job->place, at_ns, &job->report) : outcome;
 }
 
 void
@@ -241,4 +257,137 @@ versions_fini(struct versions *versions)
     for (size_t i = 0; i < versions->count; i++)
         version_free(&versions->at[i]);
     free(versions->at);
+}
+
+enum outcome
+s3_versions(struct backend *self, struct fiber *fiber, struct old_versions *old,
+    struct report *report)
+{
+    char *root = key_of(self, "/", true, report);
+    struct page page = { .has_more = true };
+    enum outcome outcome = DONE;
+    struct job job = { 0 };
+
+    job_init(&job, self, waiting_fiber(self, fiber));
+    while (outcome == DONE && page.has_more) {
+        struct versions some = { NULL, 0 };
+
+        outcome = next_page(&job, root, ALL_BELOW, &page);
+        take_candidates(&some, &page, root, ALL_BELOW);
+        for (size_t i = 0; i < some.count; i++)
+            if (!some.at[i].is_latest &&
+                !view_begins(view_of(some.at[i].listed.key + strlen(root)), INTERNAL_PREFIX))
+                old->bytes += some.at[i].listed.size;
+        versions_fini(&some);
+    }
+    free(root);
+    return job_fini(&job, outcome, report);
+}
+
+/* ---- the times of changes -------------------------------------------------------------------- */
+
+void
+past_add_label(struct ask *ask, const struct change *change)
+{
+    if (change->succession.changed_ns > 0)
+        ask_header(ask, S3_CHANGED_LABEL, "%" PRIu64 "%s", change->succession.changed_ns,
+            change->succession.has_gap ? GAP : "");
+}
+
+/* The start of the keys that date the removals of `key`. */
+static char *
+removals_of(struct job *job, const char *key)
+{
+    char path[64];
+
+    snprintf(path, sizeof path, "/" INTERNAL_PREFIX "-removed/%016" PRIx64 "-",
+        (uint64_t) XXH3_64bits(key, strlen(key)));
+    return key_of(job->place, path, false, &job->report);
+}
+
+enum outcome
+past_note_removal(struct task *task)
+{
+    const struct succession *succession = &task->change->succession;
+    char *start = succession->changed_ns > 0 ? removals_of(&task->job, task->key) : NULL, *note;
+    enum outcome outcome;
+
+    if (!start)
+        return DONE;
+    note = memory_print("%s%" PRIu64 "%s", start, succession->changed_ns,
+        succession->has_gap ? GAP : "");
+    outcome = ask_plain(&task->job, HTTP_PUT, note, NULL);
+    if (outcome == DONE)
+        outcome = ask_delete(&task->job, note);
+    free(note);
+    free(start);
+    return outcome;
+}
+
+static void
+read_label(const char *text, struct succession *change)
+{
+    *change = (struct succession){ strtoull(text, NULL, 10), .has_gap = strstr(text, GAP) };
+}
+
+/* The last note between the marker and the version before the marker counts. */
+static enum outcome
+date_removal(struct job *job, const struct versions *all, size_t index, struct succession *change)
+{
+    const uint64_t after_ns = index + 1 < all->count ? all->at[index + 1].listed.mtime_ns : 0;
+    char *start = removals_of(job, all->at[index].listed.key);
+    struct versions notes = { NULL, 0 };
+    const enum outcome outcome = start ? list_versions(job, start, ONE_DIRECTORY, 0, &notes) : DONE;
+
+    for (size_t i = 0; i < notes.count; i++) {
+        const struct listed *note = &notes.at[i].listed;
+
+        if (note->mtime_ns >= after_ns && note->mtime_ns <= all->at[index].listed.mtime_ns)
+            read_label(note->key + strlen(start), change);
+    }
+    versions_fini(&notes);
+    free(start);
+    return outcome;
+}
+
+static enum outcome
+date_version(struct job *job, const struct versions *all, size_t index, struct succession *change)
+{
+    const struct version *version = &all->at[index];
+    enum outcome outcome;
+
+    *change = (struct succession){ .changed_ns = version->listed.mtime_ns };
+    if (version->is_removal)
+        return date_removal(job, all, index, change);
+    outcome = ask_plain(job, HTTP_HEAD, version->listed.key,
+        query_of("versionId", version->id, (char *) NULL));
+    if (outcome == DONE && http_header(&job->ask.http, S3_CHANGED_LABEL))
+        read_label(http_header(&job->ask.http, S3_CHANGED_LABEL), change);
+    return outcome;
+}
+
+/* A binary search, because each time costs a request. An object is right even for an old time. */
+enum outcome
+past_find(struct job *job, const char *key, uint64_t at_ns, char **id, struct entry *entry)
+{
+    struct versions all;
+    enum outcome outcome = list_versions(job, key, ONE_KEY, at_ns, &all);
+    size_t low = 0, high = all.count;
+    struct succession change;
+
+    while (outcome == DONE && low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        outcome = date_version(job, &all, middle, &change);
+        if (change.changed_ns > at_ns) {
+            low = middle + 1;
+            entry->has_gap = change.has_gap;
+        } else {
+            high = middle;
+            entry->since_ns = change.changed_ns;
+        }
+    }
+    *id = low < all.count && !all.at[low].is_removal ? view_dup(view_of(all.at[low].id)) : NULL;
+    versions_fini(&all);
+    return outcome == DONE && !*id ? past_check(job->place, at_ns, &job->report) : outcome;
 }

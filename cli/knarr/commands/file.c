@@ -2,6 +2,7 @@
  * write, read, cat, truncate: the content of one file.
  */
 
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
@@ -91,8 +92,12 @@ run_read(struct call *call)
         !option_number(call, "--limit", options.limit, UINT64_MAX, &length) ||
         !option_need(call, &need))
         return EXIT_USAGE;
-    if (!call_connect(call))
+    if (!past_connect(call, call->arguments[0]))
         return call->status;
+    if (options.at &&
+        past_stat(call->knarr, call->arguments[0], call_keep_entry,
+            &(struct knarr_entry){ .size = 0 }, &result) != KNARR_DONE)
+        return call_end(&result);
     if (target_print(call->knarr, call->arguments[0], offset, length, &need, &result) == KNARR_DONE)
         target_print_end();
     return receipt_end_read(call->arguments[0], true, &result);
@@ -135,6 +140,7 @@ static const struct poptOption read_options[] = {
     { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "begin here", "BYTES" },
     { "limit", 0, POPT_ARG_STRING, &options.limit, 0, "print at most so many", "BYTES" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) need_options, 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 

@@ -335,7 +335,7 @@ get_batch(struct folder *self)
 static void
 get_file(struct folder *self, struct item *item, const char *path, const char *uri)
 {
-    if (item->size <= KNARR_BATCH_FILE_BYTES)
+    if (item->size <= KNARR_BATCH_FILE_BYTES && !options.at)
         batch_add(self, item, path,
             (struct knarr_file){ .uri = uri,
                 .bytes = memory_new((size_t) item->size + 1),

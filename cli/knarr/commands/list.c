@@ -3,6 +3,7 @@
  */
 
 #include "base/memory.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
@@ -53,8 +54,7 @@ end_listing(const struct listing *listing, struct knarr_result *result)
 static void
 list(struct call *call, const char *uri, struct listing *listing, struct knarr_result *result)
 {
-    knarr_list(call->knarr, uri, options.recursive ? 0 : 1, options.all, print_entry, listing,
-        result);
+    past_ls(call->knarr, uri, options.recursive ? 0 : 1, options.all, print_entry, listing, result);
     if (strcmp(result->cause, "not_a_directory") == 0)
         knarr_stat(call->knarr, uri, print_entry, listing, result);
 }
@@ -66,13 +66,13 @@ run_ls(struct call *call)
     struct listing listing = { .json = { stdout, false } };
     struct knarr_result result;
 
-    if (!call_connect(call))
+    if (!past_connect(call, uri))
         return call->status;
     if (options.has_several && !options.json && several_is_directory(call, uri))
         text_line(stdout, "%s:", uri);
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
-        knarr_stat(call->knarr, uri, keep_uri, &listing.base, &result) != KNARR_DONE)
+        past_stat(call->knarr, uri, keep_uri, &listing.base, &result) != KNARR_DONE)
         return end_listing(&listing, &result);
     if (options.json)
         json_open(&listing.json, NULL, '[');
@@ -227,6 +227,7 @@ static const struct poptOption ls_options[] = {
     { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "all that is below, too", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 
@@ -243,6 +244,8 @@ const struct command list_commands[] = {
         run_tree },
     { "stat", "URI...", "Print the attributes of files or directories.", json_option, 1, MANY,
         run_stat },
+    { "versions", "URI", "Print the kept versions of a file, the newest first.", versions_options,
+        1, 1, run_versions },
     { "du", "[URI...]", "Print the size and the number of the files below a directory.", du_options,
         0, MANY, run_du },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },

@@ -103,8 +103,33 @@ remove_extras(struct call *call, const char *name)
 }
 
 static enum exit_code
+prune_versions(struct call *call, const char *name)
+{
+    char size[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+    struct knarr_result result;
+    uint64_t before_ns;
+
+    if (!option_moment(call, options.versions_before, &before_ns))
+        return EXIT_USAGE;
+    if (!call_connect(call))
+        return call->status;
+    if (knarr_prune_versions(call->knarr, name, before_ns, !options.yes, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (options.json)
+        printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.acked,
+            options.yes ? "true" : "false");
+    else
+        text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
+            options.yes ? "removed" : "would remove", text_size(result.acked, size),
+            text_time(before_ns, time), name, options.yes ? "" : "; add --yes");
+    return call_end(&result);
+}
+
+static enum exit_code
 run_prune(struct call *call)
 {
+    if (options.versions_before)
+        return prune_versions(call, call->arguments[0]);
     if (!call_connect(call))
         return call->status;
     return options.yes ? remove_extras(call, call->arguments[0])
@@ -112,6 +137,8 @@ run_prune(struct call *call)
 }
 
 static const struct poptOption prune_options[] = {
+    { "versions-before", 0, POPT_ARG_STRING, &options.versions_before, 0,
+        "instead, the kept versions that ended before this time or age", "TIME" },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the files that are held or set aside",
         NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },

@@ -19,6 +19,7 @@
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/call.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/copy/relay.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
@@ -412,15 +413,6 @@ restore_served(struct call *call, const char *backup, const char *uri, bool take
     return code;
 }
 
-static bool
-has_time(const struct call *call)
-{
-    for (int i = 0; i < call->count; i++)
-        if (strcmp(call->arguments[i], "--at") == 0 || strncmp(call->arguments[i], "--at=", 5) == 0)
-            return true;
-    return false;
-}
-
 /*
  * With a running server, a client restores missing or newer files.  The server's program does the
  * rest.
@@ -432,7 +424,7 @@ run_restore(struct call *call)
     bool is_missing = false, is_newer = false;
     int count = 0;
 
-    if (has_time(call))
+    if (restore_has_time(call))
         return restore_at(call);
     for (int i = 0; i < call->count; i++)
         if (strcmp(call->arguments[i], "--missing") == 0)

@@ -16,9 +16,6 @@ enum exit_code run_restore(struct call *);
 /* Prints for each backup the number of files that --missing would restore. Needs a connection. */
 void restore_print_missing(struct call *);
 
-/* restore NAME [URI] --at TIME [--overwrite] [--dry-run] */
-enum exit_code restore_at(struct call *);
-
 struct restored_file {
     char *path; /* on the backup; the meaning of a client's URI depends on the account */
     struct knarr_entry entry; /* without `uri` */

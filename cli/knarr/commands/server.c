@@ -291,7 +291,7 @@ const struct command server_commands[] = {
         "Take the files that another program added or changed on the primary as changes.",
         json_option, 0, 1, run_adopt },
     { "restore",
-        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force] | NAME [URI] --at TIME "
+        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force] | [NAME] [URI] --at TIME "
         "[--overwrite] [--dry-run]",
         "Copy a backup to the primary, whose disk was lost; or what the primary lacks; or the "
         "files of an earlier time.",

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/several.h"
 
 #include <errno.h>
@@ -150,9 +151,9 @@ run_get(struct call *call)
 
     if (!option_need(call, &need))
         return EXIT_USAGE;
-    if (!call_connect(call))
+    if (!past_connect(call, call->arguments[0]))
         return call->status;
-    if (knarr_stat(call->knarr, call->arguments[0], call_keep_named, &found, &result) == KNARR_DONE)
+    if (past_stat(call->knarr, call->arguments[0], call_keep_named, &found, &result) == KNARR_DONE)
         code = get_found(call, &found, &need);
     else
         code = call_refused(&result);
@@ -180,6 +181,7 @@ static const struct poptOption get_options[] = {
         NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) need_options, 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 

@@ -4,7 +4,9 @@
 #include "base/mtime.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -133,7 +135,7 @@ look_remote(struct copy_plan *self, struct item *item, struct knarr_result *resu
 {
     char *uri = copy_uri(self, item);
 
-    knarr_stat(self->knarr, uri, take_entry, item, result);
+    past_stat(self->knarr, uri, take_entry, item, result);
     free(uri);
     return result->outcome;
 }
@@ -213,10 +215,13 @@ static bool
 list_remote(struct copy_plan *self, const struct item *directory, struct items *into)
 {
     char *uri = copy_uri(self, directory);
+    struct remote_list list = { self, directory, into };
     struct knarr_result result;
 
-    knarr_list_names(self->knarr, uri, "", 0, add_remote,
-        &(struct remote_list){ self, directory, into }, &result);
+    if (options.at)
+        past_ls(self->knarr, uri, 1, true, add_remote, &list, &result);
+    else
+        knarr_list_names(self->knarr, uri, "", 0, add_remote, &list, &result);
     free(uri);
     if (strcmp(result.cause, "not_found") == 0) /* removed in the meantime */
         result.outcome = KNARR_DONE;

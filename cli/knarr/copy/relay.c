@@ -1,11 +1,12 @@
 #include "cli/knarr/copy/relay.h"
 
+#include "cli/knarr/commands/past.h"
+
 #include <string.h>
 
 struct stream {
     struct relay *relay;
     struct knarr_result read; /* the last read */
-    struct content_hash *hash;
     uint64_t offset;
     char *into;
 };
@@ -15,7 +16,6 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 {
     struct stream *self = context;
 
-    content_hash_add(self->hash, bytes, length);
     memcpy(self->into, bytes, length);
     self->into += length;
     return self->relay->size == KNARR_SIZE_UNKNOWN || self->relay->size == size;
@@ -33,7 +33,7 @@ read_more(void *context, void *into, size_t room)
         self->offset == self->read.size)
         return 0;
     knarr_result_clear(&self->read);
-    if (knarr_get(relay->reader, relay->source, self->offset, room, take, self, &relay->need,
+    if (past_get(relay->reader, relay->source, self->offset, room, take, self, &relay->need,
             &self->read) != KNARR_DONE)
         return -1;
     got = (uint64_t) (self->into - (char *) into);
@@ -47,11 +47,9 @@ enum knarr_outcome
 relay_put(struct relay *relay, struct knarr *writer, const char *uri, const struct knarr_wish *wish,
     struct knarr_result *result)
 {
-    struct stream self = { .relay = relay, .hash = content_hash_new() };
+    struct stream self = { .relay = relay };
 
     knarr_put(writer, uri, relay->size, read_more, &self, wish, result);
-    content_hash_result(self.hash, relay->hash);
-    content_hash_free(&self.hash);
     if (self.read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self.read;

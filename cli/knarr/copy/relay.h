@@ -9,7 +9,6 @@
  * the source is replaced, the copy fails and the target stays unchanged.
  */
 
-#include "base/content_hash.h"
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
@@ -20,7 +19,6 @@ struct relay {
     /* KNARR_SIZE_UNKNOWN: read to the end, and compare the content with its record (checked.h) */
     uint64_t size;
     struct progress *progress;
-    uint8_t hash[CONTENT_HASH_BYTES]; /* a result: of the content */
 };
 
 /* After a failed read, the result has the reason of the read. */

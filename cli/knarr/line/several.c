@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 
@@ -53,7 +54,7 @@ several_is_directory(struct call *call, const char *uri)
     struct knarr_result result;
     bool is_directory = false;
 
-    knarr_stat(call->knarr, uri, note_directory, &is_directory, &result);
+    past_stat(call->knarr, uri, note_directory, &is_directory, &result);
     knarr_result_clear(&result);
     return is_directory;
 }
@@ -240,7 +241,8 @@ target_for(struct call *call, const struct usage *usage, const char *source, con
 {
     const bool is_put = usage_role(usage->slots[usage->repeated]) == ROLE_LOCAL;
     const bool is_get = usage_role(usage->slots[usage->repeated + 1]) == ROLE_LOCAL;
-    const bool gets_directory = is_get && options.recursive && several_is_directory(call, source);
+    const bool gets_directory = is_get && options.recursive && past_connect(call, source) &&
+        several_is_directory(call, source);
 
     return several_join(target, is_put || (is_get && !gets_directory) ? "" : source);
 }

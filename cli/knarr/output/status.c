@@ -83,6 +83,10 @@ status_lag(void *context, const struct knarr_lag *lag)
         lag->quarantined, lag->dead, whole_text(lag, whole), lag->backup, lag->kind);
     print_oldest(lag);
     print_others(lag);
+    if (lag->versions_bytes > 0)
+        printf("    %s of versions, kept for %" PRIu64 " %s\n",
+            text_size(lag->versions_bytes, bytes), lag->keep_days,
+            lag->keep_days == 1 ? "day" : "days");
     return true;
 }
 

@@ -95,6 +95,8 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_text(json, "findings", lag->findings);
     json_number(json, "scanned_s", lag->scanned_s);
     json_number(json, "left_out", lag->left_out);
+    json_number(json, "keep_days", lag->keep_days);
+    json_number(json, "versions_bytes", lag->versions_bytes);
     json_open(json, "reads", '{');
     json_number(json, "hits", lag->read_hits);
     json_number(json, "misses", lag->read_misses);

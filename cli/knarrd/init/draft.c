@@ -2,6 +2,7 @@
 
 #include "actors/server/places/identity.h"
 #include "backends/place/place.h"
+#include "backends/s3/s3.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -31,10 +32,11 @@ bucket_json(const struct draft *self)
 {
     const char *slash = strchr(self->bucket, '/');
 
-    return json_pack("{s:s, s:s, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
-        "backend", "s3", "s3", "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix",
-        slash ? slash + 1 : NULL, "endpoint", self->endpoint, "region", self->region, "access_key",
-        self->access_key, "secret_key", self->secret_key);
+    return json_pack("{s:s, s:s, s:o*, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
+        "backend", "s3", "keep_days", self->has_versioning ? json_integer(KEEP_DAYS) : NULL, "s3",
+        "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix", slash ? slash + 1 : NULL,
+        "endpoint", self->endpoint, "region", self->region, "access_key", self->access_key,
+        "secret_key", self->secret_key);
 }
 
 static json_t *
@@ -45,8 +47,8 @@ draft_json(const struct draft *self)
 
     if (self->disk)
         failed |= json_array_append_new(items,
-            json_pack("{s:s, s:s, s:{s:o}}", "name", "disk", "backend", "local", "local",
-                "local_dir", path_json(self->disk)));
+            json_pack("{s:s, s:s, s:i, s:{s:o}}", "name", "disk", "backend", "local", "keep_days",
+                KEEP_DAYS, "local", "local_dir", path_json(self->disk)));
     if (self->bucket)
         failed |= json_array_append_new(items, bucket_json(self));
     if (json_array_size(items) > 0)
@@ -140,14 +142,18 @@ check_directory(const char *path, struct report *report)
 }
 
 static enum outcome
-check_bucket(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+check_bucket(struct draft *self, const struct conf *conf, const struct conf_backend *backup,
+    struct report *report)
 {
     struct backend_args args;
     struct place place;
+    struct s3_keeping keeping;
     enum outcome outcome;
 
     backend_args_of(conf, backup, &args);
     outcome = place_look(backend_kind_of(conf, backup), &args, &place, report);
+    self->has_versioning = outcome == DONE && s3_examine_keeping(&args, &keeping, report) == DONE &&
+        (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
     if (outcome != DONE || (place.is_empty && !place.marker.id[0]))
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
@@ -156,18 +162,18 @@ check_bucket(const struct conf *conf, const struct conf_backend *backup, struct 
 }
 
 static enum outcome
-check_places(const struct conf *conf, struct report *report)
+check_places(struct draft *self, const struct conf *conf, struct report *report)
 {
     enum outcome outcome = check_directory(conf->workspace, report);
 
     for (size_t i = 0; i < conf->backup_count && outcome == DONE; i++)
-        outcome = conf->backups[i].bucket ? check_bucket(conf, &conf->backups[i], report)
+        outcome = conf->backups[i].bucket ? check_bucket(self, conf, &conf->backups[i], report)
                                           : check_directory(conf->backups[i].place, report);
     return outcome;
 }
 
 enum outcome
-draft_check(const struct draft *self, struct report *report)
+draft_check(struct draft *self, struct report *report)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
@@ -178,7 +184,7 @@ draft_check(const struct draft *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     if (conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE) {
-        outcome = check_places(conf, report);
+        outcome = check_places(self, conf, report);
     } else {
         while (first + 1 < problems.count && strstr(problems.at[first].text, "warning: "))
             first++;

@@ -7,6 +7,8 @@
 
 #include "base/outcome.h"
 
+enum { KEEP_DAYS = 30 };
+
 /* All texts are on the heap, or NULL. */
 struct draft {
     char *directory; /* the workspace; may be relative or begin with "~" */
@@ -15,10 +17,11 @@ struct draft {
     char *endpoint, *region;
     char *access_key, *secret_key; /* NULL: the keys of the AWS tools */
     int port;                      /* of HTTP */
+    bool has_versioning; /* set by draft_check(): the bucket keeps versions for KEEP_DAYS */
 };
 
-/* DONE: the configuration is valid, and every place answers and has no files.  Changes nothing. */
-enum outcome draft_check(const struct draft *, struct report *);
+/* DONE: the configuration is valid, and every place answers and has no files.  Writes nothing. */
+enum outcome draft_check(struct draft *, struct report *);
 
 /* Creates `file` with mode 0600, and its directory with mode 0700.  REFUSED if the file exists. */
 enum outcome draft_save(const struct draft *, const char *file, struct report *);

@@ -54,6 +54,10 @@ def with_questions(place):
     follow_advice(place, said)
     same(content_of(place.path("disk/default/resources/hello.txt")), b"hello")
     same(tree(place.path("photos")), {b"a.jpg": b"mine"})
+    before = place.knarr("versions", "hello.txt").split()[0]
+    place.knarr("rm", "hello.txt", "--wait")
+    has(place.knarr("sync", "status"), "5 B of versions, kept for 30 days")
+    has(place.knarr("restore", "--at", before), "restored 1 file")
 
 
 def without_backups(place):

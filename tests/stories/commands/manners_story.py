@@ -1,10 +1,10 @@
 #!/usr/bin/python3
 """The manners of the command line: short paths, several sources, help, suggestions, colours, completion."""
 
+import datetime
 import json
 import os
 import re
-import time
 
 import paths  # noqa: F401
 from support import backup, content_of, has, main, same, tree, until
@@ -227,7 +227,7 @@ def signs_in_names(place):
     for name in names:
         os.utime(place.path("local", name), (1e9, 1e9))
     place.knarr("import", "local", "g#", "--wait")
-    before = time.strftime("%F %T")
+    before = datetime.datetime.now().isoformat()
     place.knarr("rm", "-r", "g#", "--wait")
     for uri, said in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):
         has(place.knarr("restore", "b1", uri, "--at", before), said)

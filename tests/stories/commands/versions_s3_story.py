@@ -3,13 +3,14 @@
 
 import base64
 import hashlib
+import json
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from s3_story import on, store
 from services import Ceph
-from support import has, main, same, until
-from versions_story import ROOT, files, moment, round_trip
+from support import content_of, has, main, same, until
+from versions_story import ROOT, files, moment, round_trip, seen
 
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
@@ -47,8 +48,18 @@ def versioned(place, service):
     until(lambda: "enable versioning" in place.knarr("sync", "status"), "the backup is down, with the reason")
     set_up(service, service.bucket, "versioning", VERSIONING)
     round_trip(place)
+    seen(place)
     long_history(place, service)
     has(place.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
+    has(place.refused("prune", "b", "--versions-before", "1d", "--yes"), "lifecycle rule")
+    size = place.status("b")["versions_bytes"]
+    place.knarr("sync", "retry")
+    until(lambda: place.status("b")["versions_bytes"] >= size + 60 * len("later"), "a count finds the foreign versions")
+    size = place.status("b")["versions_bytes"]
+    for method, body in ("PUT", b"later"), ("DELETE", b""):
+        service.ask(method, "/%s/openviking/default/resources/foreign" % service.bucket, body=body)
+    place.knarr("sync", "retry")
+    until(lambda: place.status("b")["versions_bytes"] == size + len("later"), "the next count is exact")
     place.in_sync()
     place.knarr("verify")
     same(place.stop(), 0)
@@ -64,12 +75,26 @@ def locked(place, service):
     encrypt(place, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
     place.start()
     round_trip(place)
+    seen(place, envelope=100)
     place.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
     same(place.stop(), 0)
     has(place.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")
 
 
+def first_configuration(place, service):
+    s3 = store(service, "b")["s3"]
+    for name, expected in ("plain", None), ("versioned", 30):
+        done = place.run("init", "--config", place.path(name), "--dir", place.path("d"), "--port", "0",
+                         "--bucket", service.bucket + "/" + name, "--s3-endpoint", s3["endpoint"],
+                         "--access-key", s3["access_key"], stdin=s3["secret_key"].encode() + b"\n")
+        same((done.returncode, b"does not keep deleted" in done.stdout), (0, not expected), done.stdout + done.stderr)
+        (item,) = json.loads(content_of(place.path(name)))["storage"]["agfs"]["backups"]["items"]
+        same(item.get("keep_days"), expected)
+        set_up(service, service.bucket, "versioning", VERSIONING)
+
+
 stories = [
+    ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
     ("also encrypted files, from a bucket with Object Lock", on(Ceph, locked)),
 ]

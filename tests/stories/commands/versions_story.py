@@ -3,7 +3,9 @@
 
 import datetime
 import glob
+import json
 import os
+import subprocess
 import time
 
 import paths  # noqa: F401
@@ -12,7 +14,8 @@ from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
 from remote_story import FAR, Worker
 from repair_story import rot
-from support import AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, same, tree, until, without_checksums
+from support import (AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, replace, same, tree, until,
+                     without_checksums)
 
 ROOT = "viking://resources/"
 LARGE = os.urandom(1 << 20) * 2 + b"end"
@@ -38,7 +41,7 @@ def files(place):
     return {name.decode(): place.run("read", ROOT + name.decode()).stdout for name in found if found[name] is not None}
 
 
-def round_trip(place, name="b", has_exact_times=True):
+def round_trip(place, name="b"):
     """Every kind of change is undone, and no newer file is lost."""
     for path, content in FILES.items():
         place.knarr("put", "-", ROOT + path, stdin=content)
@@ -51,9 +54,8 @@ def round_trip(place, name="b", has_exact_times=True):
     place.knarr("rm", ROOT + "target")
     place.knarr("mv", ROOT + "old", ROOT + "between", "--wait")
     place.knarr("mv", ROOT + "between", ROOT + "new", "--wait")
-    if has_exact_times:
-        place.write(ROOT + "short", "came and went", "--wait")
-        place.knarr("rm", ROOT + "short")
+    place.write(ROOT + "short", "came and went", "--wait")
+    place.knarr("rm", ROOT + "short")
     after = moment(place)
     newer = files(place)
 
@@ -70,8 +72,64 @@ def round_trip(place, name="b", has_exact_times=True):
     place.in_sync()
     place.knarr("restore", name, ROOT + "changed", "--at", after, "--overwrite")
     same(place.knarr("read", ROOT + "changed"), "later")
-    has(place.refused("restore", name, ROOT + "target", "--at", before), "had no file")
+    has(place.refused("restore", name, ROOT + "target", "--at", before), "has no file")
     place.in_sync()
+
+
+def versions(place, path, *more):
+    return json.loads(place.knarr("versions", path, "--json", *more))
+
+
+def history(place, path, *more):
+    """The contents, the newest first, each read at its printed time."""
+    return [None if v["removed"] else place.run("cat", path, "--at", v["since"]).stdout for v in versions(place, path, *more)]
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+def seen(place, name="b", envelope=0):
+    """A version counts from its change, not from the file's time or from the time of its copy."""
+    for path, mtime in ("old", 1577836800), ("sub/future", 4102444800):
+        os.makedirs(place.path("in/sub"), exist_ok=True)
+        replace(place.path("in", path), path)
+        os.utime(place.path("in", path), (mtime, mtime))
+    for path in "a", "gone", "twice", "was":
+        place.write("seen/" + path, "1", "--wait")
+    first = now()
+    size = place.status(name)["versions_bytes"]
+    place.knarr("sync", "pause", name)
+    place.knarr("import", place.path("in"), "seen")
+    place.write("seen/a", "22")
+    place.write("seen/twice", "missed")
+    place.knarr("rm", "seen/gone")
+    place.knarr("mv", "seen/was", "seen/is")
+    time.sleep(0.05)
+    second = now()
+    place.write("seen/twice", "last")
+    has(place.run("ls", "seen", "--at", second).stderr.decode(), "'%s' is behind" % name)
+    place.knarr("cat", "seen/a", "--at", second, code=1)
+    place.knarr("sync", "resume", name)
+    place.in_sync()
+    place.knarr("rm", "-r", "seen", "--wait")
+    place.knarr("put", "-", "seen/a", "--wait", stdin=LARGE)
+    same(place.status(name)["versions_bytes"] - size, len("1111" "22" "last" "1" "old" "sub/future") + 9 * envelope)
+
+    same(place.run("ls", "seen", "--at", first).stdout.split(), b"a gone twice was".split())
+    listed = place.run("ls", "-r", "seen", "--at", second)
+    same(listed.stdout.split(), b"a is old sub/ sub/future twice".split())
+    same(len(listed.stderr.splitlines()), 1, listed.stderr)
+    has(listed.stderr.decode(), "missed a change of " + ROOT + "seen/twice")
+    same([entry["size"] for entry in json.loads(place.knarr("ls", "seen/a", "--at", second, "--json"))], [2])
+    has(place.refused("get", "seen/old", "-", "--at", first), "has no file")
+    same(place.run("get", "-r", "seen", place.path("out"), "--at", second).returncode, 0)
+    same(tree(place.path("out")), {b"a": b"22", b"is": b"1", b"twice": b"1", **tree(place.path("in"))})
+    same(os.stat(place.path("out/old")).st_mtime, 1577836800)
+    assert history(place, "seen/a") == [LARGE, None, b"22", b"1"]
+    same([v["size"] for v in versions(place, "seen/a", "--from", name)], [len(LARGE), 0, 2, 1])
+    has(place.knarr("versions", "seen/twice"), "removed", "missed the next change")
+    has(place.refused("versions", "seen/never"), "no version")
 
 
 def on_a_disk(place):
@@ -80,7 +138,8 @@ def on_a_disk(place):
     place.configure([keeping(place)])
     place.start()
     round_trip(place)
-    same([content_of(path) for path in glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*"))],
+    seen(place)
+    same([content_of(path) for path in glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))],
          [b"precious"])
     same(os.stat(place.path("b/.knarr-versions")).st_mode & 0o777, 0o700)
     same(place.stop(), 0)
@@ -93,22 +152,28 @@ def on_a_disk(place):
     same(place.stop(), 0)
     if not AT_WORKERS:  # root's socket is closed to the worker
         assert ".knarr-versions" not in place.knarr("doctor")
-    same(len(glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*"))), 1)
+    same(len(glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))), 1)
 
 
 def encrypted(place):
     encrypt(place, keeping(place))
     place.start()
     round_trip(place)
-    (kept,) = glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*"))
+    seen(place, envelope=100)
+    (kept,) = glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))
     assert b"precious" not in content_of(kept)
 
 
 def at_a_worker(place):
     place.configure([FAR])
     place.start()
-    Worker(place, backup=backup("far", place.path("far"), keep_days=7))
+    worker = Worker(place, backup=backup("far", place.path("far"), keep_days=7))
     round_trip(place, "far")
+    seen(place, "far")
+    has(place.refused("prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config FILE --versions-before")
+    for more, left in ([], 4), (["--yes"], 1):
+        subprocess.run([worker.process.args[0], "--config", worker.conf, "--versions-before", "0s", *more], check=True)
+        same(len(versions(place, "seen/a")), left)
 
 
 def on_exfat(place):
@@ -116,7 +181,8 @@ def on_exfat(place):
     place.disk("exfat", place.path("disk"))
     place.configure([backup("b", place.path("disk/b"), keep_days=7)])
     place.start()
-    round_trip(place, has_exact_times=False)
+    round_trip(place)
+    seen(place)
 
 
 def redirected(place):
@@ -170,7 +236,7 @@ def mistakes(place):
     place.write(ROOT + "a", "second", "--wait")
     assert not os.path.exists(place.path("c/.knarr-versions"))
     has(place.refused("restore", "c", "--at", "0s"), "keeps no versions")
-    has(place.refused("restore", "d", "--at", "0s"), "no backup 'd'")
+    has(place.refused("restore", "d", "a", "--at", "0s"), "no backup 'd'")
     has(place.refused("restore", "b", "--at", "3d"), "no versions from before")
     has(place.refused("restore", "b", "--at", "2020-01-01 10:02"), "no versions from before")
     has(place.refused("restore", "b", "--at", "2199-01-01", code=2), "future")
@@ -180,13 +246,109 @@ def mistakes(place):
 
 
 def damaged_version(place):
+    """Only the hash shows this damage: of the present copy, of a kept version, and of the start of a log."""
     place.configure([keeping(place), backup("c", place.path("c"), keep_days=7)])
     place.start()
-    place.write(ROOT + "a", "good")
+    contents = {"present": b"good", "removed": LARGE * 9, "log": LARGE}
+    for path in contents:
+        place.knarr("put", "-", path, stdin=contents[path])
     before = moment(place)
-    rot(without_checksums(place.path("b/default/resources/a")))
-    place.knarr("rm", ROOT + "a", "--wait")
-    has(place.refused("restore", "b", "--at", before), "may be damaged: 'c' has other bytes")
+    place.write("log", "more", "--append", "--wait")
+    for path in contents:
+        rot(without_checksums(place.path("b/default/resources", path)))
+    place.knarr("rm", "removed", "--wait")
+    for path in contents:
+        has(place.refused("get", path, place.path("got"), "--at", before, "--from", "b"), "is damaged")
+        assert not os.path.exists(place.path("got"))
+        assert place.run("cat", path, "--at", before).stdout == contents[path], path
+    has(place.refused("restore", "b", "removed", "--at", before), "is damaged")
+    same(place.run("restore", "removed", "--at", before).returncode, 0)
+    assert files(place)["removed"] == contents["removed"]
+    place.in_sync()
+    place.run("verify", "--content", "--repair")
+    place.in_sync()
+    for path in "present", "log":
+        assert place.run("cat", path, "--at", before, "--from", "b").stdout == contents[path], path
+
+
+def appends(place):
+    place.configure([keeping(place)])
+    place.start()
+    place.knarr("put", "-", "log", "--wait", stdin=LARGE)
+    inode = os.stat(place.path("b/default/resources/log")).st_ino
+    for line in "ab":
+        place.write("log", line, "--append", "--wait")
+    same((os.stat(place.path("b/default/resources/log")).st_ino, place.status("b")["versions_bytes"]), (inode, 0))
+    grown = [LARGE + b"ab", LARGE + b"a", LARGE]
+    assert history(place, "log") == grown
+    place.knarr("mv", "log", "log.1", "--wait")
+    place.write("log.1", "c", "--append", "--wait")
+    place.write("log", "new", "--wait")
+    assert history(place, "log") == [b"new", None] + grown
+    assert history(place, "log.1") == [LARGE + b"abc", LARGE + b"ab"]
+
+
+def best_backup(place):
+    place.configure([backup("a", place.path("a")), keeping(place, excludes=[extensions("zip")]),
+                     backup("c", place.path("c"), keep_days=7)])
+    place.start()
+    place.write("a.zip", "1", "--wait")
+    place.write("b", "1", "--wait")
+    before = now()
+    same(place.knarr("ls", ".", "--at", before).split(), ["a.zip", "b"])
+    has(place.run("ls", ".", "--at", before, "--from", "b").stderr.decode(), "'b' excludes some files")
+    place.knarr("sync", "pause", "c")
+    for content in "23":
+        place.write("b", content)
+        until(lambda: place.status("b")["state"] == "idle", "b has the version")
+    place.knarr("sync", "resume", "c")
+    place.in_sync()
+    same(history(place, "b"), [b"3", b"2", b"1"])
+
+
+def attack(place):
+    """The attacker keeps size and time of a file, and renames another file."""
+    place.configure([keeping(place)])
+    place.start()
+    os.mkdir(place.path("in"))
+    for content in "good", "evil":
+        before = moment(place)
+        for name in "12":
+            replace(place.path("in", name), content)
+            os.utime(place.path("in", name), ns=(1577836800123456789,) * 2)
+        place.knarr("import", place.path("in"), "d")
+    place.knarr("mv", "d/2", "d/2.locked")
+    place.in_sync()
+    same(place.run("get", "-r", "d", place.path("in"), "--at", before).returncode, 0)
+    same(tree(place.path("in")), {b"1": b"good", b"2": b"good"})
+    same(place.run("restore", "--at", before, "--overwrite").returncode, 0)
+    same(files(place), {"d/1": b"good", "d/2": b"good", "d/2.locked": b"evil"})
+
+
+def pruned(place):
+    needs_no_worker("the server prunes")
+    with Mounted(place, "b", 1 << 20) as disk:
+        place.configure([keeping(place)], knarr={"quarantine_ms": 200})
+        place.start()
+        place.knarr("put", "-", "a", stdin=LARGE[:300000])
+        first = moment(place)
+        place.write("a", "second")
+        second = moment(place)
+        place.write("a", "third", "--wait")
+        same(place.stop(), 0)
+        place.start()
+        until(lambda: place.status("b")["versions_bytes"] == 300006, "the versions are counted")
+        has(place.knarr("sync", "status"), "KiB of versions, kept for 7 days")
+        disk.fill()
+        place.knarr("put", "-", "a", stdin=LARGE[:100000])
+        until(lambda: "knarr prune b --versions-before TIME" in place.knarr("sync", "status"), "the remedy is named")
+        same(json.loads(place.knarr("prune", "b", "--versions-before", second, "--json")), {"bytes": 300000, "removed": False})
+        assert place.run("cat", "a", "--at", first).stdout == LARGE[:300000]
+        place.knarr("prune", "b", "--versions-before", second, "--yes")
+        until(lambda: place.status("b")["state"] == "idle", "the backup has room")
+        has(place.refused("cat", "a", "--at", first), "no versions from before")
+        assert history(place, "a") == [LARGE[:100000], b"third", b"second"]
+        until(lambda: place.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
 stories = [
@@ -196,7 +358,11 @@ stories = [
     ("so does a disk without hard links", on_exfat),
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),
-    ("a version that differs between two backups is named", damaged_version),
+    ("a damaged version is refused, or comes from another backup", damaged_version),
+    ("the version before an append is a length", appends),
+    ("without a name, the backup that knows most answers", best_backup),
+    ("files come back after an attack that keeps their sizes and times", attack),
+    ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
 ]

@@ -268,11 +268,11 @@ def wrong_head_at_a_worker(place):
 
 
 def versions_at_a_worker(place):
-    """The worker refuses the long tail while the store still fetches the tail."""
+    """A kept version needs no copy."""
     begin_with_worker(place, keep_days=1)
     failures, before = place.status("b1")["failures"], inodes(place)
     import_log(place, LOG * 4)
-    same([a == b for a, b in zip(inodes(place), before)], [True, False])
+    same([a == b for a, b in zip(inodes(place), before)], [True, True])
     same(place.status("b1")["failures"], failures)
 
 
@@ -294,7 +294,7 @@ stories = [
     ("import appends nothing to a file that has changed since its record", imported_after_change),
     ("a worker gets only the new bytes, and reads its copy once", at_a_worker),
     ("a worker with another start of the file gets the whole file", wrong_head_at_a_worker),
-    ("a worker that keeps versions gets the whole file", versions_at_a_worker),
+    ("a worker that keeps versions appends, too", versions_at_a_worker),
 ]
 
 if __name__ == "__main__":

@@ -1,0 +1,430 @@
+#include "cli/knarr/commands/past.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/moment.h"
+#include "base/names/past.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/entry.h"
+#include "cli/knarr/output/text.h"
+#include "conf/conf.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { CATCH_UP_MS = 1000 };
+
+/* Reasons to prefer another backup, the weakest first. */
+enum flaw { IS_FAR = 1, IS_PARTIAL = 2, IS_BEHIND = 4, IS_DOWN = 8 };
+
+struct keeper {
+    char name[132], lack[128];
+    unsigned flaws;
+    struct knarr_result result; /* of the last lookup; after a failure, no further lookup follows */
+    struct knarr_entry entry;
+};
+
+static struct {
+    uint64_t at_ns;
+    struct keeper keepers[BACKUPS_MAX], *chosen;
+    size_t count;
+    bool is_incomplete;
+} past;
+
+/* ---- lookups --------------------------------------------------------------------------------- */
+
+static enum knarr_outcome
+refuse(struct knarr_result *result, const struct report *report)
+{
+    *result = (struct knarr_result){ .outcome = KNARR_REFUSED };
+    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report->cause));
+    snprintf(result->code, sizeof result->code, "%s", cause_code(report->cause));
+    snprintf(result->reason, sizeof result->reason, "%s", report->text);
+    return result->outcome;
+}
+
+/* The caller frees the path. NULL: see the result. */
+static char *
+path_of(const char *uri, struct knarr_result *result)
+{
+    char path[PATH_BYTES_MAX + 1] = "/";
+    struct report report;
+
+    if (!uri || call_path(uri, path, &report) == DONE)
+        return past_path(past.at_ns, path);
+    refuse(result, &report);
+    return NULL;
+}
+
+static bool
+look(struct knarr *knarr, struct keeper *keeper, const char *path)
+{
+    return keeper->result.outcome == KNARR_DONE &&
+        knarr_list_copy(knarr, keeper->name, path, true, call_keep_entry, &keeper->entry,
+            &keeper->result) == KNARR_DONE;
+}
+
+/* ---- the choice of a backup ------------------------------------------------------------------ */
+
+static bool
+add_keeper(void *context, const struct knarr_lag *lag)
+{
+    const bool is_behind =
+        lag->pending > 0 && clock_wall_ns() - lag->lag_ms * 1000000 <= past.at_ns;
+    struct keeper keeper = { .flaws = strcmp(lag->kind, "local") == 0 ? 0 : IS_FAR };
+    size_t at = past.count;
+
+    (void) context;
+    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 ||
+        (options.from && strcmp(options.from, lag->backup) != 0))
+        return true;
+    snprintf(keeper.name, sizeof keeper.name, "%s", lag->backup);
+    snprintf(keeper.lack, sizeof keeper.lack, "%s",
+        lag->has_excludes ? "excludes some files" : lag->gap);
+    keeper.flaws |= *keeper.lack ? IS_PARTIAL : 0;
+    keeper.flaws |= is_behind ? IS_BEHIND : 0;
+    keeper.flaws |= strcmp(lag->state, "down") == 0 ? IS_DOWN : 0;
+    for (past.count++; at > 0 && past.keepers[at - 1].flaws > keeper.flaws; at--)
+        past.keepers[at] = past.keepers[at - 1];
+    past.keepers[at] = keeper;
+    return true;
+}
+
+/* A partial backup does not know that a path had no file. */
+static bool
+knows_better(const struct keeper *other, const struct keeper *best)
+{
+    if (other->entry.is_directory != best->entry.is_directory &&
+        ((other->entry.is_directory ? other : best)->flaws & IS_PARTIAL))
+        return best->entry.is_directory;
+    return other->entry.since_ns > best->entry.since_ns;
+}
+
+/* A backup that is down may take long to fail, so it is the last resort. False: no answer. */
+static bool
+choose(struct knarr *knarr, const char *uri)
+{
+    char *path = path_of(uri, &past.keepers->result);
+
+    past.chosen = NULL;
+    for (struct keeper *keeper = past.keepers; path && keeper < past.keepers + past.count;
+         keeper++) {
+        if (past.chosen && (keeper->flaws & IS_DOWN))
+            refuse(&keeper->result, &(struct report){ CAUSE_NETWORK, "the backup is down" });
+        if (look(knarr, keeper, path) && (!past.chosen || knows_better(keeper, past.chosen)))
+            past.chosen = keeper;
+    }
+    free(path);
+    return past.chosen;
+}
+
+/* Returns false if a backup has failed for a reason other than having no versions of the time. */
+static bool
+print_failures(bool with_limits)
+{
+    bool are_all_seen = true;
+
+    for (const struct keeper *keeper = past.keepers; keeper < past.keepers + past.count; keeper++) {
+        const bool is_limit = strcmp(keeper->result.cause, cause_name(CAUSE_UNSUPPORTED)) == 0 ||
+            strcmp(keeper->result.cause, cause_name(CAUSE_INVALID_ARGUMENT)) == 0;
+
+        if (keeper->result.outcome == KNARR_DONE)
+            continue;
+        if (!is_limit)
+            call_failed("'%s' was not seen: %s", keeper->name, keeper->result.reason);
+        else if (with_limits)
+            call_refused(&keeper->result);
+        are_all_seen &= is_limit;
+    }
+    return are_all_seen;
+}
+
+/* Pending changes count only below the URI, and get a moment to arrive. */
+static bool
+find_keepers(struct call *call, const char *uri)
+{
+    struct knarr_result result;
+
+    past.count = 0;
+    knarr_status(call->knarr, NULL, NULL, add_keeper, NULL, NULL, &result);
+    if (call_end(&result) != EXIT_DONE)
+        return false;
+    if (past.count == 0 && options.from)
+        call_failed("there is no backup '%s' that keeps versions", options.from);
+    else if (past.count == 0)
+        call_failed("there is no backup that keeps versions; see \"keep_days\" in ov.conf(5)");
+    if (choose(call->knarr, uri) && (past.chosen->flaws & IS_BEHIND) &&
+        knarr_sync_wait(call->knarr, 0, uri, past.chosen->name, CATCH_UP_MS, &result) ==
+            KNARR_DONE) {
+        past.chosen->flaws &= ~(unsigned) IS_BEHIND;
+        choose(call->knarr, uri);
+    }
+    knarr_result_clear(&result);
+    return past.chosen;
+}
+
+static bool
+begin(struct call *call, const char *uri)
+{
+    if (!find_keepers(call, uri)) {
+        print_failures(true);
+        call->status = EXIT_FAILED;
+        return false;
+    }
+    if ((past.chosen->flaws & IS_PARTIAL) && (past.chosen->entry.is_directory || !options.at))
+        call_failed("'%s' %s, and has no versions of these files", past.chosen->name,
+            past.chosen->lack);
+    if (past.chosen->flaws & IS_BEHIND) {
+        call_failed(
+            "'%s' is behind: changes from before that time are missing. See knarr sync status",
+            past.chosen->name);
+        past.is_incomplete = true;
+    }
+    return true;
+}
+
+/* An age means the same time for all sources of a command. */
+bool
+past_connect(struct call *call, const char *uri)
+{
+    if (options.from && !options.at)
+        call->status = call_usage(call, "--from needs --at");
+    else if (options.at && past.at_ns == 0 && !option_moment(call, options.at, &past.at_ns))
+        call->status = EXIT_USAGE;
+    else
+        return call_connect(call) && (!options.at || begin(call, uri));
+    return false;
+}
+
+enum exit_code
+past_verdict(enum exit_code code)
+{
+    return code == EXIT_DONE && past.is_incomplete ? EXIT_FAILED : code;
+}
+
+const char *
+past_backup(void)
+{
+    return past.chosen->name;
+}
+
+uint64_t
+past_moment(void)
+{
+    return past.at_ns;
+}
+
+/* ---- listings -------------------------------------------------------------------------------- */
+
+struct visit {
+    struct knarr *knarr;
+    struct knarr_result *result; /* the first failure */
+    knarr_found *found;          /* NULL: stop at the first file */
+    void *context;
+    bool is_deep, skips_hidden, has_file, is_over;
+};
+
+static knarr_found visit_entry;
+
+/* Also from inside a callback: between two pages, the connection is free. */
+static bool
+visit_below(struct visit *self, const char *path)
+{
+    struct knarr_result result;
+
+    if (knarr_list_copy(self->knarr, past_backup(), path, false, visit_entry, self, &result) !=
+        KNARR_DONE)
+        *self->result = result;
+    return self->has_file;
+}
+
+static void
+print_gap(const struct knarr_entry *entry)
+{
+    static char last[URI_BYTES_MAX + 1];
+
+    if (!entry->has_gap || entry->is_directory || strcmp(last, entry->uri) == 0)
+        return;
+    strcpy(last, entry->uri);
+    call_failed(
+        "'%s' was behind and missed a change of %s, so this version may be older than asked",
+        past_backup(), entry->uri);
+}
+
+static bool
+visit_entry(void *context, const struct knarr_entry *entry)
+{
+    struct visit *self = context;
+    const struct view path = past_plain(view_of(entry->uri));
+    struct knarr_entry named = *entry;
+    char *uri = memory_new(URI_BYTES_MAX + 1);
+
+    if (path_to_uri(path, uri) &&
+        (!entry->is_directory ||
+            visit_below(&(struct visit){ .knarr = self->knarr, .result = self->result },
+                entry->uri))) {
+        named.uri = uri;
+        self->has_file = true;
+        self->is_over = !self->found;
+    }
+    if (named.uri == uri && self->found && !(self->skips_hidden && *path_name(path).at == '.')) {
+        print_gap(&named);
+        self->is_over = !self->found(self->context, &named);
+        if (entry->is_directory && self->is_deep && !self->is_over)
+            visit_below(self, entry->uri);
+    }
+    free(uri);
+    return !self->is_over && self->result->outcome == KNARR_DONE;
+}
+
+static enum knarr_outcome
+visit_uri(struct visit *self, const char *uri, bool enters)
+{
+    char *path = path_of(uri, self->result), time[TEXT_SIZE_BYTES];
+    struct described top;
+    struct report report;
+
+    if (path &&
+        knarr_describe_copy(self->knarr, past_backup(), path, described_take, &top, self->result) ==
+            KNARR_DONE) {
+        top.entry.uri = path;
+        top.entry.attributes = top.attributes;
+        self->skips_hidden &= top.entry.is_directory;
+        if (enters && top.entry.is_directory)
+            visit_below(self, path);
+        else
+            visit_entry(self, &top.entry);
+    }
+    free(path);
+    if (self->result->outcome != KNARR_DONE || self->has_file)
+        return self->result->outcome;
+    report_set(&report, REFUSED, CAUSE_NOT_FOUND, "'%s' has no file of %s at %.300s", past_backup(),
+        text_time(past.at_ns, time), uri);
+    return refuse(self->result, &report);
+}
+
+enum knarr_outcome
+past_stat(struct knarr *knarr, const char *uri, knarr_found *found, void *context,
+    struct knarr_result *result)
+{
+    if (!past.chosen)
+        return knarr_stat(knarr, uri, found, context, result);
+    return visit_uri(&(struct visit){ knarr, result, found, .context = context }, uri, false);
+}
+
+enum knarr_outcome
+past_ls(struct knarr *knarr, const char *uri, uint64_t depth, bool hidden, knarr_found *found,
+    void *context, struct knarr_result *result)
+{
+    if (!past.chosen)
+        return knarr_list(knarr, uri, depth, hidden, found, context, result);
+    return visit_uri(
+        &(struct visit){ knarr, result, found, context, depth == 0, .skips_hidden = !hidden }, uri,
+        true);
+}
+
+/* ---- content --------------------------------------------------------------------------------- */
+
+static bool
+has_same_version(struct knarr *knarr, struct keeper *other, const char *path)
+{
+    const struct knarr_entry *wanted = &past.chosen->entry, *found = &other->entry;
+
+    return other != past.chosen && look(knarr, other, path) && look(knarr, past.chosen, path) &&
+        !found->is_directory &&
+        (found->since_ns == wanted->since_ns || (!found->has_gap && !(other->flaws & IS_BEHIND)));
+}
+
+enum knarr_outcome
+past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    struct knarr_need named = { .version = need ? need->version : 0 };
+    char *path;
+
+    if (!past.chosen)
+        return knarr_get(knarr, uri, offset, length, take, context, need, result);
+    path = path_of(uri, result);
+    if (!path)
+        return result->outcome;
+    named.backup = past_backup();
+    knarr_get(knarr, path, offset, length, take, context, &named, result);
+    /* A result has a source from the first byte on. Then no other backup can stand in. */
+    for (size_t i = 0; i < past.count && result->outcome != KNARR_DONE && !*result->source; i++) {
+        if (!has_same_version(knarr, &past.keepers[i], path))
+            continue;
+        named.backup = past.keepers[i].name;
+        if (named.version == 0)
+            call_failed("%s. Reading '%s' instead", result->reason, named.backup);
+        knarr_get(knarr, path, offset, length, take, context, &named, result);
+    }
+    free(path);
+    return result->outcome;
+}
+
+/* ---- knarr versions -------------------------------------------------------------------------- */
+
+static void
+print_version(struct json *json, const struct knarr_entry *entry)
+{
+    char since[MOMENT_BYTES], size[TEXT_SIZE_BYTES];
+
+    moment_print(entry->since_ns, since);
+    snprintf(size, sizeof size, "%" PRIu64, entry->size);
+    if (!options.json) {
+        text_line(stdout, "%s %12s  %s%s", since, entry->is_directory ? "removed" : size,
+            past_backup(), entry->has_gap ? ", which missed the next change" : "");
+        return;
+    }
+    json_open(json, NULL, '{');
+    json_text(json, "since", since);
+    json_number(json, "since_ns", entry->since_ns);
+    json_flag(json, "removed", entry->is_directory);
+    json_number(json, "size", entry->size);
+    json_text(json, "backup", past_backup());
+    json_flag(json, "missed_next", entry->has_gap);
+    json_close(json, '}');
+}
+
+enum exit_code
+run_versions(struct call *call)
+{
+    const char *uri = call->arguments[0];
+    struct json json = { stdout, false };
+
+    past.at_ns = PAST_NEWEST;
+    if (!call_connect(call) || !begin(call, uri))
+        return call->status;
+    if (options.json)
+        json_open(&json, NULL, '[');
+    while (past.chosen && past.chosen->entry.since_ns > 1 &&
+        past.chosen->entry.since_ns <= past.at_ns) {
+        print_version(&json, &past.chosen->entry);
+        past.at_ns = past.chosen->entry.since_ns - 1;
+        choose(call->knarr, uri);
+    }
+    if (options.json) {
+        json_close(&json, ']');
+        json_end(&json);
+    }
+    past.is_incomplete |= !print_failures(false);
+    if (past.at_ns == PAST_NEWEST)
+        return call_failed("no version of a file %s was found. For a directory, use knarr ls --at",
+            uri);
+    return EXIT_DONE;
+}
+
+const struct poptOption past_options[] = {
+    { "at", 0, POPT_ARG_STRING, &options.at, 0,
+        "the files of this time or age: '2026-05-12 10:02', 90m, 3d", "TIME" },
+    { "from", 0, POPT_ARG_STRING, &options.from, 0, "only the versions of this backup", "BACKUP" },
+    POPT_TABLEEND,
+};
+
+const struct poptOption versions_options[] = {
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) (past_options + 1), 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
