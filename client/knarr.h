@@ -361,6 +361,13 @@ enum knarr_outcome knarr_explain(struct knarr *, const char *uri, uint64_t size,
     bool (*explained)(void *context, const struct knarr_explained *),
     bool (*fate)(void *context, const struct knarr_fate *), void *context, struct knarr_result *);
 
+/*
+ * Restore a sample or all files of the backups into nothing. `backup` is preferred; or NULL. `show`
+ * gets JSON: the progress several times, and then the result of `knarr drill --json`, with "ok".
+ */
+enum knarr_outcome knarr_drill(struct knarr *, const char *backup, bool all,
+    bool (*show)(void *context, const char *json), void *context, struct knarr_result *);
+
 /* A result of a reload. Texts are valid until the callback returns. */
 struct knarr_remark {
     /* changed, restart, problem or warning; after restart or problem, no setting has changed */

@@ -323,3 +323,35 @@ knarr_accept(struct knarr *session, const char *backup, bool forced, struct knar
 
     return pages_read(&pages, result);
 }
+
+struct spectator {
+    bool (*show)(void *context, const char *json);
+    void *context;
+};
+
+static enum reading
+on_drilled(void *context, const struct message *message, struct texts *texts)
+{
+    const struct spectator *spectator = context;
+
+    if (message->tag != DRILLED)
+        return READ_GARBLED;
+    return read_on_if(spectator->show(spectator->context, texts_add(texts, message->drilled.json)));
+}
+
+enum knarr_outcome
+knarr_drill(struct knarr *session, const char *backup, bool all,
+    bool (*show)(void *context, const char *json), void *context, struct knarr_result *result)
+{
+    struct spectator spectator = { show, context };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = DRILL,
+            .drill = { .all = all, .backup = view_of(backup ? backup : "") } },
+        .each = on_drilled,
+        .context = &spectator,
+    };
+
+    pages.after = &pages.request.drill.after;
+    return pages_read(&pages, result);
+}

@@ -16,7 +16,7 @@ endfunction()
 program(knarrd openviking-server knarr_server knarr_actors PkgConfig::POPT)
 program(knarr-worker "" knarr_worker knarr_actors PkgConfig::POPT)
 program(knarr openviking knarr_commands knarr_client knarr_conf PkgConfig::POPT)
-target_sources(knarr_server PRIVATE cli/knarr/output/json.c
+target_sources(knarr_server PRIVATE cli/knarr/output/json.c cli/knarr/output/restored.c
                cli/knarr/output/progress.c cli/knarr/output/text.c) # of `doctor`, `restore`
 
 add_executable(knarr-gateway gateway/main.c)

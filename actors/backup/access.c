@@ -87,7 +87,9 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         body_copy(&body, (struct view){ rest.at, length });
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
-        backup_post(self, "prover", message, &body);
+        backup_post(self,
+            envelope_message(access->envelope)->access.for_restore ? "restore" : "prover", message,
+            &body);
     } while (m->continues);
 }
 
@@ -340,6 +342,10 @@ on_access(void *arg, struct envelope *envelope)
     access->envelope = envelope_make(envelope_message(envelope), envelope_body(envelope));
     access->path = view_dup(m->path);
     access->after = view_dup(m->after);
+    if (m->for_restore && view_begins(m->path, MANIFEST_DIRECTORY))
+        self->manifest.read_until_ms = clock_ms() + BOOKMARK_MS;
+    if (!self->claim)
+        self->assigned.backup = m->backup; /* for the answer, without an ASSIGN */
     DL_APPEND(self->accesses, access);
 }
 

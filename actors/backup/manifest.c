@@ -9,6 +9,7 @@
 #include "actors/backup/manifest.h"
 
 #include "actors/backup/backup.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -341,7 +342,7 @@ manifest_tidy(struct manifest *self, struct blocking place, uint64_t seq)
     if (self->has_redone)
         blocking_change(place, &removal, NULL, &untold);
     self->has_redone = false;
-    while (self->oldest < self->obsolete) {
+    while (self->oldest < self->obsolete && clock_ms() >= self->read_until_ms) {
         const uint64_t number = self->oldest;
 
         removal.path = segment_path(number, path);

@@ -25,6 +25,7 @@ struct manifest {
     struct message_segment
         head; /* of the last segment; the owner sets series, cursor and whole point */
     bool has_segments;
+    uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
 
     /* Private. */

@@ -404,7 +404,8 @@ load(struct catalog *self, struct report *report)
 static enum outcome
 open_all(struct catalog *self, struct report *report)
 {
-    enum outcome outcome = strcmp(self->file, IN_MEMORY) == 0 ? DONE : make_file(self, report);
+    enum outcome outcome =
+        !*self->file || strcmp(self->file, IN_MEMORY) == 0 ? DONE : make_file(self, report);
     int error;
 
     if (outcome != DONE)
@@ -440,7 +441,8 @@ open_in(struct catalog **catalog, const char *directory, bool is_index, struct r
     struct catalog *self = memory_new(sizeof *self);
     enum outcome outcome;
 
-    self->file = directory ? memory_print("%s/catalog.db", directory) : memory_print(IN_MEMORY);
+    self->file = directory ? memory_print("%s%s", directory, *directory ? "/catalog.db" : "")
+                           : memory_print(IN_MEMORY);
     self->is_index = is_index;
     mutex_init(&self->sharing.lock);
     mutex_init(&self->sharing.turnstile);

@@ -9,10 +9,19 @@
 #define HASH_ACCOUNT "/manifest" /* no real account has a slash */
 
 struct form
+form_keyed(const struct conf *conf)
+{
+    return (struct form){ conf->keys, conf->keys != NULL,
+        conf->encrypts_whole ? UINT64_MAX : conf->segments_from };
+}
+
+struct form
 form_of(const struct conf *conf, unsigned backup)
 {
-    return (struct form){ conf->keys, conf->keys && conf->backups[backup].is_encrypted,
-        conf->encrypts_whole ? UINT64_MAX : conf->segments_from };
+    struct form form = form_keyed(conf);
+
+    form.encrypts &= conf->backups[backup].is_encrypted;
+    return form;
 }
 
 enum cipher_layout
@@ -34,22 +43,43 @@ form_fits(const struct form *self, const char *path, struct view header)
     return fits;
 }
 
-void
-form_hash(const struct form *self, const char *path, struct fingerprint *version)
+static void
+key_hash(struct keys *keys, unsigned root, bool is_large_whole, const char *path,
+    uint8_t hash[CONTENT_HASH_BYTES])
 {
     const struct view account = keys_account(path);
     uint8_t key[KEY_BYTES], text[CONTENT_HASH_BYTES + 1 + NAME_BYTES_MAX];
 
-    if (!self->encrypts || !fingerprint_is_known(version))
-        return;
-    memcpy(text, version->hash, CONTENT_HASH_BYTES);
-    text[CONTENT_HASH_BYTES] = self->segments_from == UINT64_MAX && version->size >= SEGMENTS_MIN;
+    memcpy(text, hash, CONTENT_HASH_BYTES);
+    text[CONTENT_HASH_BYTES] = is_large_whole;
     memcpy(text + CONTENT_HASH_BYTES + 1, account.at, account.length);
-    keys_derive(self->keys, 0, view_of(HASH_ACCOUNT), key);
-    if (!HMAC(EVP_sha256(), key, sizeof key, text, CONTENT_HASH_BYTES + 1 + account.length,
-            version->hash, NULL))
+    keys_derive(keys, root, view_of(HASH_ACCOUNT), key);
+    if (!HMAC(EVP_sha256(), key, sizeof key, text, CONTENT_HASH_BYTES + 1 + account.length, hash,
+            NULL))
         memory_exhausted();
     explicit_bzero(key, sizeof key);
+}
+
+void
+form_hash(const struct form *self, const char *path, struct fingerprint *version)
+{
+    if (self->encrypts && fingerprint_is_known(version))
+        key_hash(self->keys, 0, self->segments_from == UINT64_MAX && version->size >= SEGMENTS_MIN,
+            path, version->hash);
+}
+
+bool
+form_recognizes(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
+    struct view recorded)
+{
+    uint8_t keyed[CONTENT_HASH_BYTES];
+
+    for (unsigned i = 0; keys && i < 2 * keys_count(keys); i++) {
+        key_hash(keys, i / 2, i % 2, path, memcpy(keyed, plain, sizeof keyed));
+        if (view_equal(content_hash_view(keyed), recorded))
+            return true;
+    }
+    return view_equal(content_hash_view(plain), recorded);
 }
 
 uint64_t

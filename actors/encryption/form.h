@@ -22,12 +22,16 @@ struct form {
 };
 
 struct form form_of(const struct conf *, unsigned backup);
+struct form form_keyed(const struct conf *); /* encrypts, if the workspace has keys */
 enum cipher_layout form_layout(const struct form *, uint64_t size);
 /* True if a file with these first bytes has the newest key and an allowed layout. */
 bool form_fits(const struct form *, const char *path, struct view header);
 
 /* Replace the SHA-256 of the content by the hash for the backup. An unknown hash stays unknown. */
 void form_hash(const struct form *, const char *path, struct fingerprint *);
+/* True if `recorded` stands for this SHA-256 in any form, also with a retired key. No keys: NULL. */
+bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
+    struct view recorded);
 /* Convert plain attributes. Returns their label for an ITEM. */
 uint64_t form_attributes(const struct form *, const char *path, struct view plain,
     struct attributes *);

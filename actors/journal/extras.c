@@ -33,10 +33,19 @@ name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
     snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
 }
 
-enum outcome
-journal_note_restore(struct catalog *catalog, struct report *report)
+void
+journal_note_restore(struct catalog *catalog)
 {
-    return catalog_set_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1, report);
+    catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
+}
+
+void
+journal_note_judged(struct catalog *catalog, const char *place_id)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(place_id, name);
+    catalog_note_number(catalog, name, catalog_number(catalog, RESTORES));
 }
 
 enum outcome
@@ -49,12 +58,29 @@ journal_note_accepted(struct catalog *catalog, const char *backup, struct report
 }
 
 static bool
-has_unrecorded(struct journal *self, unsigned backup)
+is_accepted(struct journal *self, const char *backup_or_place)
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    name_accepted(self->backups[backup].name, name);
-    return catalog_number(self->catalog, RESTORES) > catalog_number(self->catalog, name);
+    name_accepted(backup_or_place, name);
+    return catalog_number(self->catalog, name) >= catalog_number(self->catalog, RESTORES);
+}
+
+/* The first comparison after a restore meets the files that the restore has left out. */
+static enum finding_kind
+kind_without_row(struct journal *self, unsigned backup, const char *path)
+{
+    const struct standing *standing = &self->feeds[backup].standing;
+    const bool is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
+        catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE;
+    struct catalog_backup row = { .place_id = "" };
+
+    if (is_accepted(self, self->backups[backup].name))
+        return is_aside ? FINDING_ASIDE : FINDING_HELD;
+    catalog_backup_find(self->catalog, self->backups[backup].name, &row);
+    if (!is_accepted(self, row.place_id))
+        return FINDING_LOST;
+    return is_aside || standing->listed != standing->series ? FINDING_ASIDE : FINDING_HELD;
 }
 
 bool
@@ -79,13 +105,11 @@ extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t si
 {
     struct catalog_row row;
     const bool is_recorded = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
-    const enum finding_kind unknown =
-        strstr(strrchr(path, '/'), ASIDE_INFIX) ? FINDING_ASIDE : FINDING_HELD;
 
     if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
         return;
     finding_note(self, 1 + backup, path,
-        is_recorded || has_unrecorded(self, backup) ? FINDING_LOST : unknown, size);
+        is_recorded ? FINDING_LOST : kind_without_row(self, backup, path), size);
     if (is_recorded && row.position > self->lost_position)
         finding_note(self, 0, path, FINDING_MISSING, size);
 }

@@ -80,16 +80,27 @@ struct journal_args {
 };
 
 /*
- * Record that the primary was restored from a backup while no server ran. The next start compares
- * all backups with the primary, and does not expect the staged content of the lost primary.
+ * For a restore, without the actor: bring the rows up to the end of the log, without a commit. `each`
+ * gets every file that a record has written: a stage on the primary, or else the plain content.
  */
-enum outcome journal_expect_restored(struct catalog *, struct report *);
+typedef void journal_content(void *context, const struct catalog_row *, const char *stage,
+    struct view content);
+enum outcome journal_salvage(const struct conf *, const char *directory, struct catalog *,
+    journal_content *each, void *context, struct report *);
+/*
+ * After a restore, the next start scans the primary, and compares all backups. Until then, the
+ * catalog keeps `passed_seq` of actors/restore/restore.h, and then 0. The caller commits.
+ */
+enum outcome journal_expect_restored(struct catalog *, uint64_t passed_seq, struct report *);
+uint64_t journal_passed_seq(struct catalog *);
 /*
  * After a restore of the whole primary, a backup may have files of clients that the catalog does not
  * know. So extra files count as missing on the primary, and no prune removes them, until the operator
  * accepts the backup. The caller commits.
  */
-enum outcome journal_note_restore(struct catalog *, struct report *);
+void journal_note_restore(struct catalog *);
+/* The restore has left out the extra files of this place on purpose: they count as set aside. */
+void journal_note_judged(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
 
 /* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */

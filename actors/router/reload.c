@@ -1,7 +1,6 @@
 /*
- * reload - a client may ask the server to read the configuration again, or to accept the files at a
- * backup's place. The router forwards both requests to the supervisor, and gets the next
- * configuration from the journal.
+ * reload - requests for the supervisor: read the configuration again, accept the files at a backup's
+ * place, or run a drill. The router gets the next configuration from the journal.
  */
 
 #include "actors/router/router_internal.h"
@@ -28,6 +27,19 @@ on_accept(void *arg, struct envelope *envelope)
         host_post(self->host, "supervisor",
             &(struct message){ .tag = ACCEPT, .accept = { r->number, m->backup, m->forced } },
             NULL);
+}
+
+void
+on_drill_request(void *arg, struct envelope *envelope)
+{
+    struct message message = *envelope_message(envelope);
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, message.drill.id);
+
+    if (!r)
+        return;
+    message.drill.id = r->number;
+    host_post(self->host, "supervisor", &message, NULL);
 }
 
 /* The journal has changed already.  Its messages from here on use the new indexes of backups. */

@@ -342,6 +342,7 @@ static const struct handler handlers[] = {
     { WAIT_SYNC, on_wait_sync },
     { ARRANGE, on_arrange },
     { RELOAD, on_reload },
+    { DRILL, on_drill_request },
     { ACCEPT, on_accept },
     { CANCEL, on_cancel },
     { COMMITTED, on_committed },

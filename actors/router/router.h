@@ -17,7 +17,7 @@
  *               STAGE DATA                              to the journal
  *               READ_REQUEST                            to the reader
  *               READ_BACKUP                             to the prover
- *               RELOAD ACCEPT                           to the supervisor
+ *               RELOAD ACCEPT DRILL                     to the supervisor
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                             large: STAGE before or after the lock

@@ -229,6 +229,7 @@ void client_error_of_failure(const struct request *, struct report *, bool of_ta
 
 /* reload.c */
 void on_reload(void *, struct envelope *);
+void on_drill_request(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
 void on_next_conf(void *, struct envelope *);
 

@@ -73,9 +73,8 @@ start_backup(struct server *s, const struct conf_backend *backend, struct report
     return *actor ? DONE : REFUSED;
 }
 
-/* Fills the empty slots. */
-static enum outcome
-start_backups(struct server *s, struct report *report)
+enum outcome
+replication_start_backups(struct server *s, struct report *report)
 {
     enum outcome outcome = DONE;
 
@@ -178,7 +177,7 @@ replication_start(struct server *s, struct report *report)
     if (is_encrypting(&s->primary.encrypted) && remove_plain_indexes(s, report) != DONE)
         return REFUSED;
     s->prover = actor_start(&prover_actor, "prover", s->conf, report);
-    outcome = s->prover ? start_backups(s, report) : REFUSED;
+    outcome = s->prover ? replication_start_backups(s, report) : REFUSED;
     if (outcome == DONE)
         outcome = start_journal(s, report);
     return outcome == DONE ? await_recovery(s, report) : outcome;
@@ -214,8 +213,10 @@ replication_follow(struct server *s, struct report *report)
     for (size_t i = 0; i < count; i++)
         stop_one(s, &s->backups[ending[i]->serial % BACKUPS_MAX], ending[i]->name, by_ms);
     replication_await_late(s, 0);
+    if (s->restore)
+        inbox_post(s->inbox, "restore", &(struct message){ .tag = RECONFIGURE }, NULL);
     conf_follow(&s->conf);
-    return start_backups(s, report);
+    return replication_start_backups(s, report);
 }
 
 bool

@@ -171,8 +171,11 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_receive(s, http_keep(s->http, s->conf), &envelope, report);
-        if (envelope)
+        outcome = server_receive(s,
+            http_keep(s->http, s->conf), &envelope, report);
+        if (envelope && envelope_message(envelope)->tag == DRILL)
+            server_drill(s, envelope_message(envelope));
+        else if (envelope)
             outcome = reload_receive(s, &envelope, report);
         envelope_close(&envelope);
     }
@@ -198,8 +201,8 @@ server_check_descriptors(const struct conf *conf, struct report *report)
 }
 
 /* Renews the lease from now on, because the check of the primary's marker may take long. */
-static enum outcome
-take_lease(struct server *s, struct report *report)
+enum outcome
+server_take_lease(struct server *s, struct report *report)
 {
     enum outcome outcome = s->renewer ? DONE : bucket_lease_take(&s->lease, s->conf, report);
 
@@ -212,7 +215,7 @@ take_lease(struct server *s, struct report *report)
 static enum outcome
 try_primary(struct server *s, struct report *report)
 {
-    const enum outcome outcome = take_lease(s, report);
+    const enum outcome outcome = server_take_lease(s, report);
 
     return outcome == DONE
         ? primary_begin(s->conf, &s->workspace, &s->places.primary, &s->since, report)
@@ -298,12 +301,14 @@ stop(struct server *s)
     http_leave(s->http);
     http_stop(s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
+    actor_stop_by(&s->restore, 0);
     actor_stop(&s->router);
     actor_stop(&s->policy);
     actor_stop(&s->encryption);
     if (has_served)
         await_finish(s);
     actor_stop(&s->journal);
+    actor_stop(&s->restore);
     actor_stop(&s->reader);
     actor_stop(&s->prover);
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
@@ -383,8 +388,8 @@ end_late(struct server *s, enum outcome outcome)
 }
 
 /* The memory contains file content before encryption, and the keys. */
-static void
-forbid_dumps(void)
+void
+server_forbid_dumps(void)
 {
     const struct rlimit none = { 0, 0 };
 
@@ -404,7 +409,7 @@ serve(struct conf **conf, const char *named, struct report *report)
     if (outcome != DONE)
         return outcome;
     if ((*conf)->keys)
-        forbid_dumps();
+        server_forbid_dumps();
     /* With a heap for each thread, each heap would keep its own peak. */
     mallopt(M_ARENA_MAX, 1);
     signals = open_signals();

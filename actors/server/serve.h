@@ -17,4 +17,17 @@
  */
 enum outcome serve(struct conf **conf, const char *named, struct report *);
 
+/* A restore or a drill, while no server runs. */
+struct rescue {
+    const char *backup; /* to prefer; or "" */
+    bool is_drill, reads_all;
+    bool is_whole, takes_unlisted;
+    bool (*show)(void *context, const char *json); /* as in knarr_drill() */
+    void *context;
+    bool has_hung; /* a result: a thread is left behind, so end the program with _exit() */
+};
+
+/* Runs a server that has no clients, and whose backups only answer reads. */
+enum outcome serve_rescue(struct conf *, struct rescue *, struct report *);
+
 #endif

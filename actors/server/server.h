@@ -7,6 +7,7 @@
  *     serve.c         the catalog, the reader, replication, encryption, policy, router
  *     replication.c   the journal, the prover, and an actor for each backup
  *     reload.c        the change to the next configuration
+ *     rescue.c        restores and drills
  *
  * Only the supervisor uses this structure, in the program's first thread.
  */
@@ -40,7 +41,7 @@ struct server {
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
-    struct actor *reader, *prover, *journal, *encryption, *policy, *router;
+    struct actor *reader, *prover, *journal, *encryption, *policy, *router, *restore;
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* replication.c */
@@ -61,13 +62,19 @@ struct server {
  * reason.
  */
 enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
+enum outcome server_take_lease(struct server *, struct report *); /* of a primary in a bucket */
+void server_forbid_dumps(void);
 size_t server_connections_max(const struct conf *);
 /* The file descriptors for all places, without those for clients. */
 uint64_t server_descriptors_needed(const struct conf *);
 /* REFUSED: the limit of file descriptors is too low. */
 enum outcome server_check_descriptors(const struct conf *, struct report *);
 
+/* rescue.c: passes a DRILL on. The first drill starts the actor. */
+void server_drill(struct server *, const struct message *);
+
 /* replication.c */
+enum outcome replication_start_backups(struct server *, struct report *); /* in the empty slots */
 /* Returns after the recovery of the journal.  After a failure, the started actors stay. */
 enum outcome replication_start(struct server *, struct report *);
 /*

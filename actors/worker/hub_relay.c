@@ -69,10 +69,12 @@ static void
 answer(struct hub *self, struct forwarded *access, struct message_accessed m, struct body *take)
 {
     const struct view peer = envelope_peer(access->envelope);
+    const struct outlet *asker =
+        envelope_message(access->envelope)->access.for_restore ? &self->restore : &self->prover;
 
     m.backup = envelope_message(access->envelope)->access.backup;
     m.ticket = envelope_message(access->envelope)->access.ticket;
-    message_send(zsock_resolve(peer.length > 0 ? self->proxies : self->prover.socket), peer,
+    message_send(zsock_resolve(peer.length > 0 ? self->proxies : asker->socket), peer,
         &(struct message){ .tag = ACCESSED, .accessed = m }, take);
     if (!m.continues)
         forwarded_free(self, access);

@@ -113,15 +113,15 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
     case BACKUP_IS_AHEAD:
         if (since < found->seq) /* without the journal, the number is unknown */
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
-        AWAY("'%s' has changes up to %" PRIu64 " (%s), this primary %s: it was set back. Get them: "
-             "knarr restore %s --newer. Give them up: knarr accept %s",
+        AWAY("'%s' has changes up to %" PRIu64
+             " (%s), this primary %s: it was set back. To get them, stop "
+             "the server and say: knarr restore %s. Give them up: knarr accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return IS_AHEAD;
     case FORKED: break;
     }
     return AWAY("another server wrote to '%s' since %s. Stop it, then say knarr accept %s. If this "
-                "primary was set back instead, first stop this server and say knarr restore %s "
-                "--newer",
+                "primary was set back instead, first stop this server and say knarr restore %s",
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -222,20 +222,18 @@ judge_primary(const struct known_primary *known, const char *where, const struct
     struct report *report)
 {
     const struct marker *found = &place->marker;
-    const char *backup = known->backup ? known->backup : "NAME";
     enum primary_verdict by_age;
 
     if (found->name[0])
-        return STOPPED(
-            "%.200s: these are the files of backup '%s'. To make them the primary: knarr "
-            "restore %s --in-place",
-            where, found->name, found->name);
+        return STOPPED("%.200s: these are the files of backup '%s'. Give the primary an empty "
+                       "place, and say: knarr restore",
+            where, found->name);
     if (!known->is_known)
         return judge_new(place);
     if (!found->id[0] && place->is_empty)
         return STOPPED("there is nothing at %.200s, where files were. Is the disk mounted? If they "
-                       "are lost: knarr restore %s",
-            where, backup);
+                       "are lost: knarr restore",
+            where);
     if (known->id[0] ? strcmp(known->id, found->id) != 0 : !found->id[0])
         return STOPPED(
             "at %.200s are other files than before. Correct the path, or take them: knarr "
@@ -245,39 +243,20 @@ judge_primary(const struct known_primary *known, const char *where, const struct
     if (by_age != STOP)
         return by_age;
     return STOPPED("the files at %.200s are older than the journal: was a snapshot restored? Add "
-                   "what backups have since: knarr restore %s --newer. Go on as it is: knarr "
+                   "what backups have since: knarr restore. Go on as it is: knarr "
                    "accept primary",
-        where, backup);
-}
-
-/* 1234567 as 1,234,567. */
-static const char *
-print_count(uint64_t count, char text[COUNT_BYTES])
-{
-    char *at = text + COUNT_BYTES - 1;
-    unsigned digits = 0;
-
-    *at = '\0';
-    do {
-        if (digits > 0 && digits % 3 == 0)
-            *--at = ',';
-        *--at = (char) ('0' + count % 10);
-        count /= 10;
-        digits++;
-    } while (count > 0);
-    return at;
+        where);
 }
 
 enum outcome
-judge_beginning(const char *where, const char *backup, const struct marker *marker, uint64_t files,
-    const char *advised, struct report *report)
+judge_beginning(const char *where, const char *backup, const struct marker *marker,
+    struct report *report)
 {
-    char count[COUNT_BYTES], time[TIME_BYTES];
+    char time[TIME_BYTES];
 
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.150s is new and empty, but backup '%s' has %s file%s of a workspace (last used %s). Is "
-        "a disk not mounted? To get the files back: knarr restore %s. To begin anew: knarr accept "
+        "%.150s is new and empty, but backup '%s' has files of a workspace (last used %s). Is a "
+        "disk not mounted? To get the files back: knarr restore. To begin anew: knarr accept "
         "primary",
-        where, backup, print_count(files, count), files == 1 ? "" : "s",
-        print_time(marker->used_s, time), advised);
+        where, backup, print_time(marker->used_s, time));
 }

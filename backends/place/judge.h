@@ -49,7 +49,6 @@ struct known_primary {
     uint64_t next_life;      /* of a start that may have been interrupted; else equal to life */
     uint64_t last_seq;       /* the end of the journal */
     uint64_t least_seq;      /* the files had this change at the last checkpoint */
-    const char *backup;      /* for messages: a backup that may have the files; or NULL */
 };
 
 enum primary_verdict {
@@ -64,8 +63,8 @@ enum primary_verdict {
 enum primary_verdict judge_primary(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 
-/* Returns REFUSED: the workspace is new and empty, but this backup has files. The message advises a restore from `advised`. */
+/* Returns REFUSED: the workspace is new and empty, but this backup has files. */
 enum outcome judge_beginning(const char *where, const char *backup, const struct marker *,
-    uint64_t files, const char *advised, struct report *);
+    struct report *);
 
 #endif

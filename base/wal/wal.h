@@ -68,6 +68,9 @@ void wal_close(struct wal **);
  * wal_check while a server uses the log: an unfinished commit can look like damage.
  */
 enum outcome wal_check(int directory, struct wal_found *, struct report *);
+enum outcome wal_read(int directory,
+    enum outcome (*each)(void *context, const struct wal_record *, struct report *), void *context,
+    struct wal_found *, struct report *); /* the same, with the records */
 
 /*
  * Add a record. Its data is `header` followed by `body`; both may be empty. `header` is copied.

@@ -484,7 +484,14 @@ ignore_record(void *context, const struct wal_record *record, struct report *rep
 enum outcome
 wal_check(int directory, struct wal_found *found, struct report *report)
 {
-    struct opening opening = { .each = ignore_record, .found = found, .is_check = true };
+    return wal_read(directory, ignore_record, NULL, found, report);
+}
+
+enum outcome
+wal_read(int directory, wal_each *each, void *context, struct wal_found *found,
+    struct report *report)
+{
+    struct opening opening = { .each = each, .context = context, .found = found, .is_check = true };
     enum outcome outcome;
 
     memset(found, 0, sizeof *found);

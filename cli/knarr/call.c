@@ -6,6 +6,7 @@
 #include "cli/knarr/output/text.h"
 #include "conf/conf.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -175,12 +176,13 @@ watch_delay(struct call *call, const struct knarr_identity *identity)
 }
 
 /* A running server holds the lock of its workspace. */
+/* A member of the group may not open the lock, and can only be a client. */
 static bool
 is_locked(const char *workspace)
 {
     char *path = memory_print("%s/.knarr/lock", workspace);
     const int lock = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const bool is_free = lock < 0 || disk->lock(lock, LOCK_SH) == 0;
+    const bool is_free = lock < 0 ? errno != EACCES : disk->lock(lock, LOCK_SH) == 0;
 
     if (lock >= 0)
         disk->close(lock);

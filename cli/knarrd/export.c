@@ -1,14 +1,17 @@
 #include "cli/knarrd/export.h"
 
+#include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
 #include "actors/reader/prover/proxy.h"
 #include "actors/server/places/identity.h"
+#include "actors/server/places/patience.h"
+#include "actors/server/places/primary.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/restore/restore_internal.h"
+#include "cli/knarrd/owner.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -18,8 +21,11 @@
 enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 
 struct exporting {
-    struct restore places; /* the workspace and the catalog */
-    enum shape shape;      /* of the primary */
+    const struct conf *conf;
+    struct workspace workspace;
+    struct known_primary known;
+    struct catalog *catalog; /* or NULL */
+    enum shape shape;        /* of the primary */
     struct metafile_home primary;
     uint64_t redirected, last_kept;
 };
@@ -39,15 +45,15 @@ refuse_unfinished(struct report *report)
 static enum outcome
 open_primary(struct exporting *self, struct report *report)
 {
-    const struct conf *conf = self->places.conf;
+    const struct conf *conf = self->conf;
     struct backend_args args;
     struct place place;
-    const enum outcome outcome = restore_look_at_primary(&self->places, &place, report);
+    const enum outcome outcome =
+        place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &place, report);
 
     if (outcome != DONE)
         return outcome;
-    if (!self->places.catalog || !place.marker.id[0] ||
-        strcmp(place.marker.id, self->places.known.id) != 0)
+    if (!self->catalog || !place.marker.id[0] || strcmp(place.marker.id, self->known.id) != 0)
         return refuse_unfinished(report);
     self->shape = place.shape;
     backend_args_of(conf, &conf->primary, &args);
@@ -61,13 +67,13 @@ check_stop(struct exporting *self, struct report *report)
 
     if (openviking_has_run(&self->primary, &has_run, report) != DONE)
         return RETRY;
-    if (!has_run && !takeover_is_complete(self->places.catalog))
+    if (!has_run && !takeover_is_complete(self->catalog))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the last start has not found the content of every redirected file; the log names the "
             "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
             "export` again. To give the files up, remove " LOST_MAP_NAME
             " from their directories before the start");
-    return has_run || !journal_is_at_rest(self->places.catalog) ? refuse_unfinished(report) : DONE;
+    return has_run || !journal_is_at_rest(self->catalog) ? refuse_unfinished(report) : DONE;
 }
 
 static void
@@ -83,7 +89,7 @@ count_redirected(void *context, const struct catalog_redirected *redirected)
 static enum outcome
 check_redirects(struct exporting *self, struct report *report)
 {
-    struct catalog *catalog = self->places.catalog;
+    struct catalog *catalog = self->catalog;
 
     while (catalog_redirected_files(catalog, false, self->last_kept, PAGE_ROWS, count_redirected,
                self) == PAGE_ROWS)
@@ -102,7 +108,7 @@ check_redirects(struct exporting *self, struct report *report)
 static enum outcome
 check_guard(const struct exporting *self, struct report *report)
 {
-    const enum shape wanted = self->places.conf->encrypts ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+    const enum shape wanted = self->conf->encrypts ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
 
     return self->shape == wanted ? DONE : refuse_unfinished(report);
 }
@@ -203,12 +209,12 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
 static void
 print_result(const struct exporting *self)
 {
-    const struct conf *conf = self->places.conf;
+    const struct conf *conf = self->conf;
 
     if (conf->backup_count > 0)
         warn_of_accounts(&self->primary);
     for (size_t b = 0; b < conf->backup_count; b++)
-        warn_of_backup(self->places.catalog, &conf->backups[b]);
+        warn_of_backup(self->catalog, &conf->backups[b]);
     printf("The workspace is exported: the primary has every file.\n");
     if (conf->s3.is_on)
         printf(
@@ -225,15 +231,20 @@ print_result(const struct exporting *self)
 static enum outcome
 run(struct exporting *self, struct report *report)
 {
-    const struct conf *conf = self->places.conf;
-    enum outcome outcome = restore_become_owner(&self->places, false, report);
+    const struct conf *conf = self->conf;
+    enum outcome outcome = owner_become(conf, false, report);
 
     if (outcome == DONE)
-        outcome = restore_open_workspace(&self->places, report);
+        outcome = workspace_open(&self->workspace, conf, report);
+    if (outcome != DONE && report->cause == CAUSE_CONFLICT)
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "a server runs on %.200s: stop the server first", conf->workspace);
     if (outcome == DONE)
-        outcome = workspace_check_restored(self->places.workspace.directory, report);
+        outcome = workspace_check_restored(self->workspace.directory, report);
     if (outcome == DONE)
-        outcome = restore_open_catalog(&self->places, report);
+        outcome = primary_know(conf, &self->workspace, &self->known, report);
+    if (outcome == DONE && self->known.is_known)
+        outcome = catalog_open(&self->catalog, self->workspace.directory, report);
     if (outcome == DONE)
         outcome = open_primary(self, report);
     if (outcome == DONE)
@@ -245,9 +256,9 @@ run(struct exporting *self, struct report *report)
     if (outcome == DONE)
         outcome = check_guard(self, report);
     for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++)
-        outcome = check_idle(self->places.catalog, &conf->backups[b], report);
+        outcome = check_idle(self->catalog, &conf->backups[b], report);
     if (outcome == DONE) /* the commit also reports a failed read of the catalog */
-        outcome = takeover_expect(self->places.catalog, report);
+        outcome = takeover_expect(self->catalog, report);
     if (outcome == DONE)
         print_result(self);
     return outcome;
@@ -256,9 +267,9 @@ run(struct exporting *self, struct report *report)
 enum outcome
 export_workspace(const struct conf *conf, struct report *report)
 {
-    const struct restore_options options = { .is_missing = true }; /* keeps the catalog */
     struct exporting self = {
-        .places = { .conf = conf, .options = &options, .workspace = { .lock = -1, .primary = -1 } },
+        .conf = conf,
+        .workspace = { .lock = -1, .primary = -1 },
     };
     enum outcome outcome;
 
@@ -267,6 +278,7 @@ export_workspace(const struct conf *conf, struct report *report)
             "the primary is in the memory of the server, so there are no files to export");
     outcome = run(&self, report);
     metafile_close(&self.primary);
-    restore_leave(&self.places);
+    catalog_close(&self.catalog);
+    workspace_close(&self.workspace);
     return outcome;
 }

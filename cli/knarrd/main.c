@@ -5,7 +5,8 @@
  *     knarrd init [OPTION...]                   write a first configuration
  *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
- *     knarrd restore NAME [OPTION [URI]]        copy a backup to the primary
+ *     knarrd restore [NAME] [--whole]           bring the files of all backups back
+ *     knarrd drill [NAME] [--all]               prove that a restore would work
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd key init | rotate                  create a root key
  *     knarrd accept NAME|primary [--force]      use the current content of a place
@@ -23,19 +24,22 @@
 #include "actors/server/serve.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "cli/knarr/output/restored.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/init.h"
+#include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan.h"
-#include "cli/knarrd/restore/restore.h"
 #include "conf/text/guess.h"
 
 #include <limits.h>
 #include <popt.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_USAGE */
@@ -44,7 +48,7 @@ struct options {
     char *config;
     int wants_help;
     int wants_version, wants_json, is_forced;
-    int is_missing, is_newer, is_in_place; /* of `restore` */
+    int is_whole, takes_unlisted, reads_all; /* of `restore` and `drill` */
 };
 
 /* One run of a command. */
@@ -152,24 +156,59 @@ do_plan(struct run *run)
     return status;
 }
 
+/* `workspace` is NULL for a drill. */
+static int
+rescue(struct run *run, const char *workspace)
+{
+    struct restored restored = { workspace, .wants_json = run->options->wants_json };
+    struct rescue wish = { .backup = run->arguments[0] ? run->arguments[0] : "",
+        .is_drill = !workspace,
+        .reads_all = run->options->reads_all,
+        .is_whole = run->options->is_whole,
+        .takes_unlisted = run->options->takes_unlisted,
+        .show = restored_show,
+        .context = &restored };
+    enum outcome outcome = owner_become(run->conf, workspace != NULL, &run->report);
+    int status;
+
+    log_setup(LEVEL_WARN, run->conf->log_json);
+    if (outcome == DONE)
+        outcome = serve_rescue(run->conf, &wish, &run->report);
+    progress_end(&restored.progress);
+    if (outcome == DONE && !restored.is_ok)
+        outcome = report_set(&run->report, REFUSED, CAUSE_NOT_FOUND, "%s",
+            workspace ? "the server can start, but files may be missing or old"
+                      : "a restore may lack files");
+    status = finish(outcome, &run->report);
+    if (outcome != DONE && run->report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
+        fputs("Run the command as root, or as the user of the server.\n", stderr);
+    if (wish.has_hung)
+        _exit(status);
+    return status;
+}
+
+static void
+on_interrupt(int number)
+{
+    static const char text[] = "\nInterrupted: the same command goes on from here.\n";
+
+    _exit(write(STDERR_FILENO, text, sizeof text - 1) < 0 ? EXIT_FAILED : 128 + number);
+}
+
 static int
 do_restore(struct run *run)
 {
-    const struct restore_options how = { .name = run->arguments[0],
-        .uri = run->arguments[1],
-        .is_missing = run->options->is_missing,
-        .is_newer = run->options->is_newer,
-        .is_in_place = run->options->is_in_place,
-        .is_forced = run->options->is_forced };
-
-    if (how.uri && !how.is_missing && !how.is_newer) {
-        fprintf(stderr, "knarrd: a URI needs --missing or --newer: knarr restore %s --missing %s\n",
-            how.name, how.uri);
-        return EXIT_USAGE;
-    }
-    if (how.is_missing + how.is_newer + how.is_in_place > 1)
+    if (run->options->is_whole && run->options->takes_unlisted)
         return SHOW_USAGE;
-    return finish(restore(run->conf, &how, &run->report), &run->report);
+    signal(SIGINT, on_interrupt);
+    signal(SIGTERM, on_interrupt);
+    return rescue(run, run->conf->workspace);
+}
+
+static int
+do_drill(struct run *run)
+{
+    return run->options->is_whole || run->options->takes_unlisted ? SHOW_USAGE : rescue(run, NULL);
 }
 
 static int
@@ -208,8 +247,8 @@ static const struct command {
     { "key", "init", 0, 0, do_key_init, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, key_usage },
     { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
-    { "restore", NULL, 1, 2, do_restore,
-        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]" },
+    { "restore", NULL, 0, 1, do_restore, "[NAME] [--whole | --unlisted] [--json]" },
+    { "drill", NULL, 0, 1, do_drill, "[NAME] [--all] [--json]" },
     { "export", NULL, 0, 0, do_export, "" },
     { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
 };
@@ -278,17 +317,15 @@ main(int argc, const char **argv)
     struct options options = { 0 };
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
-        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0, "answer in JSON (doctor, plan)", NULL },
+        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0, "answer in JSON (doctor, drill, plan, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that the old place alone has (accept); also copy files of no "
-            "account (restore)",
+            "give up redirected files that the old place alone has (accept)", NULL },
+        { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,
+            "give exactly the newest whole point (restore)", NULL },
+        { "unlisted", 0, POPT_ARG_NONE, &options.takes_unlisted, 0,
+            "also take files that no manifest lists (restore)", NULL },
+        { "all", 0, POPT_ARG_NONE, &options.reads_all, 0, "read every file, not a sample (drill)",
             NULL },
-        { "missing", 0, POPT_ARG_NONE, &options.is_missing, 0,
-            "copy only files that the primary has not (restore)", NULL },
-        { "newer", 0, POPT_ARG_NONE, &options.is_newer, 0,
-            "copy also files that are newer on the backup (restore)", NULL },
-        { "in-place", 0, POPT_ARG_NONE, &options.is_in_place, 0,
-            "make the backup's own place the primary (restore)", NULL },
         { "version", 0, POPT_ARG_NONE, &options.wants_version, 0, "print the version", NULL },
         { "help", '?', POPT_ARG_NONE, &options.wants_help, 0, "print this text", NULL },
         POPT_TABLEEND,
@@ -298,7 +335,7 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [init | doctor | key init | key rotate | plan NEW.conf | "
-        "restore NAME | export | accept NAME|primary [--force] | "
+        "restore | drill | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();

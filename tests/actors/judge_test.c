@@ -131,7 +131,7 @@ the_primarys_place_is_judged(void)
         { false, "", 0, 0, "", "", "", false, TAKE_OVER, "" },
         { false, "", 0, 0, PRIMARY, "", "1,2", false, REBUILD, "" },
         { false, "", 0, 0, B, "b", "1,2", false, STOP, "these are the files of backup 'b'" },
-        { true, PRIMARY, 2, 2, B, "b", "1,2", false, STOP, "knarr restore b --in-place" },
+        { true, PRIMARY, 2, 2, B, "b", "1,2", false, STOP, "knarr restore" },
         { true, PRIMARY, 2, 2, PRIMARY, "", "1,2", false, GO_ON, "" },
         { true, PRIMARY, 2, 2, PRIMARY, "", "1,2", true, GO_ON, "" },
         { true, PRIMARY, 2, 3, PRIMARY, "", "1,2", false, GO_ON, "" },

@@ -11,10 +11,7 @@
  *     PROMISE before the last RENAME of a    nothing: flushed before the RENAME was recorded
  *       directory
  *     that RENAME                            repeat if the directory still has its old name
- *     PUT                                    write its bytes or its stage again; nothing if a
- *                                              restore has lost the stage
- *     a change before a PUT whose stage      after a restore: nothing, if the PUT's path has a file
- *       is lost
+ *     PUT                                    write its bytes or its stage again
  *     PUT of a tail                          write the tail again, unless a later record takes the
  *                                              file from the path
  *     RENAME of a file                       write its bytes or its stage to the new name, and
@@ -32,8 +29,11 @@
 
 #include "backends/shorthand.h"
 #include "base/clock.h"
+#include "base/crypto/cipher.h"
+#include "base/disk.h"
 #include "base/memory.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <utlist.h>
 
@@ -238,8 +238,6 @@ apply_again(struct journal *self, struct op *op)
 
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
-    if (self->redo->is_restored)
-        op->was_ns = 0; /* the restored file may have older content than the attributes describe */
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     primary_start(self,
@@ -304,30 +302,6 @@ find_void_appends(struct redo *redo)
     }
 }
 
-/*
- * A restore has no stages.  The restored file at the path of a stage may be that very version, so
- * no earlier record may replace or remove the file.
- */
-static void
-find_void_after_restore(struct journal *self)
-{
-    for (struct again *lost = self->redo->found; lost; lost = lost->hh.next) {
-        const char *path = lost->op->to ? lost->op->to : lost->op->path;
-        struct report untold;
-        struct entry entry;
-
-        if (!lost->op->stage || lost->is_aborted)
-            continue;
-        lost->is_void = true;
-        if (look_at_primary(self, path, &entry, &untold) == REFUSED)
-            continue;
-        for (struct again *again = lost->hh.prev; again; again = again->hh.prev)
-            again->is_void |= again->op->kind != MKDIR && again->op->kind != CHMOD &&
-                (path_overlaps(view_of(again->op->path), view_of(path)) ||
-                    (again->op->to && path_overlaps(view_of(again->op->to), view_of(path))));
-    }
-}
-
 static void
 end_redo(struct journal *self, struct step *step)
 {
@@ -354,8 +328,6 @@ apply_all_again(struct journal *self)
     struct again *again;
 
     find_void_appends(redo);
-    if (redo->is_restored)
-        find_void_after_restore(self);
     for (again = redo->found; again; again = again->hh.next)
         if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
             apply_again(self, again->op);
@@ -421,4 +393,67 @@ recovery_close(struct journal *self)
     }
     free(self->redo);
     self->redo = NULL;
+}
+
+/* ---- for a restore ------------------------------------------------------------------- */
+
+static void
+salvage_content(const struct journal *self, const struct op *op, journal_content *each,
+    void *context)
+{
+    struct catalog_row row = { .path = op->to ? op->to : op->path,
+        .seq = op->seq,
+        .kind = PUT,
+        .size = op->size,
+        .mtime_ns = op->mtime_ns,
+        .mode = op->mode };
+    struct bytes plain = { NULL, 0, 0 };
+    struct attributes attributes;
+    struct report untold;
+
+    op_decrypt_attributes(self, op, &attributes);
+    row.attributes = attributes_view(&attributes);
+    memcpy(row.hash, op->hash, sizeof row.hash);
+    if (op->is_encrypted && self->conf->keys)
+        cipher_decrypt(self->conf->keys, row.path, body_view(&op->body), &plain, &untold);
+    each(context, &row, op->stage, op->is_encrypted ? bytes_view(&plain) : body_view(&op->body));
+    bytes_free(&plain);
+}
+
+enum outcome
+journal_salvage(const struct conf *conf, const char *directory, struct catalog *catalog,
+    journal_content *each, void *context, struct report *report)
+{
+    struct journal *self = memory_new(sizeof *self);
+    char *path = memory_print("%s/journal", directory);
+    const int log = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    enum outcome outcome = DONE;
+
+    self->conf = conf;
+    self->catalog = catalog;
+    self->primary.args.encrypted.keys = conf->keys;
+    self->checkpoint_seq = catalog_checkpoint_seq(catalog);
+    self->offload.are_used = true;
+    self->redo = memory_new(sizeof *self->redo);
+    scan_open(self);
+    if (log >= 0) {
+        outcome = wal_read(log, recovery_read, self, &(struct wal_found){ 0 }, report);
+        disk->close(log);
+    }
+    for (struct again *again = self->redo->found; again; again = again->hh.next) {
+        const struct op *op = again->op;
+
+        if (!again->is_aborted && !rows_have(self, op)) {
+            rows_note(self, op);
+            redirected_note(self, op);
+        }
+        if (!again->is_aborted && (op->kind == PUT || (op->kind == RENAME && op->inode == 0)))
+            salvage_content(self, op, each, context);
+    }
+    maps_commit(self);
+    maps_free(self);
+    recovery_close(self);
+    free(self);
+    free(path);
+    return outcome;
 }

@@ -20,7 +20,6 @@ struct redo {
     uint64_t begin_seq;  /* the first change to repeat on the primary */
     uint64_t redone;
     bool forgot;       /* the catalog is new, but the journal is not */
-    bool is_restored;  /* the primary is a copy of a backup: stages are gone */
     uint64_t last_seq; /* in the journal; the catalog may be older */
 };
 

@@ -20,21 +20,23 @@
 
 #define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
 
-#define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
+#define RESTORED "restored" /* not 0 from a restore until the end of the next start */
 #define BOOT "boot"         /* of the machine, at the last start */
 #define STOPPED "stopped"   /* the epoch of the last clean stop */
 
 enum outcome
-journal_expect_restored(struct catalog *catalog, struct report *report)
+journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct report *report)
 {
-    enum outcome outcome = catalog_set_number(catalog, RESTORED, 1, report);
+    catalog_note_number(catalog, RESTORED, passed_seq);
+    catalog_note_number(catalog, PRIMARY_SEQ, 0);
+    redirectmaps_are_old(catalog);
+    return journal_expect_scan(catalog, SCAN_REPLACES, report);
+}
 
-    if (outcome == DONE)
-        outcome = catalog_set_number(catalog, PRIMARY_SEQ, 0, report);
-    if (outcome == DONE)
-        outcome = journal_expect_scan(catalog, SCAN_REPLACES, report);
-    return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
-                           : outcome;
+uint64_t
+journal_passed_seq(struct catalog *catalog)
+{
+    return catalog_number(catalog, RESTORED);
 }
 
 /* The cursors may have moved since the last checkpoint. */
@@ -238,7 +240,6 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;
-    self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
     self->epoch = epoch;
     self->primary.next_number = epoch << 32;
     scan_open(self);

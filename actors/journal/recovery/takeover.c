@@ -4,7 +4,7 @@
  * The start lists every directory of the primary, and reads the redirected files from the maps
  * (takeover_map.c).  Then every backup is compared with the primary.  This happens
  *
- *     with a new catalog, or after a restore
+ *     with a new catalog
  *     after `knarr export`
  *     if OpenViking has run, which shows in its state files (backends/openviking/state.h)
  *     until the content of every redirected file is found
@@ -207,7 +207,7 @@ take_over(struct journal *journal, const struct metafile_home *primary, uint64_t
     if (openviking_has_run(primary, &has_run, report) != DONE)
         return RETRY;
     has_run = has_run || (is_complete && is_foreign); /* after an export */
-    if (is_complete && !has_run && !journal->redo->is_restored)
+    if (is_complete && !has_run)
         return DONE;
     if (has_run) /* the recorded hashes would make OpenViking's changes look like damage */
         catalog_rows_clear(journal->catalog, feeds_lowest_cursor(journal));

@@ -9,6 +9,7 @@
 enum {
     PIECE_BYTES = 1 << 20, /* of one request; also the most for a PUT and for a listing */
     SPACE_MS = 5000,
+    TICK_MS = 1000,
     ADDRESS_BYTES = 128, /* the kernel accepts only shorter paths of sockets */
 };
 
@@ -36,6 +37,7 @@ struct backend {
     struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */
     struct call *calls;
     uint64_t ticket;
+    uint64_t answers;
 };
 
 static char address[ADDRESS_BYTES] = HUB_ENDPOINT;
@@ -106,6 +108,7 @@ proxy_receive(struct backend *self, struct envelope *envelope)
         HASH_FIND(hh, self->calls, &m->ticket, sizeof m->ticket, call);
     if (!call || call->has_ended)
         return;
+    self->answers++;
     call->answer = *m;
     report_set(call->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     if (!take_answer(call, m->found, body_view(envelope_body(envelope))) && m->outcome == DONE)
@@ -140,7 +143,8 @@ send_call(struct backend *self, struct call *call)
 
     message.access.backup = self->route ? self->route->backup : 0;
     message.access.name = view_of(self->name);
-    message.access.by_command = !self->route;
+    message.access.by_command = !self->route || self->route->is_unassigned;
+    message.access.for_restore = self->route && self->route->for_restore;
     body_take(&body, &call->body);
     if (self->route)
         host_post(self->route->host, self->route->mailbox, &message, &body);
@@ -148,12 +152,32 @@ send_call(struct backend *self, struct call *call)
         message_send(zsock_resolve(self->socket), view_of(""), &message, &body);
 }
 
+/* Count ticks, not time: the own thread may have been busy or stopped. */
+static void
+await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
+{
+    uint64_t silent_ms = 0;
+
+    for (receive_all(self); !call->has_ended && (silence_ms == 0 || silent_ms < silence_ms);
+         receive_all(self)) {
+        const uint64_t answers = self->answers;
+        const uint64_t until_ms = silence_ms > 0 ? clock_ms() + TICK_MS : NO_DEADLINE;
+
+        if (!pool_wait(&call->waiter, until_ms))
+            return;
+        silent_ms =
+            self->answers != answers ? 0 : silent_ms + (clock_ms() >= until_ms ? TICK_MS : 0);
+    }
+}
+
 /* The caller frees the body of a successful read or listing. */
 static enum outcome
 ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
 {
     const uint64_t kind = call->asked.kind;
-    const uint64_t until_ms = kind == ACCESS_SPACE ? clock_ms() + SPACE_MS : NO_DEADLINE;
+    const uint64_t silence_ms = kind == ACCESS_SPACE ? SPACE_MS
+        : self->route                                ? self->route->silence_ms
+                                                     : 0;
 
     call->asked.ticket = ++self->ticket;
     call->report = report;
@@ -162,13 +186,11 @@ ask(struct backend *self, struct fiber *fiber, struct call *call, struct report 
         .fd = self->socket ? &self->fd : NULL };
     HASH_ADD(hh, self->calls, asked.ticket, sizeof self->ticket, call);
     send_call(self, call);
-    do
-        receive_all(self);
-    while (!call->has_ended && clock_ms() < until_ms && pool_wait(&call->waiter, until_ms));
+    await_answer(self, call, silence_ms);
     HASH_DEL(self->calls, call);
     if (!call->has_ended)
-        call->answer.outcome =
-            report_set(report, RETRY, CAUSE_TIMEOUT, "the worker does not answer");
+        call->answer.outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s does not answer",
+            self->route ? self->name : "the worker");
     if (call->answer.outcome != DONE || (kind != ACCESS_READ && kind != ACCESS_LIST))
         bytes_free(&call->body);
     return call->answer.outcome;
@@ -325,6 +347,8 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     self->name = view_dup(view_of(args->name));
     self->route = args->route;
     self->own_pool = args->pool ? NULL : pool_new();
+    self->ticket =
+        self->route && self->route->for_restore ? clock_ns() : 0; /* above an earlier run */
     self->pool = args->pool ? args->pool : self->own_pool;
     if (self->route) {
         self->route->handle = self;

@@ -27,12 +27,6 @@ place_is_kept(const struct conf_backend *backend)
     return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
 }
 
-bool
-backup_gets_all_files(const struct conf_backend *backup)
-{
-    return backup->receives && backup->has_history && !backup->excludes;
-}
-
 const struct conf_backend *
 place_at(const struct conf *conf, size_t number)
 {

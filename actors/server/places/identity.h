@@ -19,9 +19,6 @@ void backend_args_of(const struct conf *, const struct conf_backend *, struct ba
 /* False if the files are only in the memory of the server. */
 bool place_is_kept(const struct conf_backend *);
 
-/* False if the configuration keeps files from the backup, apart from redirected files. */
-bool backup_gets_all_files(const struct conf_backend *);
-
 /* Place 0 is the primary, and the backups follow. */
 const struct conf_backend *place_at(const struct conf *, size_t number);
 

@@ -1,6 +1,7 @@
 #include "actors/server/places/primary.h"
 
-#include "actors/server/places/advice.h"
+#include "actors/journal/journal.h"
+#include "actors/restore/restore.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/patience.h"
 #include "base/clock.h"
@@ -15,6 +16,7 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* Numbers in the catalog.  The name of the first number includes the id of the primary's place. */
@@ -72,7 +74,7 @@ read_catalog(struct beginning *self, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    known->is_known = catalog_number(catalog, "epoch") > 0;
+    known->is_known = catalog_number(catalog, "epoch") > 0 || journal_passed_seq(catalog) > 0;
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
     read_lives(catalog, known);
     primary_drop_unused_life(catalog, &self->place.marker);
@@ -131,30 +133,27 @@ primary_know(const struct conf *conf, struct workspace *workspace, struct known_
 
 /* ---- places -------------------------------------------------------------------------------- */
 
-/* If the primary is empty and a backup has files, a disk may not be mounted. */
+/* If the primary is empty and a backup has files, a disk may not be mounted. Workers connect later. */
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
 {
-    struct advice advice;
+    struct patient_question *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
+    enum outcome outcome = DONE;
 
-    advice_find(conf, &advice);
-    if (advice.witness)
-        return judge_beginning(conf->primary.place, advice.witness, &advice.marker, advice.files,
-            advice.best, report);
-    LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
-    return DONE;
-}
-
-/* Only a start that stops asks the backups: the reason then names the best backup. */
-static enum outcome
-stop_with_advice(struct beginning *self, struct report *report)
-{
-    struct advice advice;
-
-    advice_find(self->conf, &advice);
-    self->known.backup = advice.best;
-    judge_primary(&self->known, self->conf->primary.place, &self->place, report);
-    return REFUSED;
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        end->kind = backend_kind_find(conf->backups[b].kind);
+        if (end->kind)
+            backend_args_of(conf, &conf->backups[b], &end++->args);
+    }
+    patient_look_at_all(all, (size_t) (end - all), ASK_MS);
+    for (const struct patient_question *one = all; one < end && outcome == DONE; one++)
+        if (one->place.marker.id[0] && !one->place.is_empty)
+            outcome =
+                judge_beginning(conf->primary.place, one->args.name, &one->place.marker, report);
+    if (outcome == DONE)
+        LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
+    free(all);
+    return outcome;
 }
 
 /* The marker names the other server's workspace, and the workspace has the pid. */
@@ -177,8 +176,8 @@ report_to_user(const struct conf *conf, struct report *report)
 }
 
 /* Two workspaces may use the same primary.  Some file systems have no locks. */
-static enum outcome
-lock_primary(const struct conf *conf, struct workspace *workspace, struct report *report)
+enum outcome
+primary_lock(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
     if (strcmp(conf->primary.kind, "local") != 0 || workspace->primary >= 0)
         return DONE;
@@ -376,7 +375,7 @@ static enum outcome
 follow(struct beginning *self, enum primary_verdict verdict, struct report *report)
 {
     switch (verdict) {
-    case STOP: return stop_with_advice(self, report);
+    case STOP: return REFUSED;
     case GO_ON: break;
     case SET_ASIDE: return set_aside(self, report);
     case BEGIN: return ask_backups(self->conf, report);
@@ -392,7 +391,7 @@ follow(struct beginning *self, enum primary_verdict verdict, struct report *repo
 static enum outcome
 judge(struct beginning *self, struct report *report)
 {
-    enum outcome outcome = lock_primary(self->conf, self->workspace, report);
+    enum outcome outcome = primary_lock(self->conf, self->workspace, report);
 
     if (outcome == DONE)
         outcome = know(self, report);
@@ -419,7 +418,7 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
         if (outcome == DONE)
             outcome = begin_life(&self, primary, report);
         if (outcome == DONE)
-            outcome = lock_primary(conf, workspace, report); /* a new directory exists only now */
+            outcome = primary_lock(conf, workspace, report); /* a new directory exists only now */
     }
     workspace->is_new = workspace->is_new && outcome != DONE;
     *since = outcome == DONE ? primary->seq : 0;
@@ -432,7 +431,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
     struct beginning self = { .conf = conf, .workspace = workspace };
     struct marker wanted;
     char name[32];
-    enum outcome outcome = lock_primary(conf, workspace, report);
+    enum outcome outcome = primary_lock(conf, workspace, report);
 
     if (outcome == DONE)
         outcome =
@@ -451,4 +450,27 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
         outcome =
             place_look_at(conf, &conf->primary, &wanted, SCAN_PATIENCE_MS, &self.place, report);
     return outcome;
+}
+
+/* Numbers go on in a new epoch. The catalog comes first: the marker says that the rows are back. */
+enum outcome
+primary_note_restored(const struct conf *conf, struct restore_target *target, struct report *report)
+{
+    const uint64_t highest =
+        MAX(MAX(target->highest_seq, target->known.last_seq), target->place.seq);
+    struct beginning self = { .conf = conf,
+        .known = target->known,
+        .place.marker = target->marker };
+    struct marker *marker = &target->marker;
+    enum outcome outcome = note_older_backups(&self, target->catalog, report);
+    char name[sizeof PRIMARY + PLACE_ID_BYTES];
+    const struct life *last = marker_last_life(marker);
+
+    snprintf(name, sizeof name, PRIMARY "%s", marker->id);
+    catalog_note_number(target->catalog, name, 1);
+    catalog_note_number(target->catalog, LIFE, last ? last->id : 0);
+    catalog_note_number(target->catalog, NEXT_LIFE, last ? last->id : 0);
+    if (outcome == DONE)
+        outcome = catalog_checkpoint(target->catalog, ((highest >> 32) + 1) << 32, report);
+    return outcome == DONE ? write_marker(&self, marker, report) : outcome;
 }

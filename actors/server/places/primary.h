@@ -50,4 +50,11 @@ void primary_drop_unused_life(struct catalog *, struct marker *);
  */
 enum outcome primary_accept(const struct conf *, struct workspace *, struct report *);
 
+/* REFUSED: the server of another workspace uses the primary's directory. */
+enum outcome primary_lock(const struct conf *, struct workspace *, struct report *);
+
+/* Commits the catalog of a restore, and writes the primary's marker. */
+struct restore_target;
+enum outcome primary_note_restored(const struct conf *, struct restore_target *, struct report *);
+
 #endif

@@ -190,20 +190,37 @@ workspace_read_text(const char *directory, const char *name, char *text, size_t 
     free(path);
 }
 
-void
-workspace_read_restoring(const char *directory, char name[NAME_BYTES_MAX + 1])
+enum outcome
+workspace_note_restoring(const struct workspace *workspace, const char *command,
+    struct report *report)
 {
-    workspace_read_text(directory, RESTORING, name, NAME_BYTES_MAX + 1);
+    const int directory =
+        disk->openat(AT_FDCWD, workspace->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const int fd =
+        command ? disk->openat(directory, RESTORING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+    const bool is_done = command
+        ? fd >= 0 && disk_write_all(fd, command, strlen(command) + 1, 0) == 0 && disk->sync(fd) == 0
+        : disk->unlinkat(directory, RESTORING, 0) == 0;
+    const enum outcome outcome = is_done && disk->sync(directory) == 0
+        ? DONE
+        : report_errno(report, errno, "cannot change %s/" RESTORING, workspace->directory);
+
+    if (fd >= 0)
+        disk->close(fd);
+    if (directory >= 0)
+        disk->close(directory);
+    return outcome;
 }
 
 enum outcome
 workspace_check_restored(const char *directory, struct report *report)
 {
-    char name[NAME_BYTES_MAX + 1];
+    char command[NAME_BYTES_MAX + 1];
 
-    workspace_read_restoring(directory, name);
-    if (!name[0])
+    workspace_read_text(directory, RESTORING, command, sizeof command);
+    if (!command[0])
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "the primary has only a part of backup '%s': go on with `knarr restore %s`", name, name);
+        "a restore was interrupted, so the primary has only a part of its files. To go on: %s",
+        command);
 }

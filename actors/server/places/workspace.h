@@ -39,9 +39,10 @@ void workspace_take_reserve(const struct workspace *);
 /* The start of a small file, such as the pid in `lock`, as a text; "" after any failure. */
 void workspace_read_text(const char *directory, const char *name, char *text, size_t room);
 
-#define RESTORING "restoring" /* a file with the name of the backup, until the restore has ended */
-void workspace_read_restoring(const char *directory, char name[NAME_BYTES_MAX + 1]);
-/* REFUSED while the primary has only a part of a backup. */
+#define RESTORING "restoring" /* a file with the command, until the restore has ended */
+enum outcome workspace_note_restoring(const struct workspace *,
+    const char *command /* NULL: ended */, struct report *);
+/* REFUSED while the primary has only a part of its files. */
 enum outcome workspace_check_restored(const char *directory, struct report *);
 
 #endif

@@ -260,13 +260,17 @@ run_arrange(struct call *call)
     }
     if (result.outcome == KNARR_DONE)
         print_arranged(&result);
-    if (result.outcome == KNARR_DONE && options.wait && !options.json)
-        restore_print_missing(call);
     return call_end(&result);
 }
 
 static const struct poptOption arrange_options[] = {
     { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all are in their places", NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption drill_options[] = {
+    { "all", 0, POPT_ARG_NONE, &options.all, 0, "read every file, not a sample", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -291,11 +295,12 @@ const struct command server_commands[] = {
         "Take the files that another program added or changed on the primary as changes.",
         json_option, 0, 1, run_adopt },
     { "restore",
-        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force] | [NAME] [URI] --at TIME "
-        "[--overwrite] [--dry-run]",
-        "Copy a backup to the primary, whose disk was lost; or what the primary lacks; or the "
-        "files of an earlier time.",
-        no_options, 0, -1, run_restore },
+        "[NAME] [URI] [--whole | --unlisted] [--json] | [NAME] [URI] --at TIME [--overwrite] "
+        "[--dry-run]",
+        "Bring lost files back from all backups; or the files of an earlier time.", no_options, 0,
+        -1, run_restore },
+    { "drill", "[NAME]", "Prove that a restore would work, without touching the primary.",
+        drill_options, 0, 1, run_drill },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
         no_options, 0, 0, become_server },
     { "accept", "NAME|primary [--force]",

@@ -154,7 +154,7 @@ def helps(place):
         same(place.knarr("help", *group.split()), text)
     text = place.knarr("verify", "-h")
     has(text, "compare every byte")
-    assert "--in-place" not in text, text
+    assert "--unlisted" not in text, text
 
 
 def suggestions(place):

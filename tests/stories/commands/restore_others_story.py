@@ -1,17 +1,20 @@
 #!/usr/bin/python3
-"""The primary's disk is dead, and the backups differ: a restore brings the last files back, or says what is in doubt."""
+"""The primary's disk is dead, and the backups differ: a restore brings the last files back, or says what lacks."""
 
+import hashlib
 import json
 import os
 import re
-import shutil
 import signal
+import threading
 
+import msgpack
 import paths  # noqa: F401
+from encryption_story import configure as encrypt
 from redirect_story import away, extensions
 from remote_story import FAR, Worker
-from restore_story import ROOT, lose, refuses, two
-from support import backup, content_of, files_in, flaky, has, main, needs_no_worker, needs_root, replace, same, tree, until
+from restore_story import ROOT, lose, two
+from support import backup, content_of, files_in, flaky, has, main,  needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
 YEAR_2020_NS = 1577836800 * 10 ** 9
@@ -29,36 +32,15 @@ def put_old(place, name, text):
     place.knarr("import", place.path("resources"), "viking://resources")
 
 
-def marked(place, name):
-    """The two numbers in a marker: the highest change, and the last complete state."""
-    text = content_of(place.path(name, ".knarr-place")).decode()
-    return tuple(int(re.search(r"^%s (\d+)" % line, text, re.M).group(1)) for line in ("seq", "complete"))
-
-
-def set_marked(place, name, seq, complete, time_ns=None):
-    path = place.path(name, ".knarr-place")
-    text = re.sub(r"(?m)^seq \d+\ncomplete \d+", "seq %d\ncomplete %d" % (seq, complete), content_of(path).decode())
-    replace(path, text)
-    if time_ns:
-        os.utime(path, ns=(time_ns, time_ns))
-
-
-def caught_up(place, directory, seq):
-    until(lambda: marked(place, directory)[1] >= seq, "the marker says that the backup is complete")
-
-
-def lag(place, change, other="c", b="b"):
+def lag(place, change, other="c"):
     """All backups have the files "a" and "gone".  Then 'b' is paused, clients go on, and the server stops."""
     place.start()
     place.write(ROOT + "a", "first")
-    last = json.loads(place.write(ROOT + "gone", "first", "--json"))["seq"]
+    place.write(ROOT + "gone", "first")
     place.in_sync()
-    caught_up(place, b, last)
     place.knarr("sync", "pause", "b")
     change()
     place.knarr("sync", "wait", "--on", other, "--timeout", "240")
-    if other == "c":
-        caught_up(place, "c", max([last] + [entry["latest_seq"] for entry in place.entries(ROOT)]))
     same(place.stop(), 0)
 
 
@@ -111,8 +93,6 @@ def from_worker(place):
     place.configure([backup("b", place.path("b")), FAR])
     worker = Worker(place)
     lag(place, lambda: put_old(place, "a", "second"), "far")
-    seq = marked(place, "b")[1] + 1
-    set_marked(place, "far", seq, seq)  # a worker's marker is renewed only every 10 s
     lose(place, catalog=True)
     place.knarr("restore", "b")
     same(contents(place)["a"], "second")
@@ -126,64 +106,62 @@ def removed(place):
     place.knarr("restore", "c")
     same(contents(place), {"a": "first"})
     lose(place, catalog=True)
-    has(place.knarr("restore", "c"), ROOT + "gone is only on the older backup 'b'", "knarr restore b --missing")
+    place.knarr("restore", "b")
     same(contents(place), {"a": "first"})
     place.start()
-    until(lambda: place.status("b")["missing"] == 1, "the comparison meets the file")
-    has(place.knarr("prune", "b", "--yes"), "0 files are removed")
-    place.knarr("accept", "b")
-    until(lambda: place.status("b")["held"] == 1, "the operator has given the file up")
+    until(lambda: place.status("b")["set_aside"] == 1, "the old copy stays until a prune")
+    place.in_sync()
+    place.knarr("verify")
 
 
-def equal_numbers(place):
-    lag_with_two(place)
-    set_marked(place, "c", *marked(place, "b"))
-    lose(place, catalog=True)
-    has(place.refused("restore", "b"), ROOT + "a may have a newer version on 'c'")
-    same(contents(place), {**LAST, "a": "first"})
+def without(place, name, *words):
+    os.rename(place.path(name), place.path("away"))
+    has(place.knarr("restore", *words, code=1), "backup '%s' was not seen" % name)
+    os.rename(place.path("away"), place.path(name))
 
 
-def stale_marker(place):
-    """The marker of 'c' is from before all files, as a bucket's marker may be."""
-    two(place)
-    lag(place, lambda: [place.write(ROOT + name, "second") for name in ("a", "new")])
-    set_marked(place, "c", 0, 0, YEAR_2020_NS)
-    lose(place, catalog=True)
-    has(place.refused("restore", "b"), ROOT + "a may have a newer version on 'c'")
-    same(contents(place)["new"], "second")
-    lose(place, catalog=True)
-    has(place.refused("restore", "c"), ROOT + "a may have a newer version on 'b'")
-    same(contents(place)["a"], "second")
-
-
-def unseen(place, catalog, is_served):
+def unseen(place, catalog):
     lag_with_two(place)
     lose(place, catalog=catalog)
-    os.rename(place.path("c"), place.path("away"))
-    has(place.refused("restore", "b"), "backup 'c' was not seen", "knarr restore c --newer")
-    os.rename(place.path("away"), place.path("c"))
+    without(place, "c")
     whole = tree(place.path("c"))
     for text in "one", "two":  # also after changes and restarts
         place.start()
-        until(lambda: "knarr restore c --newer" in place.status("c")["reason"], "c is ahead")
+        until(lambda: "knarr restore c" in place.status("c")["reason"], "c is ahead")
         place.write(ROOT + "gone", text)
-        place.knarr("prune", "c", "--yes")
-        if text == "two" and is_served:
-            place.knarr("restore", "c", "--newer")
-        else:
-            same(tree(place.path("c")), whole)
+        place.run("prune", "c", "--yes")
+        same(tree(place.path("c")), whole)
         same(place.stop(), 0)
-    if not is_served:
-        place.knarr("restore", "c", "--newer")
+    place.knarr("restore", "c")
+    place.knarr("restore")
     ends_well(place, {**LAST, "gone": "two"}, "b", "c")
+
+
+def seen_late(place):
+    lag_with_two(place)
+    for catalog in False, True:
+        lose(place, catalog=catalog)
+        without(place, "c")
+        place.knarr("restore")
+        same(contents(place), LAST)
+
+
+def missed_restore(place):
+    lag_with_two(place)
+    lose(place, catalog=True)
+    without(place, "c")
+    place.start()
+    place.knarr("sync", "wait", "--on", "b")
+    same(place.stop(), 0)
+    lose(place, catalog=True)
+    has(place.knarr("restore", code=1), "'c' has changes", "left out")
+    same(contents(place), {"a": "first", "gone": "first"})
 
 
 def unseen_but_older(place):
     lag_with_two(place)
     lose(place, catalog=True)
-    os.rename(place.path("b"), place.path("away"))
-    has(place.refused("restore", "c"), "backup 'b' was not seen")
-    os.rename(place.path("away"), place.path("b"))
+    without(place, "b")
     ends_well(place, LAST, "b", "c")
 
 
@@ -192,18 +170,9 @@ def foreign(place):
     marker = place.path("c/.knarr-place")
     replace(marker, re.sub(r"(?m)^life \w+", "life 1234", content_of(marker).decode()))
     lose(place, catalog=True)
-    has(place.refused("restore", "b"), "another server wrote to 'c'")
+    has(place.refused("restore"), "different servers wrote to")
+    has(place.knarr("restore", "b", code=1), "'c' has changes of another server")
     same(contents(place), {"a": "first", "gone": "first"})
-
-
-def in_place(place):
-    needs_no_worker("--in-place needs a local directory")
-    lag_with_two(place)
-    lose(place, catalog=True)
-    has(place.refused("restore", "b", "--in-place"), "knarr restore c --newer")
-    place.configure([backup("c", place.path("c"))])
-    place.knarr("restore", "c", "--newer")
-    same(contents(place), LAST)
 
 
 def redirected(place):
@@ -217,7 +186,7 @@ def redirected(place):
     lag(place, lambda: place.write(ROOT + "a.zip", "other"))
     lose(place, catalog=True)
     place.knarr("restore", "b")
-    same(json.loads(content_of(place.path(PRIMARY, ".redirect.json")))["entries"], {"a.zip": {"targets": ["c"]}})
+    assert "a.zip" not in contents(place)
     place.start()
     same(place.knarr("read", ROOT + "a.zip"), "other")
 
@@ -227,25 +196,12 @@ def on_exfat(place):
     needs_root()
     place.disk("exfat", place.path("usb"))
     place.configure([backup("b", place.path("usb/b")), backup("c", place.path("c"))])
-    lag(place, lambda: None, b="usb/b")
+    lag(place, lambda: None)
     lose(place, catalog=True)
     place.knarr("restore", "b")
 
 
-def advises(place, name):
-    """With the catalog and without."""
-    needs_no_worker("a start does not wait for workers")
-    for catalog in False, True:
-        lose(place, catalog=catalog)
-        refuses(place, "knarr restore " + name)
-
-
-def advice_for_lag(place):
-    lag_with_two(place)
-    advises(place, "c")
-
-
-def advice_for_rules(place, **rules):
+def kept_out(place, **rules):
     place.configure([backup("c", place.path("c"))])
     place.start()
     place.write(ROOT + "old.zip", "old", "--wait")
@@ -254,12 +210,17 @@ def advice_for_rules(place, **rules):
     place.write(ROOT + "new", "new")
     place.in_sync()
     same(place.stop(), 0)
-    advises(place, "c")
+    lose(place, catalog=True)
     place.knarr("restore", "b")
     same(contents(place), {"old.zip": "old", "new": "new"})
-    shutil.rmtree(place.path("data"))
+    lose(place, catalog=True)
     os.rename(place.path("c"), place.path("away"))
-    refuses(place, "backup 'b' has 1 file", "knarr restore c")
+    has(place.knarr("restore", code=1), "missing (1)", ROOT + "old.zip")
+    place.start()
+    same(place.stop(), 0)
+    os.rename(place.path("away"), place.path("c"))
+    place.knarr("restore")
+    same(contents(place), {"old.zip": "old", "new": "new"})
 
 
 def overtaken(place):
@@ -270,13 +231,13 @@ def overtaken(place):
     place.write(ROOT + "stuck", "first", "--wait")
     place.say("control", "put fail refused no_space path=stuck")
     put_old(place, "stuck", "second")
-    caught_up(place, "b", 2)
+    place.knarr("sync", "wait", "--on", "b")
     place.knarr("sync", "pause", "b")
     place.write(ROOT + "later", "later")
-    until(lambda: marked(place, "c")[0] == 3, "c has the later change")
+    place.knarr("sync", "wait", ROOT + "later", "--on", "c")
     same(place.stop(), 0)
-    advises(place, "b")
-    has(place.refused("restore", "b"), ROOT + "stuck may have a newer version on 'c'")
+    lose(place, catalog=True)
+    place.knarr("restore", "c")
     same(contents(place), {"stuck": "second", "later": "later"})
 
 
@@ -289,8 +250,8 @@ def pending_rename(place):
     place.knarr("mv", ROOT + "d", ROOT + "e")
     same(place.stop(), 0)
     lose(place)
-    has(place.refused("restore", "b"), "no backup that answers had all changes")
-    ends_well(place, {"d/a": "a"}, "b")
+    place.knarr("restore")
+    ends_well(place, {"e/a": "a"}, "b")
 
 
 def after_the_checkpoint(place):
@@ -308,8 +269,8 @@ def after_the_checkpoint(place):
     place.knarr("mv", ROOT + "c", ROOT + "renamed")
     place.stop(signal.SIGKILL)
     lose(place)
-    place.run("restore", "b")
-    ends_well(place, {"a": large, "d/b": large, "c": large}, "b")
+    place.knarr("restore")
+    ends_well(place, {"a": large, "d/b": large, "renamed": large}, "b")
 
 
 def written_again(place):
@@ -330,9 +291,7 @@ def written_again(place):
     for name in "bc":
         os.rename(place.path(name + ".away"), place.path(name))
     place.in_sync()
-    last = json.loads(place.knarr("put", "-", ROOT + "d/a", "--json", stdin=large.encode()))["seq"]
-    for name in "bc":
-        caught_up(place, name, last)
+    place.knarr("put", "-", ROOT + "d/a", "--wait", stdin=large.encode())
     place.stop(signal.SIGKILL)
     lose(place)
     place.knarr("restore", "b")
@@ -346,32 +305,148 @@ def not_configured(place):
     replace(place.path("c/default/resources/only"), "only")
     lose(place, catalog=True)
     place.configure([backup("b", place.path("b"))])
-    has(place.refused("restore", "b", "--missing"), "is empty", "knarr restore b")
     place.knarr("restore", "b")
     two(place)
     place.start()
     until(lambda: place.status("c")["missing"] == 1, "the file is not held")
 
 
+def in_mid_work(place, is_encrypted=False):
+    """The backup cannot take one file, so every later change is after the last whole point."""
+    first = {"log": "x" * 200000, "a": "first", "gone": "gone", "d/in": "in", "f": "file"}
+    encrypt(place, flaky("b", place.path("b"), place.say("control", "")), on=is_encrypted)
+    place.start()
+    for name, text in first.items():
+        place.knarr("put", "-", ROOT + name, stdin=text.encode())
+    place.in_sync()
+    same(place.stop(), 0)
+    place.start()
+    place.say("control", "put fail refused permission_denied path=stuck")
+    place.write(ROOT + "stuck", "stuck")
+    place.write(ROOT + "log", "more", "--append", "--wait")
+    for name in "gone", "d", "f":
+        place.knarr("rm", "-r", ROOT + name, "--wait")
+    for name in "a", "d", "f/in":
+        place.write(ROOT + name, "second", "--wait")
+    same(place.stop(), 0)
+    place.say("control", "")
+    if is_encrypted:
+        place.knarr("key", "rotate")
+    lose(place, catalog=True)
+    has(place.knarr("restore", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
+    if not is_encrypted:
+        same(contents(place), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
+    for _ in range(2):
+        has(place.knarr("restore", "--whole"), ", a whole point")
+        place.start()
+        until(lambda: place.run("prune", "b", "--yes") and place.run("sync", "retry") and place.status("b")["state"] == "idle",
+              "the later directory is out of the way")
+        place.knarr("verify")
+        place.in_sync()
+        same({name: place.knarr("read", ROOT + name) for name in files_in(place.path(PRIMARY))}, first)
+        same(place.stop(), 0)
+        lose(place, catalog=True)
+
+
+def damaged(place):
+    lag_with_two(place)
+    for name in "a", "d/new", "gone":
+        replace(place.path("c/default/resources", name), LAST[name].upper())
+    lose(place, catalog=True)
+    notes = json.loads(place.knarr("restore", "c", "--json", code=1))["notes"]
+    same((notes["older"]["first"], notes["missing"]["first"], notes["damaged"]["count"]), ([ROOT + "a"], [ROOT + "d/new"], 3))
+    same(contents(place), {"a": "first", "gone": "first"})
+    has(content_of(place.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
+
+
+def forged(place):
+    place.configure([backup("b", place.path("b"))])
+    place.start()
+    seq = json.loads(place.write(ROOT + "a", "pay ann", "--json", "--wait"))["seq"]
+    same(place.stop(), 0)
+    replace(place.path("b/default/resources/a"), "pay eve")
+    rows = [("/default/resources/a", seq, 7), ("/default/resources/huge", seq + 1, 1 << 62), ("/.knarr-planted", seq + 1, 7),
+            ("/default/resources/last", (1 << 64) - 1, 7), ("/../escaped", seq + 1, 7)]
+    with open(place.path("b/.knarr-manifest/redone"), "wb") as file:
+        file.write(msgpack.packb(["SEGMENT", 2, 1 << 40, 1, b""] + [0] * 7))
+        for path, number, size in rows:
+            file.write(msgpack.packb(["ITEM", path, 1 << 50, number, 0, 0, size, 0o644, 1, hashlib.sha256(b"pay eve").digest(),
+                                      b"", 0, 0]))
+    lose(place)
+    has(place.knarr("restore", code=1), "missing (2)")
+    same(sorted(os.listdir(place.path("data"))), [".knarr", "viking"])
+    same((contents(place), os.path.exists(place.path("data/viking/.knarr-planted"))), ({}, False))
+
+
+def drill(place):
+    place.configure([backup("b", place.path("b"), excludes=[extensions("zip")])])
+    place.start()
+    place.write(ROOT + "a", "first")
+    place.in_sync()
+    os.remove(place.path(PRIMARY, "a"))
+    until(lambda: "proved 1 file, 5 B" in place.run("drill").stdout.decode(), "the manifest has the file")
+    place.knarr("reload")
+    place.write(ROOT + "b.zip", "excluded")
+    place.write(ROOT + "c", "right")
+    place.in_sync()
+    same(place.stop(), 0)
+    replace(place.path("b/default/resources/c"), "wrong")
+    place.start()
+    served = json.loads(place.knarr("drill", "--all", "--json", code=1))
+    same(place.stop(), 0)
+    os.rename(place.path("data"), place.path("dead"))
+    for result in served, json.loads(place.knarr("drill", "--json", code=1)):
+        same((result["fetched"]["files"], sorted(result["notes"]["missing"]["first"])), (1, [ROOT + "b.zip", ROOT + "c"]))
+    same(os.path.exists(place.path("data")), False)
+
+
+def busy_drill(place):
+    def work():
+        while not is_over.is_set():
+            for number in range(100):
+                replace(place.path("in", str(number)), os.urandom(8).hex())
+            place.knarr("import", place.path("in"), ROOT + "d")
+            place.knarr("mv", ROOT + "d/7", ROOT + "moved")
+
+    two(place)
+    place.start()
+    place.write(ROOT + "a", "first")
+    place.in_sync()
+    os.mkdir(place.path("in"))
+    is_over, client = threading.Event(), threading.Thread(target=work)
+    client.start()
+    try:
+        until(lambda: os.path.exists(place.path("b/default/resources/moved")), "the client works")
+        for _ in range(5):
+            assert "damaged" not in place.knarr("drill", "--all")
+        assert client.is_alive()
+    finally:
+        is_over.set()
+        client.join()
+
+
 stories = [
     ("the change numbers choose the version, never the times", by_numbers),
     ("a newer directory replaces an older file", other_kind),
     ("newer files come from a worker", from_worker),
-    ("a file that only an older backup has is named, and no prune removes it", removed),
-    ("with equal numbers, a different version is named", equal_numbers),
-    ("a marker says nothing about later files", stale_marker),
-    ("a backup that was not seen is named, and keeps its newer files", lambda place: unseen(place, True, False)),
-    ("and keeps them with the catalog, too", lambda place: unseen(place, False, False)),
-    ("the newer files also come back while the server runs", lambda place: unseen(place, True, True)),
+    ("an older backup brings no removed file back", removed),
+    ("a backup that was not seen is named, and keeps its newer files", lambda place: unseen(place, True)),
+    ("and keeps them with the catalog, too", lambda place: unseen(place, False)),
+    ("before the first start, the same command adds a late backup", seen_late),
+    ("a backup that missed a restore brings nothing back unasked", missed_restore),
+    ("a backup in mid-work gives all writes, or exactly its whole point", in_mid_work),
+    ("also with encryption and a retired key", lambda place: in_mid_work(place, True)),
+    ("a wrong copy never reaches the primary", damaged),
+    ("a forged manifest neither outranks the catalog nor leaves the root", forged),
+    ("a drill finds what a restore would lack, with and without a server", drill),
+    ("a drill beside busy clients raises no alarm", busy_drill),
     ("a backup that was not seen, and is older, goes on", unseen_but_older),
     ("the backup of another server is not merged", foreign),
-    ("a restore in place names the newer backup", in_place),
     ("an old copy of a redirected file is not served", redirected),
     ("the modes and times of exFAT are no other version", on_exfat),
-    ("the start advises the newest backup", advice_for_lag),
-    ("the start advises no backup without history", lambda place: advice_for_rules(place, history=False)),
-    ("the start advises no backup with excludes", lambda place: advice_for_rules(place, excludes=[extensions("zip")])),
-    ("a higher change does not make a backup newer, nor the advised backup", overtaken),
+    ("a backup without history names the files that it lacks", lambda place: kept_out(place, history=False)),
+    ("and so does a backup with excludes", lambda place: kept_out(place, excludes=[extensions("zip")])),
+    ("a higher change does not make a backup newer", overtaken),
     ("a pending rename takes no file from the only backup", pending_rename),
     ("the journal's older changes destroy no restored file", after_the_checkpoint),
     ("an old pending removal keeps no new file away", written_again),

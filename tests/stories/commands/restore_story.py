@@ -17,7 +17,7 @@ from remote_story import FAR, Worker
 from s3_story import store
 from services import Ceph
 from support import (AT_WORKERS, END_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, needs_root,
-                     same, tree, until)
+                     replace, same, tree, until)
 
 ROOT = "viking://resources/"
 SECRET = "nobody may read this on the disk"
@@ -77,30 +77,50 @@ def refuses(place, *words):
 def new_disk(place):
     two(place)
     fill(place)
-    os.chmod(place.path("b/default/resources/a"), 0o640)
-    os.chmod(place.path("b/default/resources/d"), 0o555)
+    place.start()
+    place.knarr("chmod", "640", ROOT + "a")
+    place.knarr("chmod", "555", ROOT + "d")
+    place.in_sync()
+    rows = [place.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))]
+    seqs = [entry["latest_seq"] for entry in place.entries(ROOT + "a")]
+    same(place.stop(), 0)
     whole, details = tree(place.path("b")), metadata(place.path("b"))
-    time_ns = os.stat(place.path("b/default/resources/d")).st_mtime_ns
-    lose(place)
-    refuses(place, "Is the disk mounted?", "knarr restore")
-    has(place.knarr("restore", "b"), "restored 3 files, 5.0 MiB, from 'b' in 0:0")
-    same(tree(place.path("data/viking")), whole)
-    same(metadata(place.path("data/viking")), details)
-    same(os.stat(place.path("data/viking/default/resources/d")).st_mtime_ns, time_ns)
-    os.chmod(place.path("b/default/resources/d"), 0o755)
-    os.chmod(place.path("data/viking/default/resources/d"), 0o755)
+    os.chmod(place.path("b/default/resources/a"), 0o666)
+    for catalog in False, True:
+        os.chmod(place.path("data/viking/default/resources/d"), 0o755)
+        lose(place, catalog=catalog)
+        if not (catalog and AT_WORKERS):
+            refuses(place, "mounted?", "knarr restore")
+        has(place.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b', 'c' in 0:", "the primary has 3 files")
+        same(tree(place.path("data/viking")), whole)
+        same(metadata(place.path("data/viking")), details)
+    place.start()
+    same([place.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))], rows)
+    same([entry["latest_seq"] for entry in place.entries(ROOT + "a")], seqs)
+    same(json.loads(place.knarr("chmod", "755", ROOT + "d", "--json"))["seq"] >> 32, 1, "a new epoch")
+    same(place.stop(), 0)
     goes_on(place, "b", "c")
 
 
+def aside(place):
+    """The contents of the files that are set aside on the primary."""
+    return sorted(content_of(os.path.join(at, name)) for at, _, names in os.walk(place.path("data/viking/.knarr-aside"))
+                  for name in names)
+
+
 def catalog_lost(place):
-    """The whole workspace was on that disk: the backups know the restored primary by its marker."""
+    """The primary still has a write that no backup has got."""
     two(place)
     fill(place)
-    whole = tree(place.path("b"))
-    lose(place, catalog=True)
-    if not AT_WORKERS:  # a start does not wait for workers
-        refuses(place, "new and empty, but backup 'b' has", "knarr restore b")
-    has(place.knarr("restore", "b"), "restored 3 files, 5.0 MiB, from 'b'")
+    place.start()
+    for name in "bc":
+        place.knarr("sync", "pause", name)
+    place.write(ROOT + "a", "only here")
+    same(place.stop(), 0)
+    whole = tree(place.path("data/viking"))
+    shutil.rmtree(place.path("data/viking/default/resources/d"))
+    replace(place.path("data/.knarr/catalog.db"), "damaged" * 1000)
+    has(place.knarr("restore"), "restored 2 files", "unknown (1)", ROOT + "a")
     same(tree(place.path("data/viking")), whole)
     goes_on(place, "b", "c")
 
@@ -122,27 +142,25 @@ def by_root(place):
         same(found.stdout, b"")
 
 
-def only_into_empty(place):
-    """What was written since is neither replaced nor removed."""
+def not_empty(place):
     two(place)
     fill(place)
+    whole, primary = tree(place.path("b")), place.path("data/viking/default/resources/")
+    large = os.stat(primary + "d/e/large")
+    os.utime(primary + "d/e/large", ns=(0, 10 ** 9))
+    os.remove(primary + "d/empty")
+    os.rename(primary + "nothing", primary + "d/empty")
+    for name in "a", "d/empty/inside", "nothing", "mine":
+        replace(primary + name, name)
+    has(place.knarr("restore"), "restored 2 files", "aside (3)", "unknown (1)")
+    same(tree(place.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
+    now = os.stat(primary + "d/e/large")
+    same((now.st_ino, now.st_mtime_ns), (large.st_ino, large.st_mtime_ns))
+    has(place.knarr("restore", "--whole"), "restored 0 files", "aside (1)")
+    same(tree(place.path("data/viking")), whole)
+    same(aside(place), [b"a", b"d/empty/inside", b"mine", b"nothing"])
     place.start()
-    place.write(ROOT + "a", "another one", "--wait")
-    place.in_sync()
-    has(place.refused("restore", "b"), "stop the server first")
-    same(place.stop(), 0)
-    primary = place.path("data/viking/default/resources/")
-    has(place.refused("restore", "b"), "there are files at", "knarr restore b --missing", "knarr restore b --newer")
-    os.remove(primary + "d/e/large")
-    os.utime(primary + "d/empty", ns=(0, 10 ** 9))
-    with open(primary + "a", "w") as file:
-        file.write("newer than the backup")
-    has(place.knarr("restore", "b", "--missing", ROOT + "nothing"), "restored 0 files")
-    has(place.knarr("restore", "b", "--missing", ROOT + "d/e/large"), "restored 1 file, 5.0 MiB")
-    same(os.stat(primary + "d/empty").st_mtime_ns, 10 ** 9)
-    has(place.knarr("restore", "b", "--newer"), "restored 1 file, 0 B")
-    same(os.stat(primary + "d/empty").st_mtime_ns > 10 ** 9, True)
-    same(content_of(primary + "a"), b"newer than the backup")
+    has(place.refused("restore", "--whole"), "stop the server first")
 
 
 def while_serving(place):
@@ -161,9 +179,8 @@ def while_serving(place):
     place.knarr("accept", "b")  # so the next start compares the backup
     place.start()
     until(lambda: "3 files that the primary has lost" in place.knarr("sync", "status"), "it is noticed")
-    has(place.knarr("restore", "b", "--missing", ROOT + "d"), "restored 1 file, 5.0 MiB, from 'b'")
-    has(place.knarr("restore", "b", "--missing"), "restored 2 files, 50 B, from 'b'")
-    has(place.knarr("restore", "b", "--missing"), "restored 0 files")
+    has(place.knarr("restore", "b", "--missing"), "0 left")
+    has(place.knarr("restore", "b"), "0 mended")
     same(tree(place.path("data/viking")), whole)
     same(metadata(place.path("data/viking")), details)
     place.in_sync()
@@ -183,14 +200,12 @@ def unnoticed(place):
     shutil.rmtree(primary + "d")
     with open(place.path("b/default/resources/held"), "w"):
         pass
-    advice = "knarr restore b --missing"
     has(place.knarr("verify", code=1), "primary: 3 files missing")
-    has(place.knarr("plan", "--apply", "--wait"), "3 files are missing on the primary and are on 'b': " + advice)
     place.in_sync()
     place.say("b.control", "change fail refused permission_denied")
     place.knarr("rm", ROOT + "gone")
     place.knarr("rm", "-r", ROOT + "removed")
-    has(place.knarr("restore", "b", "--missing"), "restored 3 files", "3 left out")
+    has(place.knarr("restore", "b", code=1), "left: held")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
     place.say("b.control", "")
 
@@ -206,8 +221,7 @@ def account_vanished(place):
     place.in_sync()
     listed = json.loads(place.knarr("prune", "b", "--json"))
     same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
-    has(place.knarr("restore", "b", "--newer", ROOT + "a"), "restored 1 file")
-    has(place.knarr("restore", "b", "--missing"), "restored 2 files")
+    has(place.knarr("restore", "b", "--missing"), "0 left")
     del whole[b"default/resources/nothing"]  # an empty directory
     same(tree(place.path("data/viking")), whole)
 
@@ -221,45 +235,43 @@ def set_back(place):
     place.write(ROOT + "a", "newer")
     place.write(ROOT + "later/b", "new")
     place.knarr("chmod", "600", ROOT + "later/b")
-    place.write(ROOT + "later/c", "new", "--wait")
+    place.knarr("rm", ROOT + "d/empty")
+    place.write(ROOT + "later/c", "new")
+    place.in_sync()
     same(place.stop(), 0)
     shutil.rmtree(place.path("data"))
     os.rename(place.path("snapshot"), place.path("data"))
 
 
-def newer_while_serving(place):
-    """The server goes on with yesterday's files, gets the newer ones, and then uses the backup again."""
+def snapshot(place):
     set_back(place)
     whole, details = tree(place.path("b")), metadata(place.path("b"))
     place.start()
-    until(lambda: "knarr restore b --newer" in place.status("b")["reason"], "the backup is ahead")
-    place.write(ROOT + "d/today", "after the snapshot")
-    place.knarr("rm", "-r", ROOT + "d/e")
-    has(place.knarr("restore", "b", "--newer", ROOT + "later/b"), "restored 1 file, 3 B, from 'b'")
-    same(place.status("b")["state"], "down")
-    has(place.knarr("restore", "b", "--newer"), "restored 2 files, 8 B, from 'b'")
-    place.in_sync()
-    whole[b"default/resources/d/today"] = b"after the snapshot"
-    for path in b"default/resources/d/e", b"default/resources/d/e/large":
-        del whole[path]
-    for where in "data/viking", "b":
-        same(tree(place.path(where)), whole, where)
-        found = metadata(place.path(where))
-        for path in b"default/resources/a", b"default/resources/later/b":
-            same(found[path], details[path], where)
-    has(place.knarr("restore", "b", "--newer"), "restored 0 files")
-
-
-def newer_in_part(place):
-    """Without a server: while the backup has newer files, the server keeps away from it."""
-    set_back(place)
-    has(place.knarr("restore", "b", "--newer", ROOT + "later"), "restored 2 files")
-    place.start()
-    until(lambda: "knarr restore b --newer" in place.status("b")["reason"], "the backup is ahead")
+    until(lambda: "knarr restore b" in place.status("b")["reason"], "the backup is ahead")
+    has(place.knarr("restore", "b", code=1), "stop the server")
     same(place.stop(), 0)
-    same(content_of(place.path("b/default/resources/a")), b"newer")
-    has(place.knarr("restore", "b", "--newer"), "restored 1 file")
+    has(place.knarr("restore"), "restored 3 files")
+    same((tree(place.path("data/viking")), metadata(place.path("data/viking"))), (whole, details))
+    same(aside(place), [b"", SECRET.encode()])
     goes_on(place, "b")
+
+
+def snapshot_with_writes(place):
+    """Clients go on with yesterday's files, so the same numbers stand for other changes."""
+    set_back(place)
+    whole = tree(place.path("b"))
+    place.start()
+    place.write(ROOT + "later/c", "today")
+    place.knarr("rm", "-r", ROOT + "d")
+    same(place.stop(), 0)
+    has(place.knarr("restore", code=1), "restored 0 files", "To add them: knarr restore b")
+    has(place.knarr("restore", "b"), "restored 2 files, 8 B")
+    has(place.knarr("restore", "b"), "restored 0 files")
+    whole = {path: content for path, content in whole.items() if not path.startswith(b"default/resources/d")}
+    same(tree(place.path("data/viking")), {**whole, b"default/resources/later/c": b"today"})
+    place.start()
+    place.in_sync()
+    same(content_of(place.path("b/default/resources/later/c")), b"today")
 
 
 def only_the_backup_has(place, *names):
@@ -325,10 +337,9 @@ def comes_back(place, name):
     place.knarr("accept", name)  # so the next start compares the backup
     place.start()
     until(lambda: place.status(name)["missing"] == 1, "it is noticed")
-    has(place.knarr("restore", name, "--missing"), "restored 1 file, 32 B, from '%s'" % name)
+    has(place.knarr("restore", name), "0 left")
     same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
-    has(place.knarr("restore", name, "--newer"), "restored 0 files")
-    place.in_sync()  # else a later restore rightly warns that no backup was complete
+    place.in_sync()
     same(place.stop(), 0)
 
 
@@ -345,14 +356,30 @@ def beside_photos(place):
         with open(place.path("b", name), "w") as file:
             file.write("mine")
     place.knarr("verify")
-    has(place.knarr("restore", "b", "--newer"), "/1.jpg is no account", "/My album is no account", "restored 0 files")
     same(place.stop(), 0)
+    replace(place.path("b/default/resources/planted"), "planted")
     lose(place, catalog=True)
-    has(place.knarr("restore", "b"), "/1.jpg is no account", "/My album is no account", "restored 4 files",
-        "knarr restore b --missing --force")
+    has(place.knarr("restore"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
     same(tree(place.path("data/viking")), whole)
-    has(place.knarr("restore", "b", "--missing", "--force"), "restored 2 files")
-    same(tree(place.path("data/viking")), tree(place.path("b")))
+    has(place.knarr("restore", "--unlisted"), "restored 1 file", "unproved (1)")
+    same(tree(place.path("data/viking")), {**whole, b"default/resources/planted": b"planted"})
+
+
+def without_manifest(place):
+    encrypt(place, backup("b", place.path("b")))
+    fill(place)
+    shutil.rmtree(place.path("b/.knarr-manifest"))
+    lose(place)
+    has(place.knarr("restore", code=1), "restored 3 files", "the manifest of 'b' is missing")
+    lose(place, catalog=True)
+    has(place.refused("restore"), "knarr restore --unlisted")
+    has(place.knarr("restore", "--unlisted"), "restored 3 files", "unproved (3)")
+    os.remove(place.path("b/.knarr-place"))
+    lose(place, catalog=True)
+    has(place.refused("restore"), "knarr restore b --unlisted")
+    place.knarr("restore", "b", "--unlisted")
+    place.start()
+    same(place.knarr("read", ROOT + "a"), SECRET)
 
 
 def interrupted(place):
@@ -370,8 +397,7 @@ def interrupted(place):
     restoring.send_signal(signal.SIGINT)
     restoring.send_signal(signal.SIGCONT)
     has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
-    refuses(place, "only a part of backup 'b'", "knarr restore b")
-    has(place.refused("restore", "c"), "there are files")
+    refuses(place, "only a part of its files", "knarr restore b")
     a = os.stat(place.path("data/viking/default/resources/a")).st_ino
     place.knarr("restore", "b")
     same(os.stat(place.path("data/viking/default/resources/a")).st_ino, a)
@@ -384,55 +410,24 @@ def too_small(place):
     fill(place)
     shutil.rmtree(place.path("data/viking"))
     with Mounted(place, "data/viking", 1 << 20):
-        has(place.refused("restore", "b"), "the files of 'b' have 5.0 MiB, and there is room for")
+        has(place.refused("restore", "b"), "the files need 6 MiB, and there is room for")
 
 
 def no_backup(place):
     """A name or a place that is wrong gets a sentence, and nothing is made or changed there."""
-    two(place)
+    place.configure([backup("b", place.path("b"))])
     fill(place)
-    lose(place)
-    has(place.refused("restore", "d"), "there is no backup 'd'", "there is 'b', 'c'")
+    lose(place, catalog=True)
+    has(place.refused("restore", "d"), "there is no backup 'd'")
     os.rename(place.path("b"), place.path("away"))
-    has(place.refused("restore", "b"), "no files of 'b'", "Is its disk mounted?")
+    has(place.refused("restore"), "'b' was not seen", "Is its disk mounted?")
     same(os.path.exists(place.path("b")), False)
     os.mkdir(place.path("b"))
-    has(place.refused("restore", "b"), "no files of 'b'", "Is its disk mounted?")
-    with open(place.path("b/photo"), "w"):
-        pass
-    has(place.refused("restore", "b"), "no backup of a workspace")
-    same(os.listdir(place.path("b")), ["photo"])
-    same(place.run("restore").returncode, 2)
-    has(place.refused("restore", "b", ROOT + "a", code=2), "knarr restore b --missing " + ROOT + "a")
-
-
-def in_place(place):
-    """Nothing is copied: the backup's directory is the primary."""
-    needs_no_worker("--in-place needs a local directory")
-    two(place)
-    fill(place)
-    whole = tree(place.path("b"))
-    large = os.stat(place.path("b/default/resources/d/e/large")).st_ino
-    has(place.refused("restore", "b", "--in-place"), "there are files at")
-    lose(place)
-    has(place.knarr("restore", "b", "--in-place"), "are the primary now")
-    same(tree(place.path("data/viking")), whole)
-    same(os.stat(place.path("data/viking/default/resources/d/e/large")).st_ino, large)
-    place.configure([backup("c", place.path("c"))])
-    goes_on(place, "c")
-
-
-def in_place_elsewhere(place):
-    """On another disk a link leads there."""
-    needs_no_worker("--in-place needs a local directory")
-    with Mounted(place, "b", 32 << 20):
-        two(place)
-        fill(place)
-        lose(place)
-        has(place.knarr("restore", "b", "--in-place"), "leads to")
-        same(os.readlink(place.path("data/viking")), place.path("b"))
-        place.configure([backup("c", place.path("c"))])
-        goes_on(place, "c")
+    replace(place.path("b/photo"), "")
+    has(place.refused("restore", "b"), "no marker of a backup")
+    has(place.refused("restore", "b", "--unlisted"), "nothing can be restored")
+    same((os.listdir(place.path("b")), os.listdir(place.path("data/viking"))), (["photo"], []))
+    has(place.refused("restore", ROOT + "a", code=2), "a URI needs a running server")
 
 
 def two_that_fail(place):
@@ -465,10 +460,10 @@ def on_another_backup(place):
     until(lambda: place.status("c")["state"] == "idle", "c has them")
     same(place.stop(), 0)
     lose(place)
-    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'")
+    has(place.knarr("restore", "b"), "restored 2 files")
     same(tree(place.path("data/viking")), tree(place.path("c")))
     lose(place, catalog=True)
-    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'", "these are back, too")
+    has(place.knarr("restore", "b"), "restored 2 files")
     has_last(place, a=b"newer", new=b"new")
 
 
@@ -482,7 +477,7 @@ def in_the_journal(place):
     place.write(ROOT + "new", "new")
     place.stop(signal.SIGKILL)
     lose(place)
-    place.run("restore", "b")  # warns if a checkpoint has saved the pending paths
+    has(place.knarr("restore", code=1), "missing (1)", ROOT + "lost")
     has_last(place, a=b"newer", new=b"new")
 
 
@@ -532,13 +527,13 @@ def long_away(place):
     os.rename(place.path("c"), place.path("away"))
     done = place.run("restore", "b")
     same(done.returncode, 1)
-    has(done.stdout.decode(), "'b' lacks the last changes, so .knarr was set aside as .knarr.old-1")
+    has(done.stdout.decode(), "'c' was not seen", "missing (1)", "older (1)")
     os.rename(place.path("away"), place.path("c"))
     place.start()
-    until(lambda: "knarr restore c --newer" in place.knarr("sync", "status"), "c is not taken for an older one")
+    until(lambda: "knarr restore c" in place.knarr("sync", "status"), "c is not taken for an older one")
     same(place.stop(), 0)
     same(tree(place.path("c")), whole)
-    has(place.knarr("restore", "c", "--newer"), "restored 2 files")
+    has(place.knarr("restore", "c"), "restored 2 files")
     same(tree(place.path("data/viking")), whole)
     goes_on(place, "b", "c")
 
@@ -553,7 +548,7 @@ def kept_out(place):
     same(place.stop(), 0)
     whole = tree(place.path("c"))
     lose(place)
-    has(place.knarr("restore", "b"), "1 file that 'b' lacked came from 'c'", "restored 3 files")
+    has(place.knarr("restore", "b"), "restored 4 files")
     same(tree(place.path("data/viking")), whole)
 
 
@@ -568,26 +563,6 @@ def from_bucket(place):
         same(metadata(place.path("data/viking")), details)
         goes_on(place, "c")
         comes_back(place, "store")
-
-
-def bucket_in_place(place):
-    """Its files are served from where they are, once the configuration says so."""
-    with Ceph() as service:
-        place.configure([store(service), backup("c", place.path("c"))])
-        fill(place)
-        lose(place)
-        done = place.run("restore", "store", "--in-place")  # the bucket's marker may be some seconds old
-        has(done.stdout.decode(), '"backend": "s3"', '"bucket": "%s"' % service.bucket)
-        same(done.returncode, int("knarr restore c --newer" in done.stderr.decode()))
-        place.primary = {key: store(service)[key] for key in ("backend", "s3")}
-        place.configure([backup("c", place.path("c"))])
-        has(place.knarr("restore", "c", "--newer"), "restored 0 files")
-        place.start()
-        same(place.knarr("read", ROOT + "a"), SECRET)
-        place.write(ROOT + "new", "after the restore", "--wait")
-        place.in_sync()
-        same(len(service.objects("openviking/default/resources/")) > 3, True)
-        same(place.stop(), 0)
 
 
 def from_worker(place):
@@ -614,8 +589,8 @@ def worker_was_not_asked(place):
     place.write(ROOT + "since", "new")
     same(place.stop(), 0)
     same(tree(place.path("far")), whole)
-    has(place.refused("restore", "far"), "knarr restore far --missing")
-    has(place.knarr("restore", "far", "--missing"), "restored 3 files")
+    has(place.knarr("restore", code=1), "knarr restore far")
+    has(place.knarr("restore", "far"), "restored 3 files")
     place.knarr("accept", "far")
     same(tree(place.path("data/viking")), {**whole, b"default/resources/since": b"new"})
     goes_on(place, "far")
@@ -654,6 +629,10 @@ def encrypted(place):
     os.rename(place.path("keys"), place.path("lost"))
     has(place.refused("restore", "sealed"), "master.key is missing")
     same(os.path.exists(place.path("keys")), False)
+    shutil.copytree(place.path("lost"), place.path("keys"))
+    replace(place.path("keys/master.key"), "ab" * 32)
+    os.chmod(place.path("keys/master.key"), 0o600)
+    has(place.knarr("drill", code=1), "encrypted with another root key")
 
 
 def redirected(place):
@@ -670,28 +649,26 @@ def redirected(place):
         place.start()
         place.in_sync()
         seen(place, **{"a": "aa", "d/b.zip": "bbb"})
-        has(place.knarr("restore", name, "--newer"), "restored 0 files")
         same(place.stop(), 0)
 
 
 stories = [
     ("a new disk gets all files of a backup, with their modes and times", new_disk),
-    ("also where .knarr was on the lost disk", catalog_lost),
+    ("without the catalog, newer files of the primary stay", catalog_lost),
     ("root restores files for the user of the server", by_root),
-    ("files that are there are neither replaced nor removed", only_into_empty),
+    ("right files stay, and other bytes are set aside", not_empty),
     ("with a running server, files that are missing come back", while_serving),
     ("also before a comparison has noticed them, but no removed or held file", unnoticed),
     ("and so do the files of a whole account", account_vanished),
-    ("and so do newer files, after the primary was set back", newer_while_serving),
-    ("a part of the newer files is not all", newer_in_part),
+    ("a snapshot gets the changes since", snapshot),
+    ("and keeps its own later changes", snapshot_with_writes),
     ("what only the backup has is listed, and removed when told", pruned),
     ("and nothing else is removed", pruned_with_care),
-    ("files beside the accounts are named, and restored only when told", beside_photos),
+    ("unlisted files are named, and restored only when told", beside_photos),
+    ("and so are the files of a backup without a manifest", without_manifest),
     ("a restore that was interrupted goes on", interrupted),
     ("a disk that is too small is told before the work", too_small),
     ("a backup that is none is told, and not touched", no_backup),
-    ("a backup's own place becomes the primary", in_place),
-    ("and so does one on another disk", in_place_elsewhere),
     ("changes that the backup lacked come from another one", on_another_backup),
     ("and changes that no backup has from the journal", in_the_journal),
     ("and what a power cut took from the log of the backup", after_a_power_cut),
@@ -699,7 +676,6 @@ stories = [
     ("a backup that was long away empties no other one", long_away),
     ("files that a policy keeps from the backup come from another one", kept_out),
     ("a bucket brings the files back", from_bucket),
-    ("and can be the primary itself", bucket_in_place),
     ("a worker brings the files back", from_worker),
     ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
     ("an encrypted backup does", encrypted),

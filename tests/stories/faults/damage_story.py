@@ -325,7 +325,7 @@ def not_restored(place):
     same(place.stop(), 0)
     rot(at(place, FIRST, "a"))
     os.rename(place.path(PRIMARY), place.path("lost"))
-    has(place.refused("restore", FIRST), "1 file of 'b1' could not be copied", "is damaged")
+    has(place.knarr("restore", FIRST), "damaged (1)", "(b1: ")
     same([content_of(at(place, PRIMARY, name)) for name in "ab"] == [SMALL, SMALL], True)
 
 

@@ -98,11 +98,14 @@ def files_with_server(place):
         place.start()
         place.write("viking://resources/a", "a", "--wait")
         far.hang()
-        for words in ("restore", "far", "--newer"), ("key", "audit"):
+        for words in ("restore",), ("drill",), ("key", "audit"):
             done = place.run(*words, patience=SOON_SECONDS)
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
         has(place.knarr("prune", "far"), "no file to prune")
+        place.stop(signal.SIGKILL)
+        os.rename(place.path("data"), place.path("dead"))
+        has(place.knarr("restore", code=1), "restored 1 file", "'far' was not seen")
 
 
 def hangs_at_the_start(place):

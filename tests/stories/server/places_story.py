@@ -67,7 +67,7 @@ def workspace_is_away(place):
     with_one_write(place, b)
     os.rename(place.path("data"), place.path("away"))
     stops(place, "is new and empty, but backup 'b' has 1 file of a workspace (last used ",
-          "knarr restore b", "knarr accept primary")
+          "knarr restore.", "knarr accept primary")
     same(tree(place.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(place.path("data")), [])
     same(place.said().count("new_workspace"), 1, "of the first start only")
@@ -99,7 +99,7 @@ def begins_anew(place):
 def primary_is_away(place):
     with_one_write(place, backup("b", place.path("b"), **READS))
     os.rename(place.path("data/viking"), place.path("away"))
-    stops(place, "there is nothing at", "Is the disk mounted?", "knarr restore b")
+    stops(place, "there is nothing at", "Is the disk mounted?", "knarr restore")
     os.makedirs(place.path("data/viking/lost+found"))
     stops(place, "there is nothing at")
     shutil.copytree(place.path("away/default"), place.path("data/viking/default"))
@@ -134,7 +134,7 @@ def primary_is_a_backup(place):
     with_one_write(place, backup("b", place.path("b")))
     shutil.rmtree(place.path("data/viking"))
     shutil.copytree(place.path("b"), place.path("data/viking"))
-    stops(place, "these are the files of backup 'b'", "knarr restore b --in-place")
+    stops(place, "these are the files of backup 'b'", "knarr restore")
 
 
 def old_journal(place):
@@ -163,7 +163,7 @@ def old_files(place):
     same(place.stop(), 0)
     shutil.rmtree(place.path("data/viking"))
     os.rename(place.path("older"), place.path("data/viking"))
-    stops(place, "are older than the journal", "knarr restore b --newer", "knarr accept primary")
+    stops(place, "are older than the journal", "knarr restore.", "knarr accept primary")
     same(tree(place.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -205,8 +205,8 @@ def old_files_of_the_same_run(place):
     with_a_copy_of_the_same_run(place, "data/viking")
     same(place.stop(), 0)
     put_back(place, "copy", "data/viking")
-    stops(place, "are older than the journal", "knarr restore b --newer")
-    place.knarr("restore", "b", "--newer")
+    stops(place, "are older than the journal", "knarr restore.")
+    place.knarr("restore")
     place.start()
     place.in_sync()
     same(tree(place.path("data/viking/default/resources")), NEWER)
@@ -508,7 +508,9 @@ def newer_is_set_aside(place, *names):
     for name in names:
         [uri] = held(place, name)
         has(uri, ROOT + "a.aside-")
-    has(place.knarr("restore", name, "--newer", uri), "restored 1 file")
+    same(place.stop(), 0)
+    has(place.knarr("restore", name, "--unlisted"), "restored 1 file")
+    place.start()
     same(place.knarr("read", uri), "two")
     place.in_sync()
     place.knarr("verify", "--content")
@@ -561,7 +563,7 @@ def set_back(place):
     shutil.rmtree(place.path("data"))
     os.rename(place.path("snapshot"), place.path("data"))
     place.start()
-    is_down(place, "b", "it was set back", "knarr restore b --newer", "knarr accept b")
+    is_down(place, "b", "it was set back", "knarr restore b", "knarr accept b")
     same(place.knarr("read", ROOT + "a"), "one")
     place.write(ROOT + "c", "three")
     same(tree(place.path("b/default/resources")), {b"a": b"newer"})

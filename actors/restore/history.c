@@ -1,0 +1,315 @@
+/*
+ * history - which sources belong together, and which rows count.
+ *
+ * The lives in a marker are the history of a source (backends/place/marker.h). Two histories fork
+ * if each has changes that the other lacks: two servers have run, a snapshot has taken new writes,
+ * or a backup has missed a restore. Only seqs of one line are comparable.
+ *
+ *     the catalog   a named backup   the line                   changes of a fork
+ *     -----------   --------------   ------------------------   -------------------------------
+ *     survives      any              the catalog's              left out; merged if that is named
+ *     is lost       yes              the backup's               left out
+ *     is lost       no               of the last restore        left out; else the run is refused
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/journal/journal.h"
+
+#include <sys/param.h>
+
+enum { EPOCH_SHIFT = 32 };
+
+/* The last change that the source knows of. */
+static uint64_t
+top_of(const struct source *source)
+{
+    const struct life *last = marker_last_life(&source->marker);
+
+    if (last && last->until > 0)
+        return last->until - 1;
+    return MAX(MAX(source->highest, source->marker.seq), last ? last->since : 0);
+}
+
+static uint64_t
+end_of(const struct source *source, const struct life *life)
+{
+    if (life == marker_last_life(&source->marker))
+        return top_of(source);
+    return life->until > 0 ? life->until - 1 : life[1].since;
+}
+
+/* A place without a marker counts as a part of any workspace. */
+static bool
+are_related(const struct source *one, const struct source *other)
+{
+    return !one->marker.workspace[0] || !other->marker.workspace[0] ||
+        strcmp(one->marker.workspace, other->marker.workspace) == 0;
+}
+
+/* The last change that both histories have. */
+static uint64_t
+shared_seq(const struct source *one, const struct source *other)
+{
+    if (one->marker.life_count == 0 || other->marker.life_count == 0)
+        return MIN(top_of(one), top_of(other));
+    for (size_t i = other->marker.life_count; i-- > 0;) {
+        const struct life *life = marker_find_life(&one->marker, other->marker.lives[i].id);
+
+        if (life)
+            return MIN(end_of(one, life), end_of(other, &other->marker.lives[i]));
+    }
+    return 0;
+}
+
+static bool
+includes(const struct source *one, const struct source *other)
+{
+    return are_related(one, other) && top_of(other) <= shared_seq(one, other);
+}
+
+/* ---- the line ------------------------------------------------------------------------------ */
+
+/* The catalog knows only its last life. A marker has the earlier lives. */
+static void
+trace_catalog(struct run *self)
+{
+    const struct known_primary *known = &self->target->known;
+    struct marker *own = &self->sources[SOURCE_PRIMARY].marker;
+    struct catalog_backup row;
+    uint64_t top = 0;
+
+    *own = self->target->place.marker;
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct source *source = &self->sources[i];
+
+        if (source->has_rows && !marker_find_life(own, known->life) &&
+            (marker_find_life(&source->marker, known->life) ||
+                (top_of(source) >= top &&
+                    catalog_backup_by_place(self->target->catalog, source->marker.id, &row)))) {
+            *own = source->marker;
+            top = top_of(source);
+        }
+    }
+    if (!marker_find_life(own, known->life) && known->life != 0)
+        marker_add_life(own,
+            (struct life){ .id = known->life, .since = MIN(top, known->last_seq) });
+    while (own->life_count > 0 && marker_last_life(own)->id != known->life)
+        own->life_count--;
+    own->seq = known->last_seq;
+}
+
+static const struct source *
+find_line(const struct run *self, bool *is_guess)
+{
+    const struct source *line =
+        self->sources[SOURCE_PRIMARY].has_rows ? self->sources : self->named;
+
+    *is_guess = !line || !line->has_rows;
+    if (*is_guess)
+        line = NULL;
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct source *source = &self->sources[i];
+
+        if (source->has_rows &&
+            (!line || (top_of(source) > top_of(line) && (*is_guess || includes(source, line)))))
+            line = source;
+    }
+    return line;
+}
+
+static enum outcome
+judge_fork(struct run *self, struct source *source, bool is_guess, struct report *report)
+{
+    const struct source *line = self->line;
+    const bool is_related = are_related(line, source);
+
+    if (source == self->named && self->sources[SOURCE_PRIMARY].has_rows) {
+        self->fork_seq = shared_seq(&self->sources[SOURCE_PRIMARY], source);
+        return DONE;
+    }
+    if (is_guess && (!is_related || top_of(line) >> EPOCH_SHIFT == top_of(source) >> EPOCH_SHIFT))
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Name the backup that "
+            "counts, for example: knarr %s %s",
+            line->name, line->marker.used_by, source->name, source->marker.used_by,
+            self->target ? "restore" : "drill", line->name);
+    source->limit = shared_seq(line, source);
+    source->has_rows = is_related;
+    if (self->is_recheck)
+        return DONE;
+    if (is_related)
+        summary_warn(self,
+            "'%s' has changes of another server, or from before a snapshot or a restore. These are "
+            "left out. To add them: knarr restore %s",
+            source->name, source->name);
+    else
+        summary_warn(self,
+            "'%s' belongs to the workspace at %s, and is left out. To add its files: knarr restore "
+            "%s",
+            source->name, source->marker.used_by, source->name);
+    return DONE;
+}
+
+/* ---- the base ------------------------------------------------------------------------------ */
+
+static const struct source *
+find_whole(const struct run *self)
+{
+    const struct source *best = NULL;
+
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct source *source = &self->sources[i];
+
+        if (source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit &&
+            (self->fork_seq == UINT64_MAX || source == self->named) &&
+            (!best || source->whole_seq > best->whole_seq))
+            best = source;
+    }
+    return best;
+}
+
+/* Until the next start, the rows that the last restore has passed over still count as later. */
+static void
+choose_base(struct run *self)
+{
+    const struct source *catalog = &self->sources[SOURCE_PRIMARY], *whole = find_whole(self);
+    const uint64_t passed_seq = catalog->has_rows ? journal_passed_seq(self->target->catalog) : 0;
+
+    self->base = catalog;
+    if (!catalog->has_rows || run_is_whole(self) ||
+        (whole && self->fork_seq == UINT64_MAX && whole->whole_seq > shared_seq(catalog, whole)))
+        self->base = whole;
+    for (struct source *source = self->sources;
+         self->base && source < self->sources + self->source_count; source++) {
+        source->floor = self->base == whole ? whole->whole_seq : shared_seq(catalog, source);
+        if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
+            source->floor = passed_seq - 1;
+    }
+    if (whole && whole->whole_ns > self->summary.moment_ns)
+        self->summary.moment_ns = whole->whole_ns;
+}
+
+/* A restore from no manifest would only begin an empty workspace. */
+static enum outcome
+check_sources(const struct run *self, struct report *report)
+{
+    const json_t *first = json_array_get(self->summary.names[NOTE_BACKUP], 0);
+    bool is_seen = false;
+
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct source *source = &self->sources[i];
+
+        is_seen |= source->has_rows;
+        if (source->has_rows &&
+            (!source->has_gap || source->highest > 0 ||
+                (self->target && (self->target->catalog || self->target->takes_unlisted))))
+            return DONE;
+    }
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
+        first ? json_string_value(first) : "the configuration has no lasting backup",
+        is_seen ? ". To take the files as they are: knarr restore --unlisted" : "");
+}
+
+enum outcome
+history_choose(struct run *self, struct report *report)
+{
+    enum outcome outcome = check_sources(self, report);
+    bool is_guess;
+
+    if (self->sources[SOURCE_PRIMARY].has_rows)
+        trace_catalog(self);
+    self->line = find_line(self, &is_guess);
+    self->fork_seq = UINT64_MAX;
+    for (unsigned i = 0; i < self->source_count && outcome == DONE; i++) {
+        self->sources[i].limit = UINT64_MAX;
+        if (i >= SOURCE_BACKUPS && self->sources[i].has_rows &&
+            !includes(self->line, &self->sources[i]))
+            outcome = judge_fork(self, &self->sources[i], is_guess, report);
+    }
+    if (outcome != DONE)
+        return outcome;
+    choose_base(self);
+    if (run_is_whole(self) && !self->base)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "no backup that was seen has a whole point. Without --whole, every file that a backup "
+            "has comes back");
+    if (self->target)
+        summary_open_log(self);
+    return DONE;
+}
+
+enum rank
+history_rank(const struct run *self, unsigned index, uint64_t seq, enum row_role role)
+{
+    const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
+    const struct source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
+    const enum rank plain = source == self->base && role == ROLE_WHOLE ? RANK_BASE : RANK_OLDER;
+
+    if (role == ROLE_NONE || !source->has_rows || seq > source->limit)
+        return RANK_NONE;
+    if (role == ROLE_UNLISTED)
+        return RANK_UNLISTED;
+    if (run_is_whole(self))
+        return plain;
+    if (!source->backup && seq > self->fork_seq)
+        return RANK_OWN;
+    return !self->base || seq > source->floor || !are_related(self->base, source) ? RANK_LATER
+                                                                                  : plain;
+}
+
+/* ---- the history of the restored primary --------------------------------------------------- */
+
+/* The life with the highest change stays the last. */
+static void
+insert_life(struct marker *own, struct life life)
+{
+    marker_add_life(own, life);
+    for (struct life *at = &own->lives[own->life_count - 1];
+         at > own->lives && at[-1].until > life.until; at--) {
+        at[0] = at[-1];
+        at[-1] = life;
+    }
+}
+
+static void
+add_lives(struct marker *own, const struct source *source, uint64_t restored_seq)
+{
+    for (size_t i = 0; i < source->marker.life_count; i++) {
+        struct life life = source->marker.lives[i];
+        const struct life *known = marker_find_life(own, life.id);
+
+        life.until = MIN(end_of(source, &source->marker.lives[i]), restored_seq) + 1;
+        if (known)
+            own->lives[known - own->lives].until = MAX(known->until, life.until);
+        else
+            insert_life(own, life);
+    }
+}
+
+/*
+ * Each life ends with the last change that the restore has seen. So the next start compares the
+ * backups that were read. An unseen backup with later changes is ahead, and stays untouched.
+ */
+void
+history_conclude(struct run *self)
+{
+    struct restore_target *target = self->target;
+    uint64_t restored_seq = 0;
+
+    for (const struct source *source = self->sources; source < self->sources + self->source_count;
+         source++) {
+        const uint64_t seq =
+            source->backup ? MAX(source->highest, source->marker.seq) : top_of(source);
+
+        target->highest_seq = MAX(target->highest_seq, top_of(source));
+        if (source->has_rows && (source->backup || (target->is_complete && !target->is_whole)))
+            restored_seq = MAX(restored_seq, MIN(seq, source->limit));
+    }
+    for (const struct source *source = self->sources; source < self->sources + self->source_count;
+         source++)
+        if (source->has_rows && source->limit == UINT64_MAX && are_related(self->line, source)) {
+            add_lives(&target->marker, source, restored_seq);
+            if (source->marker.workspace[0])
+                memcpy(target->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
+        }
+}

@@ -1,0 +1,313 @@
+/*
+ * plan - the rows and copies of all sources, by path, in a temporary SQLite file.
+ *
+ * The file has no name, and lies in $TMPDIR or /var/tmp. Nearly all content is at its own path, so
+ * the indexes for a search by content are made only at the first need.
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/policy/plan.h"
+
+#include <sqlite3.h>
+
+static const char schema[] =
+    "PRAGMA journal_mode = OFF; PRAGMA temp_store = FILE; PRAGMA cache_size = -16384; BEGIN;"
+    "CREATE TABLE version (path BLOB, number, source, seq, role, presence, kind, size, hash, time,"
+    " at, packed, PRIMARY KEY (path, number)) WITHOUT ROWID;"
+    "CREATE TABLE suspect (path BLOB, seq, PRIMARY KEY (path, seq)) WITHOUT ROWID;"
+    "CREATE TABLE folder (path BLOB PRIMARY KEY) WITHOUT ROWID;";
+
+_Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOVE == 2,
+    "as in the SQL");
+
+#define RANK "rank_of(source, seq, role)"
+#define IS_WANTED "(kind < 2 AND " RANK " NOT IN (0, 2))"
+#define BELOW "path > CAST(?1 || '/' AS BLOB) AND path < CAST(?1 || '0' AS BLOB)"
+/* The file of a version, the file at the path of that version, and the priors of that path. */
+#define ELSEWHERE(condition)                                                                    \
+    "WITH alike AS (SELECT path, source, at FROM version WHERE " condition " AND presence > 0"  \
+    " AND path <> ?1 ORDER BY presence DESC LIMIT 16) SELECT source, at, 0 FROM ("              \
+    "SELECT source, ifnull(at, path) AS at, 0 AS step FROM alike UNION SELECT source, path, 1 " \
+    "FROM"                                                                                      \
+    " alike UNION SELECT source, v.at, 2 FROM alike CROSS JOIN version v USING (path, source)"  \
+    " WHERE v.at NOT NULL) GROUP BY 1, 2 ORDER BY min(step), 1"
+
+/* The first two groups are in the order of enum path_list and enum search_scope. */
+enum query {
+    NEXT,
+    LOCATE_COPY = NEXT + 3,
+    ADD = LOCATE_COPY + 3,
+    LISTS,
+    CANDIDATES,
+    WANTS_BELOW,
+    DROP_BELOW,
+    ADD_FOLDER,
+    ADD_SUSPECT,
+    HAS_SUSPECT,
+    SIZES,
+    QUERIES
+};
+
+static const char *const queries[QUERIES] = {
+    [NEXT + PATHS_ALL] = "SELECT path FROM version WHERE path > ?1 ORDER BY path",
+    [NEXT + PATHS_SUSPECT] = "SELECT path FROM suspect WHERE path > ?1 ORDER BY path",
+    [NEXT + PATHS_FOLDER] = "SELECT path FROM folder WHERE path < ?1 ORDER BY path DESC",
+    [LOCATE_COPY + AT_PATH] =
+        "SELECT source, ifnull(at, path), max(presence * (hash = ?2)) FROM version WHERE path = ?1 "
+        "AND presence > 0 GROUP BY 1, 2 ORDER BY 3 DESC, 1",
+    [LOCATE_COPY + BY_HASH] = ELSEWHERE("hash = ?2"),
+    [LOCATE_COPY + BY_TIME] = ELSEWHERE("time = ?2"),
+    [ADD] = "INSERT INTO version VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
+    [LISTS] = "SELECT 1 FROM version WHERE path = ?1 AND role >= 2",
+    [CANDIDATES] = "SELECT packed, source, " RANK
+                   " AS r FROM version WHERE path = ?1 AND r > 0 ORDER BY r DESC, seq DESC, source "
+                   "> 0, kind = 2, presence DESC, source LIMIT 16384",
+    [WANTS_BELOW] = "SELECT 1 FROM version WHERE " BELOW " AND seq >= ?2 AND " IS_WANTED,
+    [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
+    [ADD_FOLDER] = "INSERT OR IGNORE INTO folder VALUES (?1)",
+    [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
+    [HAS_SUSPECT] = "SELECT 1 FROM suspect WHERE path = ?1 AND seq = ?2",
+    [SIZES] = "SELECT path, min(max(size, 0)) FILTER (WHERE kind = 0 AND " IS_WANTED
+              ") AS bytes, max(presence) FROM version GROUP BY path HAVING bytes NOT NULL",
+};
+
+struct plan {
+    struct run *run;
+    sqlite3 *db;
+    sqlite3_stmt *statements[QUERIES];
+    uint64_t count; /* of rows */
+    bool is_indexed;
+};
+
+/* ---- statements ---------------------------------------------------------------------------- */
+
+static void
+check(struct plan *self, int error)
+{
+    struct report report;
+
+    if (error != SQLITE_OK)
+        run_check(self->run,
+            report_set(&report, RETRY, CAUSE_IO,
+                "cannot keep the list of files in $TMPDIR or /var/tmp: %s",
+                sqlite3_errmsg(self->db)),
+            &report);
+}
+
+static sqlite3_stmt *
+begin(struct plan *self, unsigned query, struct view path, uint64_t number)
+{
+    sqlite3_stmt *statement = self->statements[query];
+
+    sqlite3_bind_blob(statement, 1, path.at, (int) path.length, SQLITE_TRANSIENT);
+    if (sqlite3_bind_parameter_count(statement) > 1)
+        sqlite3_bind_int64(statement, 2, (sqlite3_int64) number);
+    return statement;
+}
+
+static bool
+step(sqlite3_stmt *statement)
+{
+    return sqlite3_step(statement) == SQLITE_ROW;
+}
+
+/* True if the statement has a result. */
+static bool
+ask(struct plan *self, sqlite3_stmt *statement)
+{
+    const bool has_row = step(statement);
+
+    check(self, sqlite3_reset(statement));
+    return has_row;
+}
+
+static const char *
+column_text(sqlite3_stmt *statement, int column)
+{
+    return (const char *) sqlite3_column_text(statement, column);
+}
+
+static void
+rank_of(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    (void) count;
+    sqlite3_result_int(context,
+        (int) history_rank(sqlite3_user_data(context), (unsigned) sqlite3_value_int(values[0]),
+            (uint64_t) sqlite3_value_int64(values[1]),
+            (enum row_role) sqlite3_value_int(values[2])));
+}
+
+struct plan *
+restore_plan_new(struct run *run)
+{
+    struct plan *self = memory_new(sizeof *self);
+
+    self->run = run;
+    if (sqlite3_open_v2("", &self->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) !=
+        SQLITE_OK)
+        memory_exhausted(); /* the file is made later */
+    sqlite3_create_function(self->db, "rank_of", 3, SQLITE_UTF8, run, rank_of, NULL, NULL);
+    check(self, sqlite3_exec(self->db, schema, NULL, NULL, NULL));
+    for (size_t i = 0; i < QUERIES; i++)
+        check(self, sqlite3_prepare_v2(self->db, queries[i], -1, &self->statements[i], NULL));
+    return self;
+}
+
+void
+restore_plan_free(struct plan **self)
+{
+    for (size_t i = 0; i < QUERIES; i++)
+        sqlite3_finalize((*self)->statements[i]);
+    sqlite3_close((*self)->db);
+    free(*self);
+    *self = NULL;
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+static uint64_t
+hash_key(struct view hash)
+{
+    uint64_t key = 0;
+
+    if (hash.length >= sizeof key)
+        memcpy(&key, hash.at, sizeof key);
+    return key;
+}
+
+void
+plan_forget_rows(struct plan *self)
+{
+    check(self, sqlite3_exec(self->db, "DELETE FROM version", NULL, NULL, NULL));
+}
+
+void
+plan_add_row(struct plan *self, unsigned source, struct message_item row, enum row_role role,
+    enum presence presence, const char *at)
+{
+    const uint64_t numbers[] = { source, row.seq, role, presence, row.kind, row.size,
+        hash_key(row.hash), row.mtime_ns };
+    sqlite3_stmt *statement = begin(self, ADD, row.path, ++self->count);
+    struct bytes packed = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        sqlite3_bind_int64(statement, (int) i + 3, (sqlite3_int64) numbers[i]);
+    at = at && !view_is(row.path, at) ? at : NULL;
+    sqlite3_bind_blob(statement, 11, at, at ? (int) strlen(at) : 0, SQLITE_STATIC);
+    row.path = row.origin = row.stored_hash = row.copy_hash = row.cause = row.reason = view_of("");
+    message_append(&(struct message){ .tag = ITEM, .item = row }, &packed);
+    sqlite3_bind_blob(statement, 12, packed.at, (int) packed.length, free);
+    ask(self, statement);
+}
+
+bool
+plan_lists(struct plan *self, const char *path)
+{
+    return ask(self, begin(self, LISTS, view_of(path), 0));
+}
+
+/* Every path sorts before "0". */
+bool
+plan_next_path(struct plan *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
+{
+    sqlite3_stmt *statement =
+        begin(self, NEXT + list, view_of(list == PATHS_FOLDER && !*path ? "0" : path), 0);
+    const bool is_found = step(statement);
+
+    if (is_found)
+        strcpy(path, column_text(statement, 0));
+    check(self, sqlite3_reset(statement));
+    return is_found;
+}
+
+void
+plan_candidates(struct plan *self, const char *path, struct bytes *candidates)
+{
+    sqlite3_stmt *statement = begin(self, CANDIDATES, view_of(path), 0);
+
+    while (step(statement)) {
+        const size_t length = (size_t) sqlite3_column_bytes(statement, 0);
+        struct candidate candidate = { .packed =
+                                           memory_copy(sqlite3_column_blob(statement, 0), length),
+            .source = (unsigned) sqlite3_column_int(statement, 1),
+            .rank = (enum rank) sqlite3_column_int(statement, 2) };
+        struct message message = { .tag = ITEM };
+
+        message_next(&(struct view){ candidate.packed, length }, &message);
+        candidate.row = message.item;
+        bytes_add(candidates, (struct view){ (const char *) &candidate, sizeof candidate });
+    }
+    check(self, sqlite3_reset(statement));
+}
+
+size_t
+plan_locations(struct plan *self, enum search_scope scope, const struct wish *wish,
+    struct copy_location found[LOCATIONS_MAX])
+{
+    sqlite3_stmt *statement;
+    size_t count = 0;
+
+    if (scope != AT_PATH && !self->is_indexed)
+        check(self,
+            sqlite3_exec(self->db,
+                "CREATE INDEX hashes ON version (hash, presence) WHERE presence > 0;"
+                "CREATE INDEX times ON version (time, presence) WHERE presence > 0",
+                NULL, NULL, NULL));
+    self->is_indexed |= scope != AT_PATH;
+    statement = begin(self, LOCATE_COPY + scope, view_of(wish->path),
+        scope == BY_TIME ? wish->version->mtime_ns : hash_key(wish->version->hash));
+    while (count < LOCATIONS_MAX && step(statement))
+        found[count++] = (struct copy_location){ (unsigned) sqlite3_column_int(statement, 0),
+            view_dup(view_of(column_text(statement, 1))),
+            sqlite3_column_int(statement, 2) == COPY_RECORDED };
+    check(self, sqlite3_reset(statement));
+    return count;
+}
+
+bool
+plan_wants_below(struct plan *self, const char *path, uint64_t least_seq)
+{
+    return ask(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
+}
+
+void
+plan_drop_below(struct plan *self, const char *path)
+{
+    ask(self, begin(self, DROP_BELOW, view_of(path), 0));
+}
+
+void
+plan_add_folder(struct plan *self, const char *path)
+{
+    ask(self, begin(self, ADD_FOLDER, view_of(path), 0));
+}
+
+void
+plan_add_suspect(struct plan *self, const char *path, uint64_t seq)
+{
+    ask(self, begin(self, ADD_SUSPECT, view_of(path), seq));
+}
+
+bool
+plan_has_suspect(struct plan *self, const char *path, uint64_t seq)
+{
+    return ask(self, begin(self, HAS_SUSPECT, view_of(path), seq));
+}
+
+struct amount
+plan_measure(struct plan *self, uint64_t *room_bytes)
+{
+    sqlite3_stmt *statement = self->statements[SIZES];
+    struct amount all = { 0, 0 };
+
+    for (*room_bytes = 0; step(statement) && self->run->outcome == DONE; all.files++) {
+        const uint64_t size = (uint64_t) sqlite3_column_int64(statement, 1);
+
+        all.bytes += size;
+        if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
+            !plan_keepers(self->run->conf, column_text(statement, 0), size))
+            *room_bytes += size;
+    }
+    check(self, sqlite3_reset(statement));
+    return all;
+}

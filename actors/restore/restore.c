@@ -1,0 +1,349 @@
+#include "actors/restore/restore_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    JOBS_MAX = BACKUPS_MAX,
+    FILES_AT_ONCE = 32,
+    TURN_PATHS = 256, /* then the actor reads its mailbox */
+    SAMPLE_FILES = 1000,
+    SAMPLE_BYTES = 1 << 30,
+    RECHECK_MS = 2000,    /* for a backup to write its last changes to the manifest */
+    ANSWER_MS = 200,      /* between two summaries */
+    ABANDONED_MS = 10000, /* without a request for the next summary */
+};
+
+struct restore {
+    struct host *host;
+    struct restore_args args;
+    struct conf *conf; /* held */
+    struct run *run;   /* or NULL */
+    uint64_t request;  /* that waits for the next summary; or 0 */
+    char next[24];     /* `after` of the client's next request */
+    uint64_t due_ms;   /* to answer the request; without a request, to end the run */
+};
+
+bool
+run_check(struct run *self, enum outcome outcome, const struct report *report)
+{
+    if (self->outcome == DONE && outcome != DONE) {
+        self->outcome = outcome;
+        self->report = *report;
+    }
+    return self->outcome == DONE;
+}
+
+/* ---- jobs ---------------------------------------------------------------------------------- */
+
+static void
+on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
+{
+    struct run *self = owner;
+
+    (void) arg;
+    run_check(self, outcome, report);
+    self->job_count--;
+    pool_wake(&self->waiter);
+}
+
+static void
+start_job(struct run *self, fiber_job *job, void *arg)
+{
+    self->job_count++;
+    fiber_start(&self->jobs, job, on_job_ended, arg);
+}
+
+/* True: the run goes on. */
+static bool
+await_jobs(struct run *self, size_t most)
+{
+    while (self->job_count > most && pool_wait(&self->waiter, NO_DEADLINE))
+        ;
+    return self->outcome == DONE;
+}
+
+static bool
+for_each_backup(struct run *self, fiber_job *job)
+{
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count && self->outcome == DONE; i++)
+        if (self->sources[i].answers)
+            start_job(self, job, &self->sources[i]);
+    return await_jobs(self, 0);
+}
+
+/* A parent is complete before its children begin. */
+static bool
+for_each_path(struct run *self, enum path_list list)
+{
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct report untold;
+
+    for (size_t n = 1;
+         await_jobs(self, FILES_AT_ONCE - 1) && plan_next_path(self->plan, list, path); n++) {
+        if (plan_wants_below(self->plan, path, 0))
+            choice_make(self->waiter.fiber, self, view_dup(view_of(path)), &untold);
+        else
+            start_job(self, choice_make, view_dup(view_of(path)));
+        if (n % TURN_PATHS == 0)
+            fiber_pause(self->waiter.fiber);
+    }
+    return await_jobs(self, 0);
+}
+
+/* ---- the steps ----------------------------------------------------------------------------- */
+
+static bool
+make_plan(struct run *self, struct report *report)
+{
+    return for_each_backup(self, source_load) &&
+        run_check(self, sources_load_catalog(self, report), report) &&
+        run_check(self, history_choose(self, report), report);
+}
+
+static uint64_t
+sample_stride(struct amount all)
+{
+    const uint64_t by_files = all.files / SAMPLE_FILES, by_bytes = all.bytes / SAMPLE_BYTES;
+    const uint64_t stride = 1 + (by_files > by_bytes ? by_files : by_bytes);
+
+    return stride > all.files && all.files > 0 ? all.files : stride;
+}
+
+/*
+ * Beside a server, a copy may have changed since the manifest was read. The manifest then has a
+ * newer row. So a fault counts only if the same row fails again with fresh manifests.
+ */
+static void
+recheck(struct run *self, struct report *report)
+{
+    char path[PATH_BYTES_MAX + 1] = "";
+
+    if (!plan_next_path(self->plan, PATHS_SUSPECT, path) ||
+        !pool_wait(&self->waiter, clock_ms() + RECHECK_MS))
+        return;
+    self->is_recheck = true;
+    plan_forget_rows(self->plan);
+    if (make_plan(self, report))
+        for_each_path(self, PATHS_SUSPECT);
+}
+
+static void
+take_steps(struct run *self, struct fiber *fiber, struct report *report)
+{
+    uint64_t room_bytes;
+
+    if (!make_plan(self, report) || (self->target && !for_each_backup(self, source_find_unlisted)))
+        return;
+    self->summary.planned = plan_measure(self->plan, &room_bytes);
+    self->summary.planned_ms = clock_ms();
+    self->summary.done.files = 0;
+    if (self->stride == 0 && !self->target) {
+        self->stride = sample_stride(self->summary.planned);
+        self->summary.planned.bytes /= self->stride;
+    }
+    if (!self->base && self->summary.planned.files == 0)
+run_check(self, report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: the backups that were seen have no file and no whole point"), report);
+if (self->target && self->outcome == DONE)
+        run_check(self, target_begin(self, room_bytes, report), report);
+    if (!for_each_path(self, PATHS_ALL))
+        return;
+    self->summary.fetched_ms = clock_ms();
+    if (self->target)
+        run_check(self, target_finish(self, fiber, report), report);
+    else
+        recheck(self, report);
+}
+
+static enum outcome
+run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct run *self = owner;
+
+    (void) arg;
+    self->waiter = (struct waiter){ .pool = host_pool(self->host), .fiber = fiber };
+    take_steps(self, fiber, report);
+    self->is_over = true;
+    return DONE;
+}
+
+static struct run *
+run_new(const struct restore *restore, const struct message_drill *m)
+{
+    struct run *self = memory_new(sizeof *self);
+    struct report report;
+
+    self->host = restore->host;
+    self->conf = restore->conf;
+    self->target = restore->args.target;
+    self->is_served = restore->args.is_served;
+    self->stride = m->all;
+    self->turn = clock_ns() / 1000;
+    self->steps = (struct fibers){ .owner = self, .limit = 1 };
+    self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
+    self->summary = (struct summary){ .began_ms = clock_ms(), .log = -1 };
+    self->plan = restore_plan_new(self);
+    run_check(self, sources_open(self, m->backup, &report), &report);
+    fiber_start(&self->steps, run_job, NULL, NULL);
+    return self;
+}
+
+static void
+run_free(struct run **run)
+{
+    struct run *self = *run;
+
+    if (!self)
+        return;
+    self->outcome = RETRY;
+    fibers_cancel(&self->jobs);
+    fibers_cancel(&self->steps);
+    sources_close(self);
+    restore_plan_free(&self->plan);
+    summary_fini(&self->summary);
+    free(self);
+    *run = NULL;
+}
+
+/* ---- the actor ----------------------------------------------------------------------------- */
+
+static void
+send_answer(struct restore *self, struct message_surveyed m, struct body *take)
+{
+    host_post(self->host, self->args.is_served ? "router" : "supervisor",
+        &(struct message){ .tag = SURVEYED, .surveyed = m }, take);
+}
+
+static void
+send_busy(struct restore *self, uint64_t request, const char *reason)
+{
+    send_answer(self,
+        (struct message_surveyed){ .request = request,
+            .outcome = REFUSED,
+            .cause = CAUSE_BUSY,
+            .reason = view_of(reason) },
+        NULL);
+}
+
+static void
+send_summary(struct restore *self)
+{
+    const struct run *run = self->run;
+    char *json = summary_print(run);
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    message_append(&(struct message){ .tag = DRILLED, .drilled = { view_of(json) } }, &packed);
+    body_take(&body, &packed);
+    free(json);
+    snprintf(self->next, sizeof self->next, "%" PRIu64, clock_ns());
+    send_answer(self,
+        (struct message_surveyed){ .request = self->request,
+            .count = 1,
+            .more = !run->is_over,
+            .next = view_of(self->next),
+            .outcome = run->outcome,
+            .cause = run->report.cause,
+            .reason = view_of(run->report.text) },
+        &body);
+    self->request = 0;
+    self->due_ms = self->args.is_served ? clock_ms() + ABANDONED_MS : NO_DEADLINE;
+    if (run->is_over || run->outcome != DONE)
+        run_free(&self->run);
+}
+
+static void
+on_drill(void *arg, struct envelope *envelope)
+{
+    const struct message_drill *m = &envelope_message(envelope)->drill;
+    struct restore *self = arg;
+
+    if (self->run && (self->request || !view_is(m->after, self->next))) {
+        send_busy(self, m->id, "another drill is running. An interrupted drill ends within 10 s");
+    } else if (!self->run && m->after.length > 0) {
+        send_busy(self, m->id, "a reload, a restart or a long pause has ended the drill");
+    } else {
+        self->request = m->id;
+        self->due_ms = clock_ms() + ANSWER_MS;
+        self->run = self->run ? self->run : run_new(self, m);
+    }
+}
+
+static void
+on_accessed(void *arg, struct envelope *envelope)
+{
+    struct run *run = ((struct restore *) arg)->run;
+
+    for (unsigned i = SOURCE_BACKUPS; run && i < run->source_count; i++)
+        if (run->sources[i].route.backup == envelope_message(envelope)->accessed.backup)
+            proxy_receive(run->sources[i].route.handle, envelope);
+}
+
+static void
+on_reconfigure(void *arg, struct envelope *envelope)
+{
+    struct restore *self = arg;
+
+    (void) envelope;
+    if (self->request)
+        send_busy(self, self->request, "a reload has ended the drill");
+    self->request = 0;
+    run_free(&self->run);
+    conf_follow(&self->conf);
+}
+
+static void
+restore_settled(void *arg)
+{
+    struct restore *self = arg;
+    struct run *run = self->run;
+    const uint64_t began_ms = clock_ms();
+
+    if (!run)
+        return;
+    fibers_resume(&run->jobs);
+    fibers_resume(&run->steps);
+    if (run->jobs.paused || run->steps.paused)
+        host_wake_at(self->host, 0);
+    if (self->request && (run->is_over || clock_ms() >= self->due_ms))
+        send_summary(self);
+    else if (!self->request && began_ms >= self->due_ms)
+        run_free(&self->run);
+    host_wake_at(self->host, self->run ? self->due_ms : NO_DEADLINE);
+}
+
+static enum outcome
+restore_open(void *arg, struct host *host, const void *args, struct report *report)
+{
+    struct restore *self = arg;
+
+    (void) report;
+    self->host = host;
+    self->args = *(const struct restore_args *) args;
+    self->conf = conf_hold(self->args.conf);
+    return DONE;
+}
+
+static void
+restore_close(void *arg)
+{
+    struct restore *self = arg;
+
+    run_free(&self->run);
+    conf_free(&self->conf);
+}
+
+static const struct handler handlers[] = {
+    { ACCESSED, on_accessed },
+    { DRILL, on_drill },
+    { RECONFIGURE, on_reconfigure },
+};
+
+const struct actor_kind restore_actor = {
+    .name = "restore",
+    .size = sizeof(struct restore),
+    .open = restore_open,
+    .close = restore_close,
+    .settled = restore_settled,
+    HANDLERS(handlers),
+};

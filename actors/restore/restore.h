@@ -1,0 +1,57 @@
+/*
+ * restore - the actor that brings the files back from all backups, or only proves that it could.
+ *
+ *     receives  DRILL RECONFIGURE   from the supervisor
+ *               ACCESSED            from the backups
+ *     sends     ACCESS              to the backups
+ *               SURVEYED            with the summary, to the router or the supervisor
+ *
+ *     markers, manifests ──▶ the base ──▶ plan ──▶ each path: its newest row ──▶ the primary,
+ *     catalog, journal                             whose content some copy has    or nothing
+ *
+ * The base is the newest complete state: a surviving catalog, or else a whole point. A restore takes
+ * the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
+ *
+ * A drill is a restore without a target, and reads neither the primary nor the catalog. A restore
+ * keeps no record of its progress: the next run finds the right files on the primary.
+ */
+#ifndef ACTORS_RESTORE_RESTORE_H
+#define ACTORS_RESTORE_RESTORE_H
+
+#include "actors/runtime/actor.h"
+#include "backends/place/judge.h"
+
+struct conf;
+
+#define RESTORE_LOG "restore.log" /* in .knarr: every path that the last restore has named */
+
+/* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */
+struct restore_target {
+    const struct backend_kind *kind;
+    struct backend_args args;
+    struct place place; /* before the restore */
+    struct known_primary known;
+    const char *directory;   /* {workspace}/.knarr */
+    struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
+    bool is_described;       /* the catalog is not older than the files of the primary */
+    bool is_whole, takes_unlisted;
+
+    /* Called before the first change. Opens a new catalog, if necessary. */
+    enum outcome (*begin)(struct restore_target *, struct report *);
+
+    /* Results. */
+    struct marker marker; /* the history that came back */
+    uint64_t highest_seq; /* that any place or row has shown */
+    uint64_t passed_seq;  /* the lowest row that an older version stands for; else INT64_MAX */
+    bool is_complete;     /* no file is missing or older */
+};
+
+struct restore_args {
+    const struct conf *conf;
+    bool is_served;                /* the backups follow a journal, and change meanwhile */
+    struct restore_target *target; /* NULL: drills */
+};
+
+extern const struct actor_kind restore_actor;
+
+#endif

@@ -1,0 +1,237 @@
+/*
+ * One run of a restore or a drill, shared by
+ *
+ *     restore.c   the actor, and the order of the steps
+ *     sources.c   reads markers, manifests, the catalog and the journal
+ *     segments.c  reads a manifest ahead
+ *     history.c   which sources belong together, and which rows count
+ *     plan.c      the rows and copies of all sources, by path
+ *     choice.c    what happens to one path
+ *     fetch.c     finds, decrypts and proves content
+ *     target.c    writes the primary and its rows
+ *     summary.c   what the operator reads
+ */
+#ifndef ACTORS_RESTORE_RESTORE_INTERNAL_H
+#define ACTORS_RESTORE_RESTORE_INTERNAL_H
+
+#include "actors/backup/backup.h"
+#include "actors/backup/item.h"
+#include "actors/catalog/catalog.h"
+#include "actors/reader/prover/proxy.h"
+#include "actors/restore/restore.h"
+#include "base/clock.h"
+#include "base/names/path.h"
+#include "base/system/pool.h"
+#include "conf/conf.h"
+
+#include <jansson.h>
+
+/* The backups follow, the preferred backup first. The rows of the catalog count as the primary's. */
+enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
+
+struct source {
+    const char *name;
+    const struct conf_backend *backup; /* or NULL */
+    struct proxy_route route;
+    struct blocking place; /* without a fiber */
+    bool answers;          /* content may be read */
+    bool has_rows;         /* the plan has the rows, and the fields below are set */
+    bool has_gap;          /* the manifest is missing or damaged */
+
+    struct marker marker;
+    uint64_t highest;             /* seq of any row */
+    uint64_t whole_seq, whole_ns; /* the time 0: no whole point */
+    uint64_t floor;               /* the base knows the changes up to this seq */
+    uint64_t limit;               /* later changes belong to a fork */
+};
+
+/* What a source says about a row, and about the row's file. */
+enum row_role { ROLE_NONE, ROLE_UNLISTED, ROLE_LISTED, ROLE_WHOLE };
+enum presence { COPY_ABSENT, COPY_POSSIBLE, COPY_RECORDED };
+
+/* Orders the rows of a path, before seq does. */
+enum rank {
+    RANK_NONE,
+    RANK_UNLISTED,
+    RANK_OLDER, /* than the base: stands in for lost content, but brings no path back */
+    RANK_BASE,
+    RANK_LATER,
+    RANK_OWN, /* in a merged fork, the primary's own later changes win */
+};
+
+/*
+ * A version of a path. With keys, its hash is keyed and its attributes are encrypted, whatever the
+ * source stores. The size may be SIZE_UNKNOWN. With `excluded`, only a copy has the attributes.
+ */
+struct candidate {
+    struct message_item row;
+    char *packed; /* owns the views */
+    unsigned source;
+    enum rank rank;
+};
+
+/* A file that may have the wanted content, or may begin with that content. */
+struct copy_location {
+    unsigned source;
+    char *path;
+    bool is_recorded; /* other bytes are damage */
+};
+
+/* One attempt to bring a version back. */
+struct wish {
+    struct run *run;
+    struct fiber *fiber;
+    const char *path;
+    const struct message_item *version;
+    bool writes; /* to the primary */
+
+    /* Results. */
+    struct catalog_row row; /* in plain form */
+    struct attributes attributes;
+    bool has_hope; /* a later restore may read or write what has failed now */
+};
+
+enum note_kind {
+    NOTE_BACKUP,
+    NOTE_MISSING,
+    NOTE_OLDER,
+    NOTE_FAULTS, /* the kinds above fail the command */
+    NOTE_DAMAGED = NOTE_FAULTS,
+    NOTE_UNPROVED,
+    NOTE_RETURNED,
+    NOTE_DISPLACED,
+    NOTE_UNLISTED,
+    NOTE_SET_ASIDE,
+    NOTE_UNKNOWN,
+    NOTE_PENDING,
+    NOTE_KINDS
+};
+
+struct amount {
+    uint64_t files, bytes;
+};
+
+struct summary {
+    uint64_t counts[NOTE_KINDS];
+    json_t *names[NOTE_KINDS];    /* the first few */
+    struct amount planned, done;  /* the progress */
+    struct amount found, fetched; /* all files of the result; the files that were read for it */
+    uint64_t moment_ns;
+    uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
+    int log;                                   /* RESTORE_LOG, or -1 */
+    uint64_t log_bytes, name_bytes;
+};
+
+struct run {
+    struct host *host;
+    const struct conf *conf;
+    struct restore_target *target; /* NULL: a drill */
+    bool is_served;
+    bool is_recheck; /* the second pass of a drill beside a server */
+    uint64_t stride; /* a sample reads one of so many files */
+    uint64_t turn;   /* counts the files, from a random start */
+
+    struct source sources[SOURCE_BACKUPS + BACKUPS_MAX];
+    unsigned source_count;
+    const struct source *named, *line, *base; /* each may be NULL; `line` has the latest history */
+    uint64_t fork_seq;                        /* of the merged fork; else UINT64_MAX */
+    struct plan *plan;
+
+    struct fibers steps, jobs; /* the first kind starts the second */
+    struct waiter waiter;      /* of the steps */
+    size_t job_count;
+    uint64_t number; /* of the last change of the primary */
+
+    struct summary summary;
+    enum outcome outcome; /* of the first failure that ends the run */
+    struct report report;
+    bool is_over;
+};
+
+static inline struct blocking
+source_place(const struct source *source, struct fiber *fiber)
+{
+    return (struct blocking){ source->place.kind, source->place.backend, fiber };
+}
+
+static inline bool
+run_is_whole(const struct run *self)
+{
+    return self->target && self->target->is_whole;
+}
+
+/* restore.c. Any outcome but DONE ends the run. True: the run goes on. */
+bool run_check(struct run *, enum outcome, const struct report *);
+
+/* sources.c. The argument of a job is a struct source. */
+enum outcome sources_open(struct run *, struct view preferred, struct report *);
+void sources_close(struct run *);
+fiber_job source_load, source_find_unlisted;
+enum outcome sources_load_catalog(struct run *, struct report *);
+/* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
+bool source_may_return(struct run *, struct source *, struct fiber *, uint64_t *until_ms,
+    const struct report *);
+
+/* segments.c: as manifest_open(). */
+struct manifest;
+enum outcome segments_read(const struct source *, struct fiber *, const char *index,
+    struct manifest *, struct report *);
+
+/* history.c */
+enum outcome history_choose(struct run *, struct report *); /* sets `line` and `base` */
+enum rank history_rank(const struct run *, unsigned source, uint64_t seq, enum row_role);
+void history_conclude(struct run *); /* sets the target's marker */
+
+/* plan.c. A failure ends the run. */
+enum path_list { PATHS_ALL, PATHS_SUSPECT, PATHS_FOLDER /* children first */ };
+enum search_scope { AT_PATH, BY_HASH, BY_TIME };
+enum { LOCATIONS_MAX = 64 };
+
+struct plan *restore_plan_new(struct run *);
+void restore_plan_free(struct plan **);
+void plan_forget_rows(struct plan *);
+/* The row has the client's path. `at` is the path of the copy. */
+void plan_add_row(struct plan *, unsigned source, struct message_item, enum row_role, enum presence,
+    const char *at);
+bool plan_lists(struct plan *, const char *path);
+/* The path after `path`, which is empty at first. */
+bool plan_next_path(struct plan *, enum path_list, char path[PATH_BYTES_MAX + 1]);
+/* Append an array, the best first. The caller frees `packed` of each candidate. */
+void plan_candidates(struct plan *, const char *path, struct bytes *candidates);
+/* The best first. The caller frees each path. */
+size_t plan_locations(struct plan *, enum search_scope, const struct wish *,
+    struct copy_location found[LOCATIONS_MAX]);
+bool plan_wants_below(struct plan *, const char *path, uint64_t least_seq);
+void plan_drop_below(struct plan *, const char *path);
+void plan_add_folder(struct plan *, const char *path);
+void plan_add_suspect(struct plan *, const char *path, uint64_t seq);
+bool plan_has_suspect(struct plan *, const char *path, uint64_t seq);
+/* All wanted files, and the bytes that certainly need room on the primary. */
+struct amount plan_measure(struct plan *, uint64_t *room_bytes);
+
+/* choice.c. The argument is a path, which the job frees. */
+fiber_job choice_make;
+
+/* fetch.c. True: the content is proved, and the wish has its row. */
+bool fetch_from(struct wish *, const struct copy_location *);
+bool fetch_anywhere(struct wish *);
+void wish_describe(struct wish *); /* sets the row as far as the version tells */
+
+/* target.c */
+enum outcome target_begin(struct run *, uint64_t room_bytes, struct report *);
+bool target_put_file(struct wish *);
+void target_put_directory(struct wish *);
+void target_put_missing(struct wish *);
+void target_remove_row(struct run *, const char *path);
+/* Set aside whatever lies at the path. */
+enum outcome target_make_way(struct run *, struct fiber *, const char *path, struct report *);
+enum outcome target_finish(struct run *, struct fiber *, struct report *);
+
+/* summary.c. `path` or `detail` may be NULL. */
+void summary_note(struct run *, enum note_kind, const char *path, const char *detail);
+void summary_warn(struct run *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void summary_open_log(struct run *);
+char *summary_print(const struct run *); /* JSON; the caller frees the text */
+void summary_fini(struct summary *);
+
+#endif

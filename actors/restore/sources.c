@@ -1,0 +1,465 @@
+/*
+ * sources - everything that may have rows or content: the backups, and what is left of the primary,
+ * the catalog and the journal. A backup that fails is named, and the run goes on without it.
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/backup/intake.h"
+#include "actors/backup/manifest.h"
+#include "actors/encryption/form.h"
+#include "actors/journal/journal.h"
+#include "backends/encrypted/encrypted.h"
+#include "backends/place/walk.h"
+#include "base/names/uri.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define SEQ_MAX (UINT64_C(1) << 61) /* only a hostile place has a higher number */
+
+enum {
+    FIRST_ANSWER_MS = 10000,
+    SILENCE_MS = 30000,
+    BUCKET_SILENCE_MS = 300000, /* a bucket answers only after a whole piece */
+    RETURN_MS = 12000,          /* for a worker to notice a new server, and to connect */
+    AGAIN_MS = 200,
+    PAGE_ITEMS = 1024,
+};
+
+/* ---- opening ------------------------------------------------------------------------------- */
+
+static void
+add_backup(struct run *self, const struct conf_backend *backup)
+{
+    struct source *source = &self->sources[self->source_count++];
+    char name[MAILBOX_NAME_BYTES];
+    struct report untold;
+
+    source->name = backup->name;
+    source->backup = backup;
+    source->answers = true;
+    source->route = (struct proxy_route){ .host = self->host,
+        .backup = backup->serial,
+        .for_restore = true,
+        .is_unassigned = !self->is_served,
+        .silence_ms = FIRST_ANSWER_MS };
+    strcpy(source->route.mailbox, backup_mailbox(backup, name));
+    source->place.kind = &proxy_kind;
+    proxy_kind.open(&source->place.backend,
+        &(struct backend_args){ .name = backup->name,
+            .route = &source->route,
+            .pool = host_pool(self->host) },
+        &untold);
+}
+
+/* The named backup comes first, and then the disks. */
+enum outcome
+sources_open(struct run *self, struct view preferred, struct report *report)
+{
+    const struct conf_backend *const all = self->conf->backups,
+                                     *end = all + self->conf->backup_count;
+
+    self->sources[SOURCE_PRIMARY].name = "primary";
+    self->sources[SOURCE_JOURNAL].name = "journal";
+    self->source_count = SOURCE_BACKUPS;
+    for (const struct conf_backend *backup = all; backup < end; backup++)
+        if (view_is(preferred, backup->name))
+            add_backup(self, backup);
+    self->named = self->source_count > SOURCE_BACKUPS ? &self->sources[SOURCE_BACKUPS] : NULL;
+    if (preferred.length > 0 && !self->named)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "there is no backup '%.*s' in %.200s. Without a name, all backups are read",
+            VIEW(preferred), self->conf->file);
+    for (int is_far = 0; is_far < 2; is_far++)
+        for (const struct conf_backend *backup = all; backup < end; backup++) {
+            const unsigned traits = place_kind(backup->kind)->traits;
+
+            if (!view_is(preferred, backup->name) && backup->receives &&
+                (traits & KEEPS_OVER_RESTART) && is_far == !(traits & IS_NEAR))
+                add_backup(self, backup);
+        }
+    return DONE;
+}
+
+void
+sources_close(struct run *self)
+{
+    for (struct source *source = self->sources; source < self->sources + self->source_count;
+         source++)
+        if (source->place.backend)
+            source->place.kind->close(&source->place.backend);
+}
+
+static void
+give_up(struct run *self, struct source *source, const struct report *why)
+{
+    if (source->answers)
+        summary_warn(self, "backup '%s' %s: %s", source->name,
+            source->has_rows ? "stopped answering" : "was not seen", why->text);
+    source->answers = false;
+}
+
+bool
+source_may_return(struct run *self, struct source *source, struct fiber *fiber, uint64_t *until_ms,
+    const struct report *why)
+{
+    if (!source->backup || (why->cause != CAUSE_NETWORK && why->cause != CAUSE_TIMEOUT))
+        return false;
+    if (*until_ms == 0)
+        *until_ms = clock_ms() + RETURN_MS;
+    if (why->cause == CAUSE_TIMEOUT || clock_ms() >= *until_ms ||
+        (!source->has_rows && (self->is_served || !backup_has_worker(source->backup))))
+        give_up(self, source, why);
+    return source->answers &&
+        pool_wait(&(struct waiter){ .pool = host_pool(self->host), .fiber = fiber },
+            clock_ms() + AGAIN_MS);
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+/* With keys, the plan has no plain secret, and all sources name equal content alike. */
+static void
+add_row(struct run *self, struct source *source, struct message_item row, enum row_role role,
+    enum presence presence, const char *at)
+{
+    const struct form form = form_keyed(self->conf);
+    struct fingerprint version = { .size = row.size };
+    struct attributes attributes;
+    char *path;
+
+    if (path_flaw(row.path) || row.path.length == 1 || row.seq > SEQ_MAX)
+        return;
+    path = view_dup(row.path);
+    content_hash_from(version.hash, row.hash);
+    if (!source->backup || !source->backup->is_encrypted)
+        form_hash(&form, path, &version);
+    attributes_fill(&attributes, row.attributes);
+    if (form.keys)
+        attributes_encrypt(form.keys, path, &attributes);
+    row.hash = content_hash_view(version.hash);
+    row.attributes = attributes_view(&attributes);
+    if (row.kind == NO_ROW || path_is_internal(row.path))
+        role = ROLE_NONE;
+    if (role != ROLE_NONE && row.seq > source->highest)
+        source->highest = row.seq;
+    plan_add_row(self->plan, (unsigned) (source - self->sources), row, role, presence, at);
+    free(path);
+}
+
+static enum row_role
+role_of(const struct item *item, const struct message_segment *head)
+{
+    return item_is_in_whole(item, head) ? ROLE_WHOLE
+        : item_is_valid_row(item, head) ? ROLE_LISTED
+                                        : ROLE_NONE;
+}
+
+static enum presence
+presence_of(const struct item *item)
+{
+    if (item->row.origin.length == 0 && copy_has(&item->copy, item->row.hash))
+        return item->row.state == ITEM_APPLIED ? COPY_RECORDED : COPY_POSSIBLE;
+    return item->row.kind == PUT && !item->row.excluded ? COPY_POSSIBLE : COPY_ABSENT;
+}
+
+/* An item may stand for three rows: its own row, the row of an older copy, and a removal. */
+static void
+add_item(struct run *self, struct source *source, const struct item *item,
+    const struct message_segment *head)
+{
+    const struct copy *copy = &item->copy;
+    const enum row_role role = role_of(item, head);
+    struct message_item row = item->row;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char prior[PRIOR_PATH_BYTES];
+
+    content_hash_from(hash, row.hash);
+    row.path = item_origin(item);
+    add_row(self, source, row, role, presence_of(item),
+        row.origin.length > 0 ? prior_path(hash, prior) : item->path);
+    if (copy->exists && !copy_has(copy, row.hash))
+        add_row(self, source,
+            (struct message_item){ .path = row.path,
+                .seq = copy->seq,
+                .size = source->backup->is_encrypted ? SIZE_UNKNOWN : copy->stored.size,
+                .mode = row.kind == PUT ? row.mode : 0600,
+                .mtime_ns = copy->mtime_ns,
+                .hash = content_hash_view(copy->hash),
+                .excluded = true,
+                .state = ITEM_APPLIED },
+            role == ROLE_NONE || copy->seq >= row.seq ? ROLE_NONE : ROLE_LISTED, COPY_POSSIBLE,
+            item->path);
+    if (row.until > 0 && role != ROLE_NONE)
+        add_row(self, source,
+            (struct message_item){ .path = row.path, .seq = row.until, .kind = REMOVE },
+            ROLE_LISTED, COPY_ABSENT, NULL);
+}
+
+/* ---- a backup ------------------------------------------------------------------------------ */
+
+/* Only the named backup may lack its marker. */
+static enum outcome
+read_marker(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
+{
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    const enum outcome outcome = blocking_read(source_place(source, fiber), &reading, report);
+    struct marker *marker = &source->marker;
+
+    marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    if (marker->seq > SEQ_MAX ||
+        (marker->life_count > 0 && marker_last_life(marker)->since > SEQ_MAX))
+        marker_parse(marker, view_of(""));
+    if (marker->id[0] ||
+        (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
+        return outcome;
+    if (source == self->named && self->target && self->target->takes_unlisted)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
+        "%s --unlisted",
+        source->backup->place, source->name);
+}
+
+/* With a wrong key, every file would look damaged. */
+static enum outcome
+check_key(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
+{
+    char guard[CIPHER_OVERHEAD];
+    struct reading reading = { .path = PLACE_GUARD, .into = guard, .length = sizeof guard };
+    const struct backend_args args = { .name = source->name,
+        .place = source->backup->place,
+        .encrypted = { .keys = self->conf->keys,
+            .is_plain = !source->backup->is_encrypted,
+            .allows_other = self->conf->allows_plain } };
+    struct place place = { .shape = SHAPE_ENCRYPTED };
+
+    if (blocking_read(source_place(source, fiber), &reading, report) != DONE ||
+        !cipher_is_encrypted((struct view){ guard, reading.got }))
+        return DONE;
+    place.has_other_key =
+        place_try_keys(&args.encrypted, PLACE_GUARD, (struct view){ guard, reading.got },
+            &place.has_old_guard, report) != DONE;
+    return place_check_shape(&place, &args, report);
+}
+
+static void
+add_items(struct run *self, struct source *source, struct fiber *fiber, struct manifest *manifest)
+{
+    char after[PATH_BYTES_MAX + 1] = "";
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    struct report report;
+
+    for (bool has_more = true; has_more && self->outcome == DONE; fiber_pause(fiber)) {
+        has_more = false;
+        found.length = 0;
+        catalog_items(manifest->index,
+            &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
+        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
+            strcpy(after, item.path);
+            self->summary.done.files += source == &self->sources[SOURCE_BACKUPS];
+            add_item(self, source, &item, &manifest->head);
+        }
+    }
+    bytes_free(&found);
+    if (catalog_is_broken(manifest->index, &report))
+        run_check(self, RETRY, &report);
+}
+
+/* The plain hashes of an encrypted primary stay in memory. */
+static enum outcome
+read_manifest(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
+{
+    const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
+    struct manifest manifest = { .index = NULL };
+    const enum outcome outcome =
+        segments_read(source, fiber, has_secrets ? NULL : "", &manifest, report);
+
+    source->has_gap = manifest.head.series == 0 || manifest.head.whole_seq > SEQ_MAX;
+    if (outcome == DONE) {
+        source->whole_ns = source->has_gap ? 0 : manifest.head.whole_ns;
+        source->highest = source->whole_seq = source->whole_ns ? manifest.head.whole_seq : 0;
+        add_items(self, source, fiber, &manifest);
+    }
+    manifest_close(&manifest);
+    return outcome;
+}
+
+/* The actor of a backup has applied the log by now, if the disk allows changes. */
+static void
+warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
+{
+    struct report untold;
+
+    if (source->has_gap && !(self->target && self->target->takes_unlisted))
+        summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
+    if (!self->is_served &&
+        blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
+            &untold) == DONE)
+        summary_warn(self,
+            "the last changes of '%s' may be only in its log " INTAKE_NAME
+            ". Make the place writable, and repeat the command",
+            source->name);
+}
+
+enum outcome
+source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
+{
+    struct run *self = run;
+    struct source *source = arg;
+    uint64_t until_ms = 0;
+    enum outcome outcome;
+
+    source->has_rows = false;
+    do
+        outcome = read_marker(self, source, fiber, report);
+    while (outcome != DONE && source_may_return(self, source, fiber, &until_ms, report));
+    source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
+    if (outcome == DONE)
+        outcome = check_key(self, source, fiber, report);
+    if (outcome == DONE)
+        outcome = read_manifest(self, source, fiber, report);
+    source->has_rows = outcome == DONE;
+    if (outcome != DONE)
+        give_up(self, source, report);
+    else if (!self->is_recheck)
+        warn_of_gaps(self, source, fiber);
+    return DONE;
+}
+
+/* ---- files without a row ------------------------------------------------------------------- */
+
+/* A backup may share its directory with other files, such as photos. */
+static bool
+is_foreign(const struct walk *walk)
+{
+    const char *second = strchr(walk->path + 1, '/');
+
+    if (!second)
+        return !walk->entry.is_directory;
+    return !strchr(second + 1, '/') && !view_begins(view_of(walk->path), "/_system/") &&
+        !name_shows_account(view_of(second + 1), walk->entry.is_directory);
+}
+
+/* True if the file is left out. A damaged manifest may list only an earlier version. */
+static bool
+visit(struct run *self, struct source *source, const char *path)
+{
+    const bool is_listed = plan_lists(self->plan, path);
+
+    if (self->target->takes_unlisted && (!is_listed || source->has_gap))
+        add_row(self, source,
+            (struct message_item){ .path = view_of(path), .size = SIZE_UNKNOWN, .excluded = true },
+            ROLE_UNLISTED, COPY_POSSIBLE, path);
+    if (self->target->takes_unlisted || is_listed)
+        return false;
+    summary_note(self, NOTE_UNLISTED, path, source->name);
+    return true;
+}
+
+enum outcome
+source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
+{
+    struct source *source = arg;
+    bool has_left_out = false;
+    struct walk walk;
+
+    (void) report;
+    if (source->limit != UINT64_MAX)
+        return DONE;
+    walk_init(&walk, source->place.kind, source->place.backend, "/", view_of(""));
+    walk.fiber = fiber;
+    walk.tells_closed = true;
+    for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
+        if (step == WALK_CLOSED || is_foreign(&walk))
+            walk_prune(&walk);
+        else if (!walk.entry.is_directory)
+            has_left_out |= visit(run, source, walk.path);
+    }
+    if (walk.outcome != DONE)
+        summary_warn(run, "'%s' was not searched for unlisted files: %s", source->name,
+            walk.report.text);
+    else if (has_left_out && !source->has_gap && source->marker.seq > source->highest &&
+        !run_is_whole(run))
+        summary_warn(run, "the manifest of '%s' lacks the last changes", source->name);
+    walk_fini(&walk);
+    return DONE;
+}
+
+/* ---- the catalog and the journal ----------------------------------------------------------- */
+
+static struct message_item
+item_of(const struct catalog_row *row)
+{
+    return (struct message_item){ .path = view_of(row->path),
+        .seq = row->seq,
+        .changed_ns = row->changed_ns,
+        .kind = row->kind == MKDIR || row->kind == REMOVE ? row->kind : PUT,
+        .size = row->size,
+        .mode = row->mode,
+        .mtime_ns = row->mtime_ns,
+        .hash = content_hash_view(row->hash),
+        .attributes = row->attributes,
+        .excluded = content_hash_view(row->hash).length == 0,
+        .state = ITEM_APPLIED };
+}
+
+static bool
+add_catalog_row(void *run, const struct catalog_row *row)
+{
+    struct run *self = run;
+    const struct message_item item = item_of(row);
+
+    if (row->kind != REMOVE || row->seq > 0)
+        add_row(self, &self->sources[SOURCE_PRIMARY], item, ROLE_WHOLE,
+            item.kind == PUT ? COPY_POSSIBLE : COPY_ABSENT, row->path);
+    return self->outcome == DONE;
+}
+
+/* The content of a record goes to a place in memory. A stage may have survived on the primary. */
+static void
+add_record(void *run, const struct catalog_row *row, const char *stage, struct view content)
+{
+    struct run *self = run;
+    struct source *journal = &self->sources[SOURCE_JOURNAL];
+    char path[32];
+    struct report report;
+
+    snprintf(path, sizeof path, "/%" PRIu64, row->seq);
+    run_check(self,
+        blocking_change(journal->place,
+            &(struct change){ .kind = PUT, .path = path, .size = content.length, .mode = 0600 },
+            content.at, &report),
+        &report);
+    add_row(self, stage ? &self->sources[SOURCE_PRIMARY] : journal, item_of(row), ROLE_LISTED,
+        COPY_POSSIBLE, stage ? stage : path);
+}
+
+/* Without the catalog, the journal still has the last small files. */
+enum outcome
+sources_load_catalog(struct run *self, struct report *report)
+{
+    struct source *journal = &self->sources[SOURCE_JOURNAL];
+    struct catalog *catalog = self->target ? self->target->catalog : NULL, *empty = NULL;
+    enum outcome outcome;
+
+    if (!self->target)
+        return DONE;
+    journal->place.kind = backend_kind_find("memory");
+    outcome = journal->place.kind->open(&journal->place.backend,
+        &(struct backend_args){ .name = journal->name, .place = self->target->directory }, report);
+    if (outcome == DONE && !catalog)
+        outcome = catalog_open(&empty, NULL, report);
+    if (outcome == DONE && !catalog)
+        outcome = catalog_use_keys(empty, self->conf->keys, false, report);
+    if (outcome == DONE)
+        outcome = journal_salvage(self->conf, self->target->directory, catalog ? catalog : empty,
+            add_record, self, report);
+    catalog_close(&empty);
+    journal->answers = self->sources[catalog ? SOURCE_PRIMARY : SOURCE_JOURNAL].has_rows = true;
+    if (outcome != DONE || !catalog)
+        return outcome;
+    catalog_rows_after(catalog, 0, add_catalog_row, self);
+    return catalog_is_broken(catalog, report) ? REFUSED : DONE;
+}

@@ -1,0 +1,167 @@
+/*
+ * summary - the progress and the result of a run, as the JSON of `knarr drill --json`.
+ *
+ * The summary has the first paths of each kind of note. The log of a restore has all paths.
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "base/disk.h"
+#include "base/names/uri.h"
+#include "base/names/utf8.h"
+
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { NAMES_MAX = 10, NAME_BYTES = 600, ALL_NAMES_BYTES = HEADER_BYTES_MAX / 4 };
+
+static const struct {
+    const char *name, *meaning;
+} kinds[NOTE_KINDS] = {
+    [NOTE_BACKUP] = { "backups", "files may be missing or old because of these backups" },
+    [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
+    [NOTE_OLDER] = { "older", "only an older version has a right copy" },
+    [NOTE_DAMAGED] = { "damaged", "these copies are wrong or cannot be read, and were not used" },
+    [NOTE_UNPROVED] = { "unproved", "taken as they are, because no hash is recorded" },
+    [NOTE_RETURNED] = { "returned", "removed after the last whole point, and kept to be safe" },
+    [NOTE_DISPLACED] = { "displaced",
+        "a newer file has the name of a removed directory, whose files stay away" },
+    [NOTE_UNLISTED] = { "unlisted",
+        "in no manifest, and left out. To take them: knarr restore --unlisted" },
+    [NOTE_SET_ASIDE] = { "aside",
+        "the primary had other files here, which stay until: knarr prune primary" },
+    [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
+    [NOTE_PENDING] = { "pending", "on their way to a backup" },
+};
+
+void
+summary_open_log(struct run *self)
+{
+    char *path = memory_print("%s/" RESTORE_LOG, self->target->directory);
+
+    self->summary.log =
+        disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    free(path);
+}
+
+/* A path need not be UTF-8. */
+static json_t *
+json_name(char *text)
+{
+    text[strnlen(text, NAME_BYTES)] = '\0';
+    for (char *at = text; *at; at += utf8_length(at))
+        if (utf8_length(at) == 0 || (unsigned char) *at < ' ')
+            *at = '?';
+    return json_string(text);
+}
+
+/* A URI does not show the account, so only the default account gets URIs. */
+static const char *
+name_of(const struct run *self, const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    const struct view account = { path + 1, strcspn(path + 1, "/") };
+
+    return view_is(account, self->conf->default_account) && path_to_uri(view_of(path), uri) ? uri
+                                                                                            : path;
+}
+
+void
+summary_note(struct run *run, enum note_kind kind, const char *path, const char *detail)
+{
+    struct summary *self = &run->summary;
+    char uri[URI_BYTES_MAX + 1];
+    const char *name = path ? name_of(run, path, uri) : detail;
+    char *text = path && detail ? memory_print("%s (%s)", name, detail) : memory_print("%s", name);
+    char *line = memory_print("%s\t%s\n", kinds[kind].name, text);
+
+    if (self->log >= 0 &&
+        disk_write_all(self->log, line, strlen(line), (off_t) self->log_bytes) == 0)
+        self->log_bytes += strlen(line);
+    if (self->counts[kind]++ == 0)
+        self->names[kind] = json_array();
+    if (self->counts[kind] == 1 ||
+        (self->counts[kind] <= NAMES_MAX && self->name_bytes < ALL_NAMES_BYTES)) {
+        json_array_append_new(self->names[kind], json_name(text));
+        self->name_bytes += strlen(text);
+    }
+    free(line);
+    free(text);
+}
+
+void
+summary_warn(struct run *self, const char *format, ...)
+{
+    char text[NAME_BYTES];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    summary_note(self, NOTE_BACKUP, NULL, text);
+}
+
+static json_t *
+json_amount(struct amount amount)
+{
+    return json_pack("{sI sI}", "files", (json_int_t) amount.files, "bytes",
+        (json_int_t) amount.bytes);
+}
+
+/* The sample stands for all files, or for all bytes: whichever takes longer. */
+static uint64_t
+expected_ms(const struct summary *self)
+{
+    const double by_files = (double) self->found.files / (double) MAX(self->fetched.files, 1);
+    const double by_bytes = (double) self->found.bytes / (double) MAX(self->fetched.bytes, 1);
+
+    return self->planned_ms - self->began_ms +
+        (uint64_t) MIN((double) (self->fetched_ms - self->planned_ms) * MAX(by_files, by_bytes),
+            1e15);
+}
+
+static json_t *
+json_result(const struct run *run)
+{
+    const struct summary *self = &run->summary;
+    json_t *notes = json_object(), *read = json_array();
+    bool is_ok = true;
+
+    for (size_t i = 0; i < NOTE_KINDS; i++) {
+        is_ok &= i >= NOTE_FAULTS || self->counts[i] == 0;
+        if (self->counts[i] > 0)
+            json_object_set_new(notes, kinds[i].name,
+                json_pack("{sI ss sO}", "count", (json_int_t) self->counts[i], "meaning",
+                    kinds[i].meaning, "first", self->names[i]));
+    }
+    for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
+        if (run->sources[i].has_rows)
+            json_array_append_new(read, json_string(run->sources[i].name));
+    return json_pack("{sb so sI sI so so sI sI so}", "ok", is_ok, "backups", read, "moment_ns",
+        (json_int_t) self->moment_ns, "whole_ns",
+        (json_int_t) (run->base ? run->base->whole_ns : 0), "found", json_amount(self->found),
+        "fetched", json_amount(self->fetched), "spent_ms",
+        (json_int_t) (clock_ms() - self->began_ms), "expected_ms", (json_int_t) expected_ms(self),
+        "notes", notes);
+}
+
+char *
+summary_print(const struct run *run)
+{
+    json_t *json = run->is_over ? json_result(run)
+                                : json_pack("{so so}", "planned", json_amount(run->summary.planned),
+                                      "done", json_amount(run->summary.done));
+    char *text = json_dumps(json, JSON_COMPACT);
+
+    json_decref(json);
+    return text;
+}
+
+void
+summary_fini(struct summary *self)
+{
+    for (size_t i = 0; i < NOTE_KINDS; i++)
+        json_decref(self->names[i]);
+    if (self->log >= 0)
+        disk->close(self->log);
+}

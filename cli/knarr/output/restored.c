@@ -1,0 +1,99 @@
+#include "cli/knarr/output/restored.h"
+
+#include "cli/knarr/output/text.h"
+
+#include <jansson.h>
+
+static uint64_t
+number(const json_t *object, const char *name)
+{
+    return (uint64_t) json_integer_value(json_object_get(object, name));
+}
+
+static const char *
+string(const json_t *value)
+{
+    return json_is_string(value) ? json_string_value(value) : "";
+}
+
+static void
+print_amount(const char *before, const json_t *amount)
+{
+    char files[TEXT_SIZE_BYTES], size[TEXT_SIZE_BYTES];
+
+    printf("%s %s file%s, %s, ", before, text_count(number(amount, "files"), files),
+        number(amount, "files") == 1 ? "" : "s", text_size(number(amount, "bytes"), size));
+}
+
+static void
+print_note(const struct restored *self, const char *kind, const json_t *note)
+{
+    const json_t *names = json_object_get(note, "first");
+    const uint64_t more = number(note, "count") - json_array_size(names);
+    char count[TEXT_SIZE_BYTES];
+
+    text_line(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
+        string(json_object_get(note, "meaning")));
+    for (size_t i = 0; i < json_array_size(names); i++)
+        text_line(stdout, "    %s", string(json_array_get(names, i)));
+    if (more > 0 && self->workspace)
+        text_line(stdout, "    and %s more: see %s/.knarr/restore.log", text_count(more, count),
+            self->workspace);
+    else if (more > 0)
+        printf("    and %s more\n", text_count(more, count));
+}
+
+static void
+print_result(const struct restored *self, const json_t *result)
+{
+    const json_t *backups = json_object_get(result, "backups");
+    const uint64_t moment_ns = number(result, "moment_ns"), whole_ns = number(result, "whole_ns");
+    char text[TEXT_SIZE_BYTES];
+    const char *kind;
+    json_t *note;
+
+    print_amount(self->workspace ? "restored" : "proved", json_object_get(result, "fetched"));
+    for (size_t i = 0; i < json_array_size(backups); i++)
+        printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
+    printf(" in %s\n", text_duration(number(result, "spent_ms"), text));
+    print_amount(self->workspace ? "the primary has" : "a restore would bring",
+        json_object_get(result, "found"));
+    printf("as of %s", moment_ns ? text_time(moment_ns, text) : "an unknown time");
+    if (whole_ns > 0)
+        printf(whole_ns == moment_ns ? ", a whole point" : "; the last whole point is %s",
+            text_time(whole_ns, text));
+    putchar('\n');
+    if (!self->workspace)
+        printf("expected time: about %s, and the time to write the new primary\n",
+            text_duration(number(result, "expected_ms") + 999, text));
+    json_object_foreach(json_object_get(result, "notes"), kind, note)
+    {
+        print_note(self, kind, note);
+    }
+}
+
+bool
+restored_show(void *restored, const char *text)
+{
+    struct restored *self = restored;
+    json_t *json = json_loads(text, 0, NULL);
+    const json_t *planned = json_object_get(json, "planned"), *done = json_object_get(json, "done");
+    const uint64_t files = number(planned, "files") ? number(planned, "files") : PROGRESS_UNKNOWN;
+
+    if (planned && self->progress.total_files != files) {
+        progress_end(&self->progress);
+        progress_begin_files(&self->progress, files, number(planned, "bytes"));
+    }
+    if (planned)
+        progress_set(&self->progress, number(done, "files"), number(done, "bytes"));
+    else
+        progress_end(&self->progress);
+    if (!planned && self->wants_json)
+        puts(text);
+    else if (!planned)
+        print_result(self, json);
+    fflush(stdout);
+    self->is_ok = json_is_true(json_object_get(json, "ok"));
+    json_decref(json);
+    return true;
+}

@@ -1,0 +1,26 @@
+/*
+ * restored - prints the progress and the result of a restore or a drill.
+ *
+ *     restored 1,234 files, 5.0 GiB, from 'b', 'c' in 0:41
+ *     the primary has 1,234 files, 5.0 GiB, as of 2026-05-12 10:02:03
+ *     missing (1): no backup that was seen has a right copy
+ *         viking://resources/a.zip
+ */
+#ifndef CLI_KNARR_OUTPUT_RESTORED_H
+#define CLI_KNARR_OUTPUT_RESTORED_H
+
+#include "cli/knarr/output/progress.h"
+
+/* Start with the first two fields, and zeros. */
+struct restored {
+    const char *workspace; /* NULL: a drill */
+    bool wants_json;
+
+    struct progress progress;
+    bool is_ok; /* the result has come, and nothing lacks */
+};
+
+/* The callback of knarr_drill() and serve_rescue(). */
+bool restored_show(void *restored, const char *json);
+
+#endif
