@@ -1,4 +1,4 @@
-"""B1 to B3: the backup actor, against another build of knarr."""
+"""B1 to B4: the backup actor, against another build of knarr."""
 
 import functools
 import json
@@ -111,3 +111,26 @@ def over_link(bench, programs, net, source, _):
         worker.wait()
     shutil.rmtree(far.place)
     return {'wait': wait, 'share': LARGE * 8 / seconds / (LINK_MBIT * 1e6)}
+
+
+
+def b4(bench):
+    """The price of priors. The files differ, so that no two files share a prior."""
+    count = bench.many(5000)
+    sources = [files(bench.image.directory(bench.unique('b4')), 'small', count, size) for size in (1024, 2048)]
+    for mode in 'async', 'sync':
+        ours, base = servers(bench, sync={'sync_type': mode})
+        with ours, base:
+            results = interleave(bench.rounds(5), bench.image.settle,
+                                 *(functools.partial(changed, server, sources, count) for server in (ours, base)))
+        for act in 'overwrite', 'mv', 'rm -r':
+            yield row('B4', f'{act} of {count:,} files, {mode}, drained/s ÷ the other build', results, number(act), None)
+
+
+def changed(server, sources, count, _):
+    def rate_of(*command):
+        return count / (seconds_of(server.knarr, *command) + seconds_of(server.drain))
+
+    rate_of('import', sources[0], ROOT + 'old')
+    return {'overwrite': rate_of('import', sources[1], ROOT + 'old'), 'mv': rate_of('mv', ROOT + 'old', ROOT + 'new'),
+            'rm -r': rate_of('rm', '-r', ROOT + 'new')}
