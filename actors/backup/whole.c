@@ -119,6 +119,7 @@ set_point(struct message_segment *head, struct moment moment)
     head->whole_series = head->series;
 }
 
+/* A row without its OFFERED has come after all moments. */
 void
 whole_advance(struct backup *self)
 {
@@ -127,7 +128,8 @@ whole_advance(struct backup *self)
     uint64_t lacking = count > 0 ? first_failed_seq(self) : 0;
 
     for (const struct job *job = self->jobs.all; job && count > 0; job = job->newer)
-        if (job->run == apply_row && job->item.row.kind == PUT && job->item.row.seq < lacking)
+        if (job->run == apply_row && job->state != JOB_OFFERED && job->item.row.kind == PUT &&
+            job->item.row.seq < lacking)
             lacking = job->item.row.seq;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;

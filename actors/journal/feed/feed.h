@@ -88,7 +88,6 @@ struct feed {
     uint64_t heard_ms, probe_ms;
     uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
     bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
-    bool lacks_room;                      /* as in PROGRESS */
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     struct backlog backlog;

@@ -193,6 +193,22 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
 /* ---- the cursor ---------------------------------------------------------------------------- */
 
 static void
+take_whole_point(struct journal *self, unsigned b, const struct message_progress *m)
+{
+    struct feed *feed = &self->feeds[b];
+    struct standing *standing = &feed->standing;
+
+    if (m->whole_seq != standing->whole_seq || m->whole_ns == 0 || m->whole_ns > standing->whole_ns)
+        standing->whole_ns = m->whole_ns;
+    standing->whole_seq = m->whole_seq;
+    if (m->whole_ns > 0 || standing->older_files > 0)
+        finding_clear(self, 1 + b, "/");
+    else if (m->lacks_room && !self->backups[b].is_fresh)
+        finding_note(self, 1 + b, "/", FINDING_NOT_WHOLE, 0);
+    feed->session.has_newer = m->has_newer;
+}
+
+static void
 take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
 {
     struct feed *feed = &self->feeds[b];
@@ -216,11 +232,7 @@ take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
             journal_touch(self);
     }
     standing->cursor = m->cursor;
-    if (m->whole_seq != standing->whole_seq || m->whole_ns == 0 || m->whole_ns > standing->whole_ns)
-        standing->whole_ns = m->whole_ns;
-    standing->whole_seq = m->whole_seq;
-    feed->lacks_room = m->lacks_room;
-    feed->session.has_newer = m->has_newer;
+    take_whole_point(self, b, m);
     if (m->complete_ms == 0)
         return;
     standing->complete = m->complete;

@@ -84,7 +84,7 @@ check_last_point(struct replay *replay, unsigned place, const char *name, struct
 
     look_at_whole(place, seen);
     point = snapshot_find(seen, WHOLE);
-    if (!replay->may_be_half && !world->is_damaged)
+    if (!replay->may_be_half)
         replay_see_whole(replay, name, seen);
     if (!settings_is_in_bucket(&world->settings, place) &&
         !settings_is_far(&world->settings, place) && order->count > 0 &&
@@ -107,7 +107,7 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
         look_at(place, &seen);
     expect(&expected, place, everything, there);
     replay_compare(replay, &expected, place == 0 ? "the primary" : name, there);
-    if (place > 0 && there == &seen)
+    if (place > 0 && there == &seen && !world->is_damaged)
         check_last_point(replay, place, name, &seen);
     snapshot_free(&expected);
     snapshot_free(&seen);

@@ -115,8 +115,10 @@ def full(place):
         place.knarr("rm", "old", "--wait")
         put(place, "late", os.urandom(7 * MIB), "--wait")
         assert "whole_ms" not in place.status()
+        has(place.knarr("sync", "status"), "no room for a whole point")
         place.knarr("rm", "huge")
         is_whole(place)
+        assert "no room" not in place.knarr("sync", "status")
 
 
 def without_history(place):
