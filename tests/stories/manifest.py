@@ -28,10 +28,14 @@ def records_of(file):
     return list(msgpack.Unpacker(io.BytesIO(content[:-32])))
 
 
+def head_of(place):
+    return dict(zip(SEGMENT, records_of(segment_files(place)[-1])[0]))
+
+
 def items_of(place):
     """{path: item}. The backup must be paused."""
     files = segment_files(place)
-    first = dict(zip(SEGMENT, records_of(files[-1])[0]))["first"]
+    first = head_of(place)["first"]
     rows, checksum = {}, None
     for file in (file for file in files if int(os.path.basename(file), 16) >= first):
         head, *items = records_of(file)
@@ -54,7 +58,7 @@ def rows_of(place):
 
 def whole_of(place):
     """{path: content} at the whole point of a plain backup. Content that the place lacks is None."""
-    head = dict(zip(SEGMENT, records_of(segment_files(place)[-1])[0]))
+    head = head_of(place)
     files = [content_of(os.path.join(top, name)) for top, _, names in os.walk(place) for name in names]
     assert head["whole_ns"] > 0
 

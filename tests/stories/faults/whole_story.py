@@ -4,13 +4,16 @@
 import glob
 import itertools
 import os
+import shutil
 import signal
+import subprocess
 
 import paths  # noqa: F401
+import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import backup, content_of, has, main, same, until
+from support import backup, content_of, has, main, needs_no_worker, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
 
@@ -134,6 +137,57 @@ def without_history(place):
     assert "whole_ms" not in place.status()
 
 
+def acknowledged(place):
+    """The last changes are only in the intake log, and have left no prior."""
+    needs_no_worker("the worker would outlive the crash")
+    place.configure(sync_type="sync")
+    place.start()
+    for name in "ab":
+        put(place, name, b"old")
+    is_whole(place)
+    put(place, "a", b"new")
+    place.knarr("rm", "b")
+    is_whole(place)
+    place.stop(signal.SIGKILL)
+    shutil.rmtree(place.path("data"))
+    place.knarr("restore", "--whole")
+    same((os.listdir(on(place, "data/viking", "")), content_of(on(place, "data/viking", "a"))), (["a"], b"new"))
+
+
+def cut_history(place, seq):
+    """Keep the changes up to seq, and the requests without an answer."""
+    lines = [line.split() for line in content_of(place.path("history")).decode().split("\n")[:-1]]
+    dropped = {words[2] for words in lines if words[0] == "e" and not 0 < int(words[4]) <= seq}
+    with open(place.path("history"), "w") as file:
+        file.writelines(" ".join(words) + "\n" for words in lines if words[2] not in dropped)
+
+
+def restored(place, is_encrypted=False):
+    """Clients rename, append and remove, while one file holds the whole point back."""
+    def await_changes(count):
+        applied = place.status()["applied"]
+        until(lambda: place.status()["applied"] > applied + count, "the backup goes on")
+
+    encryption_story.configure(place, steered(place), on=is_encrypted)
+    place.start()
+    clients = place.workload("--threads", "4", "--large", "30", "--rest", "5")
+    await_changes(200)
+    until(lambda: manifest.head_of(place.path("b1"))["whole_seq"] > 100, "a whole point has files")
+    place.say("control", REFUSE)
+    put(place, "late", b"late")
+    await_changes(200)
+    clients.kill()
+    clients.wait()
+    place.stop(signal.SIGKILL)
+    shutil.rmtree(place.path("data"))
+    assert priors(place)
+    cut_history(place, manifest.head_of(place.path("b1"))["whole_seq"])
+    place.knarr("restore", "--whole")
+    checked = subprocess.run([os.path.join(place.programs, "history_check"), place.path("history"), place.path("data/viking")],
+                             capture_output=True, text=True, env={"KNARR_SNAPSHOT_KEY": place.path("keys/master.key")})
+    same(checked.returncode, 0, checked.stdout)
+
+
 if __name__ == "__main__":
     main([
         ("a lagging backup keeps every file of its whole point, also through a crash", lagging),
@@ -142,4 +196,7 @@ if __name__ == "__main__":
         ("whole points come under constant overwrites", overwritten),
         ("a full backup gives its whole point up", full),
         ("a backup that lacks older files has no whole point", without_history),
+        ("a logged change moves the whole point", acknowledged),
+        ("restore --whole gives the state that the history has at that change", restored),
+        ("restore --whole does so with encryption", lambda place: restored(place, True)),
     ])
