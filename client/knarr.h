@@ -30,8 +30,7 @@ extern "C" {
 
 enum knarr_outcome { KNARR_DONE, KNARR_RETRY, KNARR_REFUSED };
 
-/* KNARR_REPAIR needs `mtime_ns` in the wish; see WRITE in docs/PROTOCOL.md. */
-enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET, KNARR_REPAIR };
+enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET };
 
 enum knarr_consistency {
     KNARR_CONFIGURED, /* according to the server's read_consistency */
@@ -106,7 +105,7 @@ struct knarr_wish { /* options of a change; NULL: all defaults */
      */
     uint64_t mtime_ns;
     /*
-     * For a write with KNARR_REPLACE, KNARR_CREATE or KNARR_REPAIR. knarr_put reads this field and
+     * For a write with KNARR_REPLACE or KNARR_CREATE. knarr_put reads this field and
      * the text only after the last call of `more`, so `more` may still set a hash of the content.
      */
     const char *attributes;

@@ -187,6 +187,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
+    bool scans_content;
     struct kept_versions versions;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */

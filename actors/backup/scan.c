@@ -32,16 +32,28 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
 }
 
+/* The manifest has its own check, and mends itself. */
 static void
-expect_internal(struct view path, const struct item *item, struct expected *expected)
+expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,
+    struct expected *expected)
 {
+    struct past_record record;
+
     if (path_overlaps(path, view_of(KEPT_DIRECTORY))) {
         expected->kind = view_is(path, KEPT_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_FILE;
         expected->content = item->copy.stored;
-        expected->content.mtime_ns = 0;
-    } else if (path_overlaps(path, view_of(VERSIONS_DIRECTORY))) {
-        expected->kind = EXPECT_VERSION;
+    } else if (path_overlaps(path, view_of(VERSIONS))) {
+        expected->kind =
+            past_record_parse(path_name(path).at, &record) && record.kind == RECORD_FILE
+            ? EXPECT_VERSION
+            : EXPECT_ANYTHING;
+        if (expected->kind == EXPECT_VERSION)
+            expected->content = record.stored;
+    } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_content) {
+        expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_NO_LOOK;
+        manifest_check(&self->manifest, backup_place(self, fiber));
     }
+    expected->content.mtime_ns = 0;
 }
 
 /* Equal attributes differ after encryption. */
@@ -67,11 +79,10 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     struct backup *self = backup;
     struct item item = { .path = NULL };
 
-    (void) fiber;
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
     if (path_is_internal(view_of(path)))
-        expect_internal(view_of(path), &item, expected);
+        expect_internal(self, fiber, view_of(path), &item, expected);
     else if (item.row.state != ITEM_APPLIED || job_of_path(self, path))
         expected->kind = EXPECT_ANYTHING;
     else if (item.row.kind < REMOVE && item.row.series == self->manifest.head.series)
@@ -103,6 +114,9 @@ on_scan(void *arg, struct envelope *envelope)
 
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
+    self->scans_content = m->depth == SCAN_CONTENT;
+    if (m->depth > SCAN_EXTRAS && m->after.length == 0)
+        self->claim->read_ms = 0; /* the marker and a segment are due */
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);
     else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)

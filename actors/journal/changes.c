@@ -87,7 +87,6 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->content_id = m->content_id;
     op->was_ns = m->was_ns;
     op->lacks_base = m->lacks_base;
-    op->repairs = m->repairs;
     op->creates = m->creates;
     op->has_base = m->base.length > 0 || m->is_proved; /* a proof passes over an edit */
     op->base = fingerprint_from(m->base);
@@ -285,24 +284,6 @@ lacks_room(struct journal *self, const struct op *op)
     return self->lacks_room && (op->kind == PUT || op->kind == MKDIR);
 }
 
-/* The router has locked the path, so the record stays valid until the change is applied. */
-static enum outcome
-check_repair(struct journal *self, const struct op *op, bool is_lost, struct report *report)
-{
-    struct catalog_row version = { .seq = 0 };
-    const bool is_recorded =
-        catalog_row_get(self->catalog, op->path, &version) && version.kind != MKDIR;
-    const struct view hash = content_hash_view(version.hash);
-    const bool is_other = hash.length > 0 && memcmp(hash.at, op->hash, hash.length);
-
-    if (is_recorded ? !is_other && version.size == op->size : !is_lost) {
-        LOG(WARN, "repairing", "path=%s", log_quote(op->path));
-        return DONE;
-    }
-    return report_set(report, REFUSED, CAUSE_CONFLICT,
-        "The content differs from the record: %.400s", op->path);
-}
-
 static enum outcome
 check(struct journal *self, struct op *op, struct report *report)
 {
@@ -319,8 +300,6 @@ check(struct journal *self, struct op *op, struct report *report)
         return redirected_check(self, op, report);
     if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
         return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
-    if (op->repairs)
-        return check_repair(self, op, op->lacks_base, report);
     return op->lacks_base ? check_base(self, op, report) : DONE;
 }
 

@@ -59,8 +59,8 @@ struct op {
     struct body body;                 /* of a RELEASE: the keepers */
     char *attributes;                 /* as in COMMIT; or NULL */
     size_t attribute_bytes;
-    uint64_t was_ns; /* as in COMMIT, like the next five */
-    bool lacks_base, repairs, creates, has_base;
+    uint64_t was_ns; /* as in COMMIT, like the next four */
+    bool lacks_base, creates, has_base;
     struct fingerprint base;
     struct report report; /* the reason for an abort */
     enum outcome outcome;

@@ -81,6 +81,8 @@ on_retry_paths(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
 
     for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++) {
+        if (!self->feeds[b].scanning.wanted)
+            self->feeds[b].scanning.wanted = OWN_REMEDIES;
         if (feed_down_by(self, b))
             count += feed_backlog(self, b)->rows;
         else

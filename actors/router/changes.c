@@ -59,8 +59,8 @@ has_only_mode_bits(struct request *r, uint64_t mode)
 static bool
 write_makes_sense(struct request *r, const struct message_write *m, uint64_t length)
 {
-    const char *flaw = m->how > HOW_ATTRIBUTES || (m->how == HOW_REPAIR && m->mtime_ns == 0)
-        ? "WRITE: how is 0, 1, 2, 3 or 5, or 4 with mtime_ns"
+    const char *flaw = m->how > AT_OFFSET && m->how != HOW_ATTRIBUTES
+        ? "WRITE: how is 0, 1, 2, 3 or 5"
         : m->how == HOW_ATTRIBUTES && m->size != 0    ? "WRITE: how = 5 takes no content"
         : length > CHUNK_BYTES                        ? "WRITE: the body is longer than chunk_bytes"
         : m->size != SIZE_UNKNOWN && m->size < length ? "WRITE: the body is longer than size"
@@ -151,12 +151,11 @@ on_write(void *arg, struct envelope *envelope)
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->how = m->how == HOW_REPAIR ? REPLACE : m->how;
+    r->how = m->how;
     r->offset = m->offset;
     r->size = m->size;
     r->mode = (uint32_t) m->mode;
     r->mtime_ns = m->mtime_ns;
-    r->repairs = m->how == HOW_REPAIR;
     r->version = m->version;
     if (!take_attributes(r, m->attributes))
         return;

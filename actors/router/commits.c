@@ -40,7 +40,7 @@ builds_on_file(const struct request *r)
 void
 change_commit(struct request *r, enum change_kind kind, uint64_t inode)
 {
-    const bool needs_base = r->how == APPEND || r->how == AT_OFFSET || r->repairs;
+    const bool needs_base = r->how == APPEND || r->how == AT_OFFSET;
     struct message message = {
         .tag = COMMIT,
         .commit = {
@@ -57,7 +57,7 @@ change_commit(struct request *r, enum change_kind kind, uint64_t inode)
             .content_id = kind == RELEASE ? r->content_id : kind == RENAME || kind == CHMOD ? r->file.content_id : 0,
             .was_ns = r->was_ns,
             .lacks_base = needs_base && r->old.version == 0,
-            .repairs = r->repairs, .creates = r->how == CREATE, .is_proved = r->is_base_proved,
+              .creates = r->how == CREATE, .is_proved = r->is_base_proved,
             .acks = r->acks,
             .timeout_ms = r->timeout_ms,
             .waits = r->waits,

@@ -154,8 +154,6 @@ write_fits(struct request *r, struct entry *old, struct report *report)
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
-    if (outcome == DONE && r->repairs && copy_mtime_ns(old->mtime_ns) != r->mtime_ns)
-        return report_set(report, REFUSED, CAUSE_CONFLICT, "The file has changed: %.400s", r->uri);
     if (outcome == DONE)
         return r->how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
                                 : conditions_hold(r, old, report);

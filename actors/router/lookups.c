@@ -572,7 +572,8 @@ on_verify(void *arg, struct envelope *envelope)
     if (r && optional_path(r, m->uri))
         send_journal(r->router,
             &(struct message){ .tag = VERIFY,
-                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/") } },
+                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"),
+                    m->local } },
             NULL);
 }
 

@@ -87,7 +87,6 @@ struct request {
     uint64_t mtime_ns; /* from the client; else 0 */
     uint32_t mode;
     bool waits, recursive;
-    bool repairs;                  /* a WRITE with HOW_REPAIR */
     bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
     struct body body;              /* a small file's bytes; READ: the LACKs of eligible backups */
     struct attributes *attributes; /* of the file after the change; or NULL */
@@ -267,7 +266,7 @@ void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
 enum how { REPLACE, APPEND, CREATE, AT_OFFSET };
-enum { HOW_REPAIR = 4, HOW_ATTRIBUTES = 5 };
+enum { HOW_ATTRIBUTES = 5 };
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);

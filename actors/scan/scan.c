@@ -273,7 +273,8 @@ confirm(struct look *self, enum finding_kind kind)
 
     if (kind == NO_DIFFERENCE || (kind == FINDING_MISSING && !must_exist(self->scanner, before)) ||
         !expect(self->scanner, self->place.fiber, self->path, &now) || now.kind != before->kind ||
-        now.position != before->position)
+        now.position != before->position ||
+        memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) != 0)
         return NO_DIFFERENCE;
     if (before->kind == EXPECT_NOTHING)
         return FINDING_HELD;
@@ -326,7 +327,9 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
     level->at = 0;
     if (outcome != DONE && !level->directory[1])
         self->failure = report;
-    else if (outcome != DONE && judge_failure(self, outcome, &report) == FINDING_UNREAD &&
+    else if (outcome != DONE &&
+        (report.cause == CAUSE_DAMAGED ||
+            judge_failure(self, outcome, &report) == FINDING_UNREAD) &&
         goes_on(self, place.fiber))
         message_append(
             &(struct message){ .tag = SEEN,

@@ -17,8 +17,6 @@
 #include "backends/backend.h"
 #include "transport/verify.h"
 
-#define VERSIONS_DIRECTORY "/" INTERNAL_PREFIX "-versions"
-
 enum scan_depth {
     SCAN_EXTRAS, /* only paths without a row */
     SCAN_ENTRIES = VERIFY_ENTRIES,

@@ -38,7 +38,6 @@
 #include "base/bytes.h"
 #include "base/names/past.h"
 
-#define VERSIONS "/" INTERNAL_PREFIX "-versions"
 #define BIRTH_XATTR "user.knarr.at" /* so short that it fits into an inode beside the sums */
 #define NS_PER_DAY (86400 * UINT64_C(1000000000))
 

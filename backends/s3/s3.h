@@ -35,14 +35,4 @@ struct s3_uploads {
 
 enum outcome s3_count_uploads(const struct backend_args *, struct s3_uploads *, struct report *);
 
-/*
- * Computes the version that a lookup reports for an object that knarr uploaded with these bytes. So
- * a comparison needs no download. A different version is no proof of different content: the object
- * may have different part sizes.
- */
-struct s3_etag;
-struct s3_etag *s3_etag_new(const struct bucket *, uint64_t size);
-void s3_etag_add(struct s3_etag *, const char *bytes, size_t length);
-uint64_t s3_etag_end(struct s3_etag **);
-
 #endif

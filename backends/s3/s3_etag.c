@@ -115,14 +115,6 @@ etag_free(struct s3_etag **self)
     *self = NULL;
 }
 
-struct s3_etag *
-s3_etag_new(const struct bucket *bucket, uint64_t size)
-{
-    const uint64_t part_bytes = s3_part_bytes(bucket, size);
-
-    return etag_new(part_bytes, size > part_bytes);
-}
-
 static void
 end_part(struct s3_etag *self)
 {
@@ -134,8 +126,8 @@ end_part(struct s3_etag *self)
     self->at = 0;
 }
 
-void
-s3_etag_add(struct s3_etag *self, const char *bytes, size_t length)
+static void
+etag_add(struct s3_etag *self, const char *bytes, size_t length)
 {
     while (length > 0) {
         const uint64_t left = self->is_in_parts ? self->part_bytes - self->at : length;
@@ -160,18 +152,6 @@ etag_digits(struct s3_etag *self, char text[S3_MD5_BYTES])
         end_part(self);
     md5_take(self->is_in_parts ? self->digest : self->part, hash);
     hex_write(text, hash, sizeof hash);
-}
-
-uint64_t
-s3_etag_end(struct s3_etag **self)
-{
-    char tag[S3_TAG_BYTES];
-
-    etag_digits(*self, tag);
-    if ((*self)->is_in_parts)
-        snprintf(tag + strlen(tag), sizeof tag - strlen(tag), "-%u", (*self)->parts);
-    etag_free(self);
-    return version_of(tag);
 }
 
 /* ---- verifying an object that is read in pieces --------------------------------------------- */
@@ -257,7 +237,7 @@ trail_follow(struct backend *self, const char *key, const struct reading *readin
         return DONE;
     DL_DELETE(self->trails, trail);
     DL_APPEND(self->trails, trail);
-    s3_etag_add(trail->etag, reading->into, reading->got);
+    etag_add(trail->etag, reading->into, reading->got);
     trail->at += reading->got;
     if (trail->at < trail->size)
         return DONE;

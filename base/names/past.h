@@ -35,6 +35,8 @@ struct view past_plain(struct view path);
 
 /* ---- the name of a version on a disk; see backends/local/local_versions.h ---- */
 
+#define VERSIONS "/" INTERNAL_PREFIX "-versions"
+
 enum record_kind { RECORD_FILE, RECORD_HEAD, RECORD_ABSENT, RECORD_KINDS };
 enum { RECORD_NAME_BYTES = 192 };
 

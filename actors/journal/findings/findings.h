@@ -29,7 +29,7 @@ struct scanning {
     struct message_scan order; /* of the newest scan, without `after` */
     char after[PATH_BYTES_MAX + 1];
     bool ends_fill; /* the scan began after the first pass of the backup */
-    bool wants_remedies;
+    enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
     uint64_t heard_ms, failed_ms;
     uint64_t due_ms, epoch; /* for the next look at the schedule */
 
@@ -45,7 +45,7 @@ struct remedies {
     bool is_on;
     unsigned place;
     struct catalog_finding last;
-    char *adopted;          /* the tree to adopt; NULL: the pass mends */
+    bool is_asked, adopts;  /* by a VERIFY */
     char *paths[MENDS_MAX]; /* under way on the primary */
     size_t count;
 };
@@ -54,7 +54,9 @@ struct verifying {
     uint64_t run; /* as in VERIFY; 0: no client waits */
     enum scan_depth depth;
     enum verify_work work;
-    uint64_t epoch, position; /* of the journal and the catalog, when the work began */
+    char tree[PATH_BYTES_MAX + 1]; /* for the remedies */
+    unsigned places;               /* that take part, from the primary on */
+    uint64_t epoch, position;      /* of the journal and the catalog, when the work began */
     uint64_t began_ms, asked_ms, worked_ms;
     bool has_saved; /* the work has asked for its checkpoint */
     bool is_busy;   /* in the last answer */
@@ -90,7 +92,7 @@ uint64_t scans_work(struct journal *); /* returns the next due time */
 void on_scanned(void *, struct envelope *);
 
 /* remedies.c */
-enum outcome remedies_adopt(struct journal *, struct view tree, struct report *);
+enum outcome remedies_adopt(struct journal *, struct report *);
 void remedies_ended(struct journal *, const char *path); /* the work on the primary's file */
 bool remedies_are_busy(struct journal *);
 void remedies_work(struct journal *);

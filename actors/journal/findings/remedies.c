@@ -49,7 +49,6 @@ remedies_close(struct journal *self)
 {
     while (self->remedies.count > 0)
         free(self->remedies.paths[--self->remedies.count]);
-    free(self->remedies.adopted);
 }
 
 /* ---- adoption ------------------------------------------------------------------------------ */
@@ -80,7 +79,7 @@ step_adopt(struct journal *self, struct step *step)
 
 /* The new rows need a seq that no older version has.  An ABORT makes a seq durable, and does no more. */
 enum outcome
-remedies_adopt(struct journal *self, struct view tree, struct report *report)
+remedies_adopt(struct journal *self, struct report *report)
 {
     if (remedies_are_busy(self) || self->full_until_ms > 0)
         return report_set(report, RETRY, self->full_until_ms > 0 ? CAUSE_NO_SPACE : CAUSE_BUSY,
@@ -93,7 +92,7 @@ remedies_adopt(struct journal *self, struct view tree, struct report *report)
         return RETRY;
     }
     self->durable_seq = self->next_seq - 1;
-    self->remedies = (struct remedies){ .is_on = true, .adopted = view_dup(tree) };
+    self->remedies = (struct remedies){ .is_on = true, .is_asked = true, .adopts = true };
     return DONE;
 }
 
@@ -105,15 +104,15 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     struct remedies *pass = &self->remedies;
     char path[PATH_BYTES_MAX + 1];
 
-    if (!finding_owner(self, pass->place, finding->path, path) || path_is_internal(view_of(path)))
+    if (!finding_owner(self, pass->place, finding->path, path) || path_is_internal(view_of(path)) ||
+        (pass->is_asked && !path_overlaps(view_of(path), view_of(self->verifying.tree))))
         return;
-    if (pass->adopted) {
-        if (is_foreign(finding->kind) && path_overlaps(view_of(path), view_of(pass->adopted)) &&
-            add_path(pass, path))
+    if (pass->adopts) {
+        if (is_foreign(finding->kind) && add_path(pass, path))
             primary_start(self, (struct step){ .run = step_adopt, .path = path, .is_long = true });
     } else if (finding->kind ==
         FINDING_LOST) { /* a restore may have left the file out on purpose */
-        if (self->verifying.run && self->verifying.work == VERIFY_MEND && add_path(pass, path))
+        if (pass->is_asked && add_path(pass, path))
             journal_mend_primary(self, path);
     } else if (finding->kind == FINDING_ADDED || finding->kind == FINDING_BLOCKED ||
         finding->kind == FINDING_UNREAD || !finding_is_wrong_copy(finding->kind)) {
@@ -129,9 +128,11 @@ static void
 begin_pass(struct journal *self)
 {
     for (unsigned place = 0; place <= self->backup_count && !self->remedies.is_on; place++)
-        if (scanning_of(self, place)->wants_remedies) {
-            scanning_of(self, place)->wants_remedies = false;
-            self->remedies = (struct remedies){ .is_on = true, .place = place };
+        if (scanning_of(self, place)->wanted) {
+            self->remedies = (struct remedies){ .is_on = true,
+                .place = place,
+                .is_asked = scanning_of(self, place)->wanted == ASKED_REMEDIES };
+            scanning_of(self, place)->wanted = NO_REMEDIES;
         }
 }
 
@@ -164,12 +165,8 @@ remedies_work(struct journal *self)
             return;
         pass->is_on = is_usable(self, pass->place) &&
             catalog_finding_next(self->catalog, place_id(self, pass->place), &pass->last);
-        if (pass->is_on) {
+        if (pass->is_on)
             remedy(self, &pass->last);
-        } else {
-            free(pass->adopted);
-            pass->adopted = NULL;
-        }
     }
     host_wake_at(self->host, clock_ms());
 }

@@ -11,7 +11,6 @@
  * cost money, so the scheduled scan of a bucket reads only the headers.
  */
 #include "actors/journal/journal_internal.h"
-#include "backends/place/aside.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/crypto/cipher.h"
@@ -40,8 +39,9 @@ scan_skipped_by(const struct journal *self, unsigned place)
 {
     if (place > 0 ? self->backups[place - 1].is_fresh
                   : !(self->primary.kind->traits & KEEPS_OVER_RESTART))
-        return "is only in memory";
-    return place == 0 || self->backups[place - 1].receives ? NULL : "receives no writes";
+        return "a place in memory";
+    return place == 0 || self->backups[place - 1].receives ? NULL
+                                                           : "a backup that receives no writes";
 }
 
 /* ---- the schedule -------------------------------------------------------------------------- */
@@ -231,8 +231,8 @@ scans_work(struct journal *self)
 static bool
 count_key(struct journal *self, unsigned place, const char *path, struct view header)
 {
-    const bool is_version = path_is_under(view_of(path), view_of(VERSIONS_DIRECTORY));
-    const char *inner = is_version ? strchr(path + sizeof VERSIONS_DIRECTORY, '/') : path;
+    const bool is_version = path_is_under(view_of(path), view_of(VERSIONS));
+    const char *inner = is_version ? strchr(path + sizeof VERSIONS, '/') : path;
     const bool is_plain =
         !(place > 0 ? &self->conf->backups[place - 1] : &self->conf->primary)->is_encrypted;
     struct scanning *scan = scanning_of(self, place);
@@ -347,15 +347,15 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
 {
     struct scanning *scan = scanning_of(self, place);
 
-    if (m->after.length > 0 || scan->running != FIRST_SCAN)
-        clear_passed(self, place, NULL);
+    clear_passed(self, place, NULL);
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
     if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {
         save_progress(self, place, NULL);
         LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);
     }
-    scan->wants_remedies |= scan->running == SCHEDULED_SCAN;
+    if (scan->running == SCHEDULED_SCAN && !scan->wanted)
+        scan->wanted = OWN_REMEDIES;
     scan->asked.is_open &= scan->running != ASKED_SCAN;
     scan->running = NO_SCAN;
 }

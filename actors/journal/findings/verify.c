@@ -113,6 +113,10 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     findings_describe(self, place, findings);
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
+    if (place > 0 && self->backups[place - 1].args.bucket &&
+        self->conf->backups[place - 1].keep_days > 0 && !skipped &&
+        self->verifying.depth >= SCAN_KEYS)
+        skipped = "the versions that the bucket keeps, and the keys that they need";
     message_append(
         &(struct message){ .tag = VERIFIED,
             .verified = { view_of(place_name(self, place)), !is_over, asked->files, asked->bytes,
@@ -152,13 +156,14 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
         return report_set(report, RETRY, CAUSE_BUSY, "another client scans the places");
     if (m->work == VERIFY_KEYS && !self->conf->keys)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the server has no root key");
-    *run = (struct verifying){ m->run, (enum scan_depth) m->work, .epoch = self->epoch,
+    *run = (struct verifying){ m->run, (enum scan_depth) m->work,
+        .places = m->local ? 1 : 1 + self->backup_count, .epoch = self->epoch,
         .position = catalog_head(self->catalog), .began_ms = clock_ms() };
     for (unsigned place = 0; place <= self->backup_count; place++) {
         if (scanning_of(self, place)->running == ASKED_SCAN)
             scan_give_up(self, place, "another client has asked");
         scanning_of(self, place)->asked =
-            (struct asked_scan){ .is_open = !scan_skipped_by(self, place) };
+            (struct asked_scan){ .is_open = place < run->places && !scan_skipped_by(self, place) };
     }
     return DONE;
 }
@@ -182,9 +187,10 @@ begin_work(struct journal *self, const struct message_verify *m, struct report *
         return DONE;
     run->work = (enum verify_work) m->work;
     run->has_saved = false;
-    for (unsigned place = 0; place <= self->backup_count && m->work == VERIFY_MEND; place++)
-        scanning_of(self, place)->wants_remedies = true;
-    return m->work == VERIFY_ADOPT ? remedies_adopt(self, m->uri, report) : DONE;
+    snprintf(run->tree, sizeof run->tree, "%.*s", VIEW(m->uri));
+    for (unsigned place = 0; place < run->places && m->work == VERIFY_MEND; place++)
+        scanning_of(self, place)->wanted = ASKED_REMEDIES;
+    return m->work == VERIFY_ADOPT ? remedies_adopt(self, report) : DONE;
 }
 
 /* The router has turned the URI into a path. */
@@ -200,7 +206,7 @@ on_verify_places(void *arg, struct envelope *envelope)
 
     if (page.outcome == DONE)
         advance(self);
-    for (unsigned place = 0; place <= self->backup_count && page.outcome == DONE; place++)
+    for (unsigned place = 0; place < self->verifying.places && page.outcome == DONE; place++)
         page.count += pack_place(self, place, &packed);
     page.cause = report.cause;
     page.reason = view_of(report.text);

@@ -51,7 +51,7 @@ examine_target(struct step *step, const struct op *op)
 {
     const char *path = op->to ? op->to : op->path;
     const bool expects_nothing = (op->kind == RENAME && !has_row(step->journal, path)) ||
-        op->inode != 0 || op->creates || (op->lacks_base && !op->repairs);
+        op->inode != 0 || op->creates || op->lacks_base;
     const enum outcome outcome = step_look(step, path);
 
     if (is_absent(outcome, &step->report))

@@ -14,7 +14,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { BEAT_MS = 1000, PIECE_BYTES = 4096 };
+enum { PIECE_BYTES = 4096 };
 
 /* ---- the child -------------------------------------------------------------------------- */
 
@@ -41,17 +41,6 @@ child_main(int output, bool (*work)(void *), void *context)
     setvbuf(stdout, NULL, _IOLBF, 0);
     printf("%c\n", work(context) ? CHILD_SAID_YES : CHILD_SAID_NO);
     _exit(EXIT_SUCCESS);
-}
-
-void
-child_beat(void)
-{
-    static uint64_t next_ms;
-
-    if (clock_ms() < next_ms)
-        return;
-    next_ms = clock_ms() + BEAT_MS;
-    putchar('\n');
 }
 
 /* ---- the parent --------------------------------------------------------------------------- */
@@ -87,7 +76,7 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 }
 
 /*
- * An empty line is a beat.  The last line is the answer, as a control character: a process that
+ * The last line is the answer, as a control character: a process that
  * hangs while it exits has no exit status.
  */
 static void
@@ -101,8 +90,6 @@ read_lines(struct child *self, void (*on_line)(void *, const char *), void *cont
             self->end = (enum child_end) * line;
         else if (*line)
             on_line(context, line);
-        else if (self->on_beat)
-            self->on_beat();
         line = end + 1;
     }
     self->length -= (size_t) (line - self->heard);
@@ -127,8 +114,6 @@ child_receive(struct child *self, void (*on_line)(void *, const char *), void *c
     got = read(self->output, self->heard + self->length, PIECE_BYTES);
     if (got > 0) {
         self->length += (size_t) got;
-        if (self->is_long)
-            self->until_ms = clock_ms() + (uint64_t) self->patience_ms;
         read_lines(self, on_line, context);
     } else if (got == 0) {
         stop_hearing(self);

@@ -26,8 +26,6 @@ enum child_end { CHILD_CRASHED, CHILD_SAID_YES, CHILD_SAID_NO, CHILD_LEFT };
 struct child {
     const void *about; /* the parent's */
     int patience_ms;
-    bool is_long;          /* the patience limits the time between two lines, not the whole time */
-    void (*on_beat)(void); /* called in the parent; or NULL */
 
     enum child_end end; /* after children_receive */
 
@@ -47,8 +45,5 @@ void child_start(struct child *, bool (*work)(void *context), void *context);
 /* Passes on each line.  Returns when each child has ended or was left behind. */
 void children_receive(struct child *, size_t count,
     void (*on_line)(void *context, const char *line), void *context);
-
-/* Says that a long child still makes progress. */
-void child_beat(void);
 
 #endif

@@ -3,6 +3,7 @@
  * repair has set aside.
  */
 
+#include "base/clock.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
@@ -10,6 +11,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 static bool
 find_down(void *context, const struct knarr_lag *lag)
@@ -91,15 +93,39 @@ list_extras(struct call *call, const char *name)
     return call_end(&result);
 }
 
+static bool
+count_prunable(void *count, const struct knarr_finding *file)
+{
+    *(uint64_t *) count += !file->is_fault || strcmp(file->kind, "held") == 0;
+    return true;
+}
+
+/* A file leaves the list when its removal is durable. */
 static enum exit_code
 remove_extras(struct call *call, const char *name)
 {
+    enum { LOOK_MS = 50, STUCK_MS = 15000 };
     struct knarr_result result;
+    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.acked : 0;
+    uint64_t left = files, moved_ms = clock_ms();
 
-    if (knarr_prune(call->knarr, name, &result) == KNARR_DONE)
-        printf("%" PRIu64 " %s removed from '%s'\n", result.acked,
-            result.acked == 1 ? "file is" : "files are", name);
-    return call_end(&result);
+    while (result.outcome == KNARR_DONE && left > 0 && clock_ms() < moved_ms + STUCK_MS) {
+        const uint64_t before = left;
+
+        nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+        knarr_result_clear(&result);
+        left = 0;
+        knarr_findings(call->knarr, name, count_prunable, &left, &result);
+        moved_ms = left < before ? clock_ms() : moved_ms;
+    }
+    if (call_end(&result) != EXIT_DONE)
+        return EXIT_FAILED;
+    if (left > 0)
+        return call_failed("%" PRIu64 " of %" PRIu64
+                           " files are still on '%s'. The server's log has the reason",
+            left, files, name);
+    printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file is" : "files are", name);
+    return EXIT_DONE;
 }
 
 static enum exit_code

@@ -20,6 +20,7 @@ struct verify {
     bool is_busy;
     uint64_t files, bytes;
 
+    char tree[PATH_BYTES_MAX + 1]; /* only these paths count; or "" */
     struct json json;
     const char *place, *prefix; /* of the faults that are being printed */
     uint64_t faults;
@@ -85,12 +86,25 @@ json_view(struct json *json, const char *key, struct view view)
     free(text);
 }
 
+/* Kept content has an internal path, but the URI of its file. */
+static bool
+is_in_tree(const struct verify *self, const struct knarr_finding *finding)
+{
+    const bool is_internal = path_is_internal(view_of(finding->path));
+    char path[PATH_BYTES_MAX + 1];
+    struct report untold;
+
+    return !self->tree[0] ||
+        ((!is_internal || call_path(finding->uri, path, &untold) == DONE) &&
+            path_overlaps(view_of(is_internal ? path : finding->path), view_of(self->tree)));
+}
+
 static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
     struct verify *self = context;
 
-    if (!finding->is_fault)
+    if (!finding->is_fault || !is_in_tree(self, finding))
         return true;
     self->faults++;
     if (!options.json) {
@@ -196,10 +210,10 @@ print_place(struct verify *self, const struct message_verified *m)
     if (m->findings.length > 0)
         text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->findings));
     if (m->skipped.length > 0)
-        text_line(stdout, "%.*s: not scanned: the place %.*s", VIEW(m->place), VIEW(m->skipped));
-    else if (m->unseen.length > 0)
+        text_line(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
+    if (m->unseen.length > 0)
         text_line(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
-    else if (m->findings.length == 0)
+    else if (m->findings.length == 0 && (m->files > 0 || m->skipped.length == 0))
         text_line(stdout, "%.*s: %" PRIu64 " file%s, no findings", VIEW(m->place), m->files,
             m->files == 1 ? "" : "s");
 }
@@ -209,13 +223,14 @@ static bool
 print_places(struct verify *self)
 {
     struct message message;
-    bool is_well = true;
+    bool is_well = self->faults == 0;
 
     open_list(self, "places");
     for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
         if (message.tag == VERIFIED) {
             print_place(self, &message.verified);
-            is_well &= message.verified.findings.length + message.verified.unseen.length == 0;
+            is_well &= message.verified.unseen.length == 0 &&
+                (self->tree[0] || message.verified.findings.length == 0);
         }
     close_list(self);
     return is_well;
@@ -249,13 +264,17 @@ conclude(struct verify *self, enum verify_work scan, enum verify_work remedy)
 enum exit_code
 verify_places(struct call *call, enum verify_work scan, enum verify_work remedy, const char *uri)
 {
-    struct verify self = { call, { .run = clock_wall_ns(), .uri = view_of(uri) },
+    struct verify self = { call,
+        { .run = clock_wall_ns(), .uri = view_of(uri), .local = remedy == VERIFY_ADOPT },
         .json = { stdout, false } };
     struct knarr_result result;
+    struct report report;
     bool is_well = false;
 
     if (!call_connect(call))
         return call->status;
+    if (*uri && call_path(uri, self.tree, &report) != DONE)
+        return call_failed("%s", report.text);
     if (await_work(&self, scan)) {
         if (options.json)
             json_open(&self.json, NULL, '{');

@@ -8,7 +8,6 @@
 
 /* Options that knarrd does not know, of commands that otherwise go to knarrd.  Only for texts. */
 static const struct poptOption client_options[] = {
-    { .longName = "repair", .descrip = "mend damaged and missing copies from a right copy" },
     { .longName = "at", .descrip = "the files of this time or age: '2026-05-12 10:02', 90m, 3d" },
     { .longName = "overwrite", .descrip = "with --at: also replace files that have changed" },
     { .longName = "dry-run", .descrip = "with --at: list the files, and change nothing" },

@@ -129,7 +129,7 @@ def adopted(place):
     os.mkdir(at(place, PRIMARY, "d/e"))
     for name in "d/e/new", "other":
         replace(at(place, PRIMARY, name), "added")
-    has(place.knarr("adopt", ROOT + "d", code=1), "2 adopted, 1 left")
+    has(place.knarr("adopt", ROOT + "d"), "2 adopted, 0 left", "primary: 1 file added")
     place.refused("stat", ROOT + "other")
     has(place.knarr("adopt"), "1 adopted, 0 left")
     place.stop(signal.SIGKILL)
@@ -214,6 +214,51 @@ def versions(place):
     place.start()
     has(place.knarr("key", "audit", code=1), "that no root key opens")
     check(place)
+    rot(min(filter(os.path.getsize, glob.glob(place.path("b1/.knarr-versions/*/default/resources/a/*")))), -1)
+    has(place.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
+
+
+def longer_with_same_time(place):
+    begin(place)
+    put(place, "a", b"song")
+    mtime_ns = os.stat(at(place, PRIMARY, "a")).st_mtime_ns
+    edit(at(place, PRIMARY, "a"), b"tags, song")
+    os.utime(at(place, PRIMARY, "a"), ns=(mtime_ns, mtime_ns))
+    place.knarr("sync", "pause", "b2")
+    place.knarr("adopt")
+    same(place.knarr("cat", ROOT + "a"), "tags, song")
+
+
+def unknown_file(place):
+    begin(place)
+    put(place, "a", b"x")
+    replace(at(place, "b1", "stray"), "x")
+    same(verify(place), {("stray", "b1"): "held"})
+    has(check(place), "knarr prune b1")
+    place.knarr("prune", "b1", "--yes")
+    same(os.path.exists(at(place, "b1", "stray")), False)
+    check(place, 0)
+
+
+def lost_manifest(place):
+    begin(place)
+    put(place, "a", b"x")
+    settle(place)
+    shutil.rmtree(place.path("b1/.knarr-manifest"))
+    rot(sorted(glob.glob(place.path("b2/.knarr-manifest/*")))[2])
+    place.knarr("verify", "--content")
+    until(lambda: place.said().count("manifest_damaged") >= 2, "both backups notice", 10)
+
+
+def under_load(place):
+    place.configure([backup("b1", place.path("b1"), keep_days=1)])
+    place.start()
+    clients = place.workload()
+    until(lambda: place.status()["applied"] > 50, "the clients write")
+    for options in [[], ["--content"]] * 5:
+        same(json.loads(place.run("verify", "--json", *options).stdout)["found"], [])
+    place.judge(clients)
+    assert " finding " not in place.said()
 
 
 def closed(place):
@@ -241,6 +286,10 @@ stories = [
     ("the scheduled scan goes on after a restart", continued),
     ("a paused backup is not seen, and two clients take turns", paused),
     ("kept versions and their keys are scanned", versions),
+    ("adopt takes a longer file with the same time, and needs no backup", longer_with_same_time),
+    ("an unknown file on a backup is a finding until the prune", unknown_file),
+    ("a scan lets a backup notice a damaged manifest", lost_manifest),
+    ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),
 ]
 

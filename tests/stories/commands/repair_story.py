@@ -163,20 +163,6 @@ def nothing_changed(place):
     has(place.refused("verify", "--repair"), "is the server running?")
 
 
-def late_write(place):
-    """As if a client had been faster than the repair."""
-    def cause(content, mtime_ns):
-        return ask(place, "WRITE", ROOT + "a", 4, 0, len(content), 0, 0, 0, 0, mtime_ns, body=content)[0][3]
-
-    begin(place)
-    put(place, "a", b"good")
-    mtime_ns = os.stat(at(place, PRIMARY, "a")).st_mtime_ns
-    same((cause(b"evil", mtime_ns), cause(b"good", mtime_ns - 1), cause(b"good", mtime_ns)), ("conflict", "conflict", "none"))
-    place.knarr("rm", ROOT + "a")
-    same(cause(b"good", mtime_ns), "conflict")
-    same(tree(at(place, PRIMARY)), {})
-
-
 def encrypted(place):
     encryption_story.begin(place)
     for name in ("a", "b", "c"):
@@ -262,7 +248,6 @@ stories = [
     ("damaged and missing copies are mended, and unknown files stay", backups_mended),
     ("the primary is mended from the backup with the recorded hash", primary_mended),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
-    ("the write of a repair never replaces a newer change", late_write),
     ("encrypted files are mended", encrypted),
     ("redirected files are mended", redirected),
     ("a damaged copy without checksums on a backup is not served", not_served),

@@ -154,6 +154,8 @@ def other_bytes(place, service):
                      x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
     same(verify(place), {})
     same(verify(place, "--content"), {("a-b", "store"): "damaged"})
+    same(repair(place), {("a-b", "store"): "damaged"})
+    same(content(service, "a-b"), b"a-b")
 
 
 def unreachable(place, service):
