@@ -12,7 +12,7 @@ import paths  # noqa: F401
 from disk_story import Mounted
 from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
-from remote_story import FAR, Worker
+from remote_story import FAR, Server, Worker
 from repair_story import rot
 from support import (AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, replace, same, tree, until,
                      without_checksums)
@@ -174,6 +174,21 @@ def at_a_worker(place):
     for more, left in ([], 4), (["--yes"], 1):
         subprocess.run([worker.process.args[0], "--config", worker.conf, "--versions-before", "0s", *more], check=True)
         same(len(versions(place, "seen/a")), left)
+
+
+def hostile_server(place):
+    """The server sends the message with which it prunes its own disks, and then a MKDIR."""
+    kept = place.path("far/.knarr-versions/2026-01-01.1/a/until-2026-01-01T00.00.00.000000000_1_1_%s.file" % ("0" * 64))
+    os.makedirs(os.path.dirname(kept))
+    replace(kept, "1")
+    with Server(place) as server:
+        Worker(place, server.endpoint, backup=backup("far", place.path("far"), keep_days=7))
+        peer = server.hailed()
+        server.admit(peer, 7)
+        for number, kind in (1, 11), (2, 1):
+            server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", time.time_ns(), 1, 0, 0, 0, b"")
+        until(lambda: os.path.isdir(place.path("far/.knarr-doctor7")), "the worker has heard both")
+    same(content_of(kept), b"1")
 
 
 def on_exfat(place):
@@ -355,6 +370,7 @@ stories = [
     ("files come back from a disk, and no other command minds the versions", on_a_disk),
     ("versions of encrypted files are encrypted, and come back", encrypted),
     ("a worker keeps versions", at_a_worker),
+    ("and no server can remove them", hostile_server),
     ("so does a disk without hard links", on_exfat),
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),

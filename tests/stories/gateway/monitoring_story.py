@@ -53,6 +53,13 @@ def one_down(place, **settings):
     until(lambda: place.status("b2")["state"] == "down", "b2 is down")
 
 
+def versions_size(place):
+    serve(place, items=[{"name": "b1", "backend": "local", "local": {"local_dir": place.path("b1")}, "keep_days": 1}])
+    for content in "12345", "new":
+        place.write(A, content, "--wait")
+    metrics_with(place, lambda told: told.get('knarr_backup_versions_bytes{backup="b1"}') == 5, "the size of the version")
+
+
 def lag(place):
     one_down(place)
     state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
@@ -177,6 +184,7 @@ def uploads_and_reloads(place):
 
 stories = [
     ("a server without a complete backup is ready, but not healthy", only_a_cache),
+    ("a metric has the size of the versions", versions_size),
     ("metrics tell what a backup lacks", lag),
     ("metrics count requests by route", requests),
     ("alerts and dashboard use metrics that exist", documents),
