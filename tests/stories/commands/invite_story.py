@@ -14,7 +14,7 @@ from zmq.utils import z85
 
 import paths  # noqa: F401
 from services import free_ports
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until
+from support import LINK_PROTOCOL, PATIENCE_SECONDS, backup, content_of, has, main, same, until
 
 BACKUPS = [{"name": name, "backend": "remote"} for name in ("far", "near", "third")]
 REFUSED = "does not accept the line"
@@ -114,7 +114,7 @@ def thief_with_a_program(place):
         socket.connect("tcp://127.0.0.1:%d" % port)
 
         def hail(name, program):
-            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", 6, program, name, 1, 0])])
+            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", LINK_PROTOCOL, program, name, 1, 0])])
 
         def refusal():
             tag, _, session, _, reason = msgpack.unpackb(socket.recv_multipart()[1])

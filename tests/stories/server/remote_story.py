@@ -24,8 +24,8 @@ from envelope import unseal
 from regions import Regions
 from services import free_ports
 from repair_story import ask
-from support import (PATIENCE_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of, tree,
-                     until)
+from support import (LINK_PROTOCOL, PATIENCE_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of,
+                     tree, until)
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -284,7 +284,7 @@ def strangers(place):
     Worker(place)
     place.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", 6, "stranger", "far", 5, 1000]
+    hail = ["HAIL", LINK_PROTOCOL, "stranger", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(place)
     before = memory_of(server)
@@ -347,7 +347,7 @@ def lying(place):
     """The worker speaks for another backup, reports rows that nobody has offered, and sends the server's own messages."""
     def boast(session):
         result = ["RESULT", 0, "/default/resources/a", 1 << 62, 0, 0, "none", "", 0, 0, 0, 0]
-        return ["PROGRESS", 1, session, 2, "", 0, *[1 << 62] * 5], msgpack.packb(result) * 100
+        return ["PROGRESS", 1, session, 2, "", 0, *[1 << 62] * 7, 0, 0, 1 << 62, 1 << 62], msgpack.packb(result) * 100
 
     def pull(session):
         return [["PULL", 1, random.getrandbits(60), 0, os.urandom(50), 1 << 63, 1 << 63]]
@@ -381,14 +381,15 @@ def of_another_version(place):
     """Both the worker and the server's log get the reason, whatever fields the other version adds."""
     place.configure([FAR])
     place.start()
-    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (7, ["a field of the future"])):
+    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (LINK_PROTOCOL + 1, ["a field of the future"])):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
-        same(answer, ["ADMIT", 6, 0, 2])
-        has(reason, "the worker speaks protocol %d, and the server speaks protocol 6" % version, "install the same version")
+        same(answer, ["ADMIT", LINK_PROTOCOL, 0, 2])
+        has(reason, "the worker speaks protocol %d, and the server speaks protocol %d" % (version, LINK_PROTOCOL),
+            "install the same version")
         until(lambda: reason in place.said(), "the log has the refusal")
 
 
@@ -431,7 +432,7 @@ class Server:
         raise AssertionError("the worker says nothing")
 
     def admit(self, peer, session):
-        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 6, session, 0, ""])])
+        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", LINK_PROTOCOL, session, 0, ""])])
 
     def beat(self, peer, session):
         self.socket.send_multipart([peer, struct.pack("<4Q", session, 0, 0, 0)])
