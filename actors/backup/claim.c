@@ -2,8 +2,8 @@
  * claim - checks that the place belongs to this backup (backends/place/judge.h).
  *
  * Every opening repeats the check. A foreign place is neither read nor written. The marker of an
- * open place is read once a minute, and soon after a change. The marker then gets the numbers by
- * which a restore compares backups.
+ * open place is read once a minute, and soon after a change. The marker then gets the highest
+ * change, which shows a primary that was set back.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -161,7 +161,6 @@ take_place(struct backup *self, struct place *place, struct report *report)
     memcpy(wanted.id, found.marker.id, sizeof wanted.id);
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
     wanted.seq = found.marker.seq;
-    wanted.complete = found.marker.complete;
     wanted.used_s = clock_wall_ns() / 1000000000;
     log_name(&found.marker, wanted.name);
     outcome = place_mark(self->args.kind, &self->args.backend, &wanted, place, report);
@@ -227,7 +226,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     struct marker found;
 
     claim->fiber = fiber;
-    claim->highest = claim->complete = 0;
+    claim->highest = 0;
     claim->read_ms = clock_ms();
     claim->was_empty = self->anchor != NULL;
     if (self->anchor)
@@ -300,8 +299,7 @@ claim_check_path(struct backup *self, struct report *report)
 static bool
 has_news(const struct claim *self)
 {
-    return !self->backup->args.backend.skips_syncs &&
-        (self->highest > self->marker.seq || self->complete > self->marker.complete);
+    return !self->backup->args.backend.skips_syncs && self->highest > self->marker.seq;
 }
 
 uint64_t
@@ -333,15 +331,12 @@ write_numbers(struct backup *backup, struct blocking place, struct marker *marke
     struct change put = { .kind = PUT,
         .path = PLACE_MARKER,
         .seq = ++backup->number,
-        .mode = 0600,
-        .mtime_ns = clock_wall_ns() }; /* the clock of the files, for a restore */
+        .mode = 0600 };
     struct report untold;
 
     *marker = self->marker;
     if (self->highest > marker->seq)
         marker->seq = self->highest;
-    if (self->complete > marker->complete)
-        marker->complete = self->complete;
     put.size = marker_print(marker, text);
     if (blocking_change(place, &put, text, &untold) == DONE)
         self->marker = *marker;

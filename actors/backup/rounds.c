@@ -211,8 +211,6 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
     end_sealed(self);
     report_results(self, &results);
     head->cursor = rounds->cursor.position;
-    if (rounds->cursor.complete.seq > 0 && catalog_items_due_ms(self->manifest.index) == UINT64_MAX)
-        self->claim->complete = rounds->cursor.complete.seq;
     jobs_release(self);
     jobs_wake(self);
     return DONE;

@@ -42,7 +42,7 @@ add_backup(struct run *self, const struct conf_backend *backup)
         .backup = backup->serial,
         .for_restore = true,
         .is_unassigned = !self->is_served,
-        .silence_ms = FIRST_ANSWER_MS };
+        .silence_ms = self->is_served ? SILENCE_MS : FIRST_ANSWER_MS };
     strcpy(source->route.mailbox, backup_mailbox(backup, name));
     source->place.kind = &proxy_kind;
     proxy_kind.open(&source->place.backend,

@@ -51,8 +51,6 @@ take_line(struct marker *marker, const char *line)
         take_text(marker->name, sizeof marker->name, line + sizeof role - 1);
     else if (strncmp(line, "seq ", 4) == 0)
         marker->seq = strtoull(line + 4, NULL, 10);
-    else if (strncmp(line, "complete ", 9) == 0)
-        marker->complete = strtoull(line + 9, NULL, 10);
     else if (strncmp(line, "used ", 5) == 0)
         take_used(marker, line + 5);
     else if (strncmp(line, "life ", 5) == 0)
@@ -86,9 +84,9 @@ size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {
     int length = snprintf(text, MARKER_TEXT_BYTES,
-        "%s\nworkspace %s\nrole %s%s\nseq %" PRIu64 "\ncomplete %" PRIu64 "\nused %" PRIu64 " %s\n",
-        marker->id, marker->workspace, marker->name[0] ? "backup " : "primary", marker->name,
-        marker->seq, marker->complete, marker->used_s, marker->used_by);
+        "%s\nworkspace %s\nrole %s%s\nseq %" PRIu64 "\nused %" PRIu64 " %s\n", marker->id,
+        marker->workspace, marker->name[0] ? "backup " : "primary", marker->name, marker->seq,
+        marker->used_s, marker->used_by);
 
     for (const struct life *life = marker->lives; life < marker->lives + marker->life_count;
          life++) {
@@ -111,7 +109,6 @@ marker_read(const struct backend_kind *kind, struct backend *backend, struct mar
     enum outcome outcome = backend_read(kind, backend, &reading, report);
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
-    marker->written_ns = outcome == DONE ? reading.entry.mtime_ns : 0;
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 

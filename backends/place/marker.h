@@ -8,7 +8,6 @@
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
  *     seq 4711                                      the highest change that the place has
- *     complete 4709                                 a backup has had all changes up to this change
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712               the same, after a restore
@@ -16,7 +15,7 @@
  * A life is a random number for one run of the server, with the last change before that run. The
  * life is added to the primary's marker before the first change of the run. After this marker is
  * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
- * markers shows which place is ahead. A restore cuts the last life off at the first change that did
+ * markers shows which place is ahead. A restore cuts each life off at the first change that did
  * not come back. So a backup that the restore could not read is ahead if it has later changes.
  *
  * A place in memory has only the id. A reader ignores unknown lines.
@@ -44,10 +43,9 @@ struct marker {
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
-    uint64_t seq, complete;
+    uint64_t seq;
     uint64_t used_s;                 /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES]; /* HOST:PATH of the workspace */
-    uint64_t written_ns;             /* from marker_read(): the time of the marker's file */
     size_t life_count;
     struct life lives[LIVES_MAX];
 };

@@ -61,6 +61,8 @@ run_restore(struct call *call)
             *(*word == '-' ? &option : backup || strchr(word, '/') ? &uri : &backup) = word;
         words[offline.count++] = word;
     }
+    if (option && strcmp(option, "--whole") != 0 && strcmp(option, "--unlisted") != 0)
+        return call_usage(call, "unknown option %s", option);
     if (!call_is_served())
         return uri ? call_usage(call, "a URI needs a running server") : become_server(&offline);
     if (option)

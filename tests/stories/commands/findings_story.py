@@ -56,6 +56,7 @@ def group_member(place):
     for words, code in (["verify"], 1), (["sync", "status", "--check"], 1), (["doctor"], 1), (["verify", "--repair"], 0), (["doctor"], 0):
         done = place.run(*words, user=65534, group=0, extra_groups=[])
         same((done.returncode, b"1 file missing" in done.stdout), (code, bool(code)), done)
+    has(place.run("drill", user=65534, group=0, extra_groups=[]).stdout.decode(), "proved 1 file")
 
 
 def emptied_backup(place):

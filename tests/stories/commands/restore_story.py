@@ -565,6 +565,22 @@ def from_bucket(place):
         comes_back(place, "store")
 
 
+def into_bucket(place):
+    two(place)
+    fill(place)
+    lose(place, catalog=True)
+    with Ceph() as service:
+        place.primary = {key: store(service)[key] for key in ("backend", "s3")}
+        two(place)
+        has(place.knarr("restore"), "restored 3 files")
+        has(place.knarr("restore"), "restored 0 files")
+        place.start()
+        same(place.knarr("read", ROOT + "a"), SECRET)
+        place.in_sync()
+        place.knarr("verify", "--content")
+        same(place.stop(), 0)
+
+
 def from_worker(place):
     place.configure([FAR, backup("c", place.path("c"))])
     worker = Worker(place)
@@ -676,6 +692,7 @@ stories = [
     ("a backup that was long away empties no other one", long_away),
     ("files that a policy keeps from the backup come from another one", kept_out),
     ("a bucket brings the files back", from_bucket),
+    ("the new primary may be a bucket", into_bucket),
     ("a worker brings the files back", from_worker),
     ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
     ("an encrypted backup does", encrypted),

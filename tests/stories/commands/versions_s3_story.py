@@ -7,6 +7,7 @@ import json
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
+from restore_story import lose
 from s3_story import on, store
 from services import Ceph
 from support import content_of, has, main, same, until
@@ -39,6 +40,25 @@ def long_history(place, service):
     service.ask("DELETE", key)
     place.knarr("restore", "b", ROOT + "busy", "--at", before)
     same((files(place)["busy/a"], files(place)["busy/b"]), (b"first", b"behind the page"))
+
+
+def whole_point(place, service):
+    """Only the bucket's own versions have an overwritten file of the last whole point."""
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    place.configure([store(service, "b", keep_days=7)])
+    place.start()
+    place.write(ROOT + "a", "first")
+    place.in_sync()
+    place.knarr("sync", "limit", "b", "100K")
+    place.knarr("put", "-", ROOT + "slow", stdin=b"x" * (60 << 20))
+    place.write(ROOT + "a", "second", "--wait")
+    same(place.stop(), 0)
+    lose(place, catalog=True)
+    place.knarr("restore", "--whole")
+    same(files(place), {"a": b"first"})
+    lose(place, catalog=True)
+    place.configure([store(service, "b")])
+    has(place.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
 
 
 def versioned(place, service):
@@ -96,6 +116,7 @@ def first_configuration(place, service):
 stories = [
     ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
+    ("a whole point comes back from the versions of a bucket", on(Ceph, whole_point)),
     ("also encrypted files, from a bucket with Object Lock", on(Ceph, locked)),
 ]
 

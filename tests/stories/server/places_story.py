@@ -66,7 +66,7 @@ def workspace_is_away(place):
     b = backup("b", place.path("b"), **READS)
     with_one_write(place, b)
     os.rename(place.path("data"), place.path("away"))
-    stops(place, "is new and empty, but backup 'b' has 1 file of a workspace (last used ",
+    stops(place, "is new and empty, but backup 'b' has files of a workspace (last used ",
           "knarr restore.", "knarr accept primary")
     same(tree(place.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(place.path("data")), [])
@@ -82,7 +82,7 @@ def first_backup_hangs(place):
     with_one_write(place, flaky("b", place.path("b"), place.say("b.control", "")), backup("c", place.path("c")))
     shutil.rmtree(place.path("data"))
     place.say("b.control", "all slow %d" % (PATIENCE_SECONDS * 1000))
-    stops(place, "is new and empty, but backup 'c' has 1 file")
+    stops(place, "is new and empty, but backup 'c' has files")
 
 
 def begins_anew(place):
