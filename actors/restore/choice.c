@@ -66,8 +66,7 @@ bring_file(struct wish *wish)
     wish_describe(wish);
     if (run->target)
         return target_put_file(wish);
-    return (!run->is_recheck && run->turn++ % run->stride != 0 && has_recorded_copy(wish)) ||
-        fetch_anywhere(wish);
+    return (run->stride > 1 && has_recorded_copy(wish)) || fetch_anywhere(wish);
 }
 
 /* NULL: no version has come back. Later rows below a path show that the path is a directory. */
@@ -163,6 +162,10 @@ choose(struct choice *self)
     struct run *run = self->wish.run;
     const struct candidate *taken;
 
+    if (run->stride > 1 && self->all->row.kind == PUT && run->turn++ % run->stride == 0) {
+        plan_add_later(run->plan, self->wish.path);
+        return;
+    }
     self->was_removed = self->all->row.kind == REMOVE;
     taken = bring_newest(self);
     run->summary.done.files += !run->is_recheck && (!taken || taken->row.kind == PUT);

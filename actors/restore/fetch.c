@@ -49,7 +49,7 @@ wish_describe(struct wish *wish)
         .kind = (enum change_kind) version->kind,
         .size = version->size,
         .mtime_ns = version->mtime_ns,
-        .mode = version->mode & 07777 };
+        .mode = version->mode & 0777 };
     if (!wish->run->conf->keys)
         content_hash_from(wish->row.hash, version->hash);
     take_attributes(wish, version->attributes);
@@ -203,7 +203,8 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
     struct wish *wish = self->wish;
     struct run *run = wish->run;
 
-    wish->has_hope |= report->cause != CAUSE_DAMAGED && !cause_is_absent(report->cause);
+    wish->has_hope |=
+        (is_recorded || report->cause != CAUSE_DAMAGED) && !cause_is_absent(report->cause);
     if (is_recorded && run->is_served && !run->is_recheck)
         plan_add_suspect(run->plan, wish->path, wish->version->seq);
     else if (is_recorded && self->source->answers)

@@ -210,6 +210,26 @@ check_sources(const struct run *self, struct report *report)
         is_seen ? ". To take the files as they are: knarr restore --unlisted" : "");
 }
 
+/* Without a base, only a backup that has got all older rows can name the missing files. */
+static void
+warn_of_filling(struct run *self)
+{
+    const struct source *filling = NULL;
+
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct source *source = &self->sources[i];
+
+        if (source->has_rows && !source->has_gap && !source->is_filling)
+            return;
+        filling = source->has_rows && source->is_filling ? source : filling;
+    }
+    if (filling)
+        summary_warn(self,
+            "'%s' has not finished its first copy or comparison, so an unknown number of files may "
+            "lack",
+            filling->name);
+}
+
 enum outcome
 history_choose(struct run *self, struct report *report)
 {
@@ -233,6 +253,8 @@ history_choose(struct run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a whole point. Without --whole, every file that a backup "
             "has comes back");
+    if (!self->base && !self->is_recheck)
+        warn_of_filling(self);
     if (self->target)
         summary_open_log(self);
     return DONE;

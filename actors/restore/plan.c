@@ -15,7 +15,7 @@ static const char schema[] =
     "CREATE TABLE version (path BLOB, number, source, seq, role, presence, kind, size, hash, time,"
     " at, packed, PRIMARY KEY (path, number)) WITHOUT ROWID;"
     "CREATE TABLE suspect (path BLOB, seq, PRIMARY KEY (path, seq)) WITHOUT ROWID;"
-    "CREATE TABLE folder (path BLOB PRIMARY KEY) WITHOUT ROWID;";
+    "CREATE TABLE later (path BLOB PRIMARY KEY) WITHOUT ROWID;";
 
 _Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOVE == 2,
     "as in the SQL");
@@ -41,7 +41,7 @@ enum query {
     CANDIDATES,
     WANTS_BELOW,
     DROP_BELOW,
-    ADD_FOLDER,
+    ADD_LATER,
     ADD_SUSPECT,
     HAS_SUSPECT,
     SIZES,
@@ -51,7 +51,7 @@ enum query {
 static const char *const queries[QUERIES] = {
     [NEXT + PATHS_ALL] = "SELECT path FROM version WHERE path > ?1 ORDER BY path",
     [NEXT + PATHS_SUSPECT] = "SELECT path FROM suspect WHERE path > ?1 ORDER BY path",
-    [NEXT + PATHS_FOLDER] = "SELECT path FROM folder WHERE path < ?1 ORDER BY path DESC",
+    [NEXT + PATHS_LATER] = "SELECT path FROM later WHERE path < ?1 ORDER BY path DESC",
     [LOCATE_COPY + AT_PATH] =
         "SELECT source, ifnull(at, path), max(presence * (hash = ?2)) FROM version WHERE path = ?1 "
         "AND presence > 0 GROUP BY 1, 2 ORDER BY 3 DESC, 1",
@@ -64,7 +64,7 @@ static const char *const queries[QUERIES] = {
                    "> 0, kind = 2, presence DESC, source LIMIT 16384",
     [WANTS_BELOW] = "SELECT 1 FROM version WHERE " BELOW " AND seq >= ?2 AND " IS_WANTED,
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
-    [ADD_FOLDER] = "INSERT OR IGNORE INTO folder VALUES (?1)",
+    [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
     [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
     [HAS_SUSPECT] = "SELECT 1 FROM suspect WHERE path = ?1 AND seq = ?2",
     [SIZES] = "SELECT path, min(max(size, 0)) FILTER (WHERE kind = 0 AND " IS_WANTED
@@ -211,7 +211,7 @@ bool
 plan_next_path(struct plan *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
 {
     sqlite3_stmt *statement =
-        begin(self, NEXT + list, view_of(list == PATHS_FOLDER && !*path ? "0" : path), 0);
+        begin(self, NEXT + list, view_of(list == PATHS_LATER && !*path ? "0" : path), 0);
     const bool is_found = step(statement);
 
     if (is_found)
@@ -277,9 +277,9 @@ plan_drop_below(struct plan *self, const char *path)
 }
 
 void
-plan_add_folder(struct plan *self, const char *path)
+plan_add_later(struct plan *self, const char *path)
 {
-    ask(self, begin(self, ADD_FOLDER, view_of(path), 0));
+    ask(self, begin(self, ADD_LATER, view_of(path), 0));
 }
 
 void

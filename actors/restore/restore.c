@@ -110,6 +110,35 @@ sample_stride(struct amount all)
     return stride > all.files && all.files > 0 ? all.files : stride;
 }
 
+/* The sample is read in one go, so its time tells the time for all files. */
+static bool
+read_sample(struct run *self)
+{
+    self->stride = 1;
+    self->summary.planned_ms = clock_ms();
+    return for_each_path(self, PATHS_LATER);
+}
+
+/* The server has its key in memory, but a restore needs the file. */
+static void
+check_key_file(struct run *self)
+{
+    struct keys *keys = NULL;
+    struct report report;
+    bool has_key = false;
+
+    if (!self->is_served || !self->conf->keys || self->conf->key_provider != KEY_LOCAL)
+        return;
+    if (keys_read(self->conf->key_file, &keys, &report) == DONE)
+        report_set(&report, REFUSED, CAUSE_CONFIG, "%.300s has another key than the server",
+            self->conf->key_file);
+    for (unsigned i = 0; keys && i < keys_count(keys); i++)
+        has_key |= keys_id(keys, i) == keys_id(self->conf->keys, 0);
+    if (!has_key)
+        summary_note(self, NOTE_KEY, NULL, report.text);
+    keys_free(&keys);
+}
+
 /*
  * Beside a server, a copy may have changed since the manifest was read. The manifest then has a
  * newer row. So a fault counts only if the same row fails again with fresh manifests.
@@ -133,7 +162,7 @@ take_steps(struct run *self, struct fiber *fiber, struct report *report)
 {
     uint64_t room_bytes;
 
-    if (!make_plan(self, report) || (self->target && !for_each_backup(self, source_find_unlisted)))
+    if (!make_plan(self, report) || !for_each_backup(self, source_find_unlisted))
         return;
     self->summary.planned = plan_measure(self->plan, &room_bytes);
     self->summary.planned_ms = clock_ms();
@@ -143,10 +172,14 @@ take_steps(struct run *self, struct fiber *fiber, struct report *report)
         self->summary.planned.bytes /= self->stride;
     }
     if (!self->base && self->summary.planned.files == 0)
-run_check(self, report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: the backups that were seen have no file and no whole point"), report);
-if (self->target && self->outcome == DONE)
+        run_check(self,
+            report_set(report, REFUSED, CAUSE_NOT_FOUND,
+                "nothing can be restored: the backups that were seen have no file and no whole "
+                "point"),
+            report);
+    if (self->target && self->outcome == DONE)
         run_check(self, target_begin(self, room_bytes, report), report);
-    if (!for_each_path(self, PATHS_ALL))
+    if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();
     if (self->target)
@@ -162,6 +195,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 
     (void) arg;
     self->waiter = (struct waiter){ .pool = host_pool(self->host), .fiber = fiber };
+    check_key_file(self);
     take_steps(self, fiber, report);
     self->is_over = true;
     return DONE;

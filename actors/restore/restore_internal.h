@@ -36,6 +36,7 @@ struct source {
     struct blocking place; /* without a fiber */
     bool answers;          /* content may be read */
     bool has_rows;         /* the plan has the rows, and the fields below are set */
+    bool is_filling;       /* the backup has not got all older rows yet */
     bool has_gap;          /* the manifest is missing or damaged */
 
     struct marker marker;
@@ -88,11 +89,12 @@ struct wish {
     /* Results. */
     struct catalog_row row; /* in plain form */
     struct attributes attributes;
-    bool has_hope; /* a later restore may read or write what has failed now */
+    bool has_hope; /* a copy is there, though damaged or unreadable */
 };
 
 enum note_kind {
     NOTE_BACKUP,
+    NOTE_KEY,
     NOTE_MISSING,
     NOTE_OLDER,
     NOTE_FAULTS, /* the kinds above fail the command */
@@ -183,7 +185,8 @@ enum rank history_rank(const struct run *, unsigned source, uint64_t seq, enum r
 void history_conclude(struct run *); /* sets the target's marker */
 
 /* plan.c. A failure ends the run. */
-enum path_list { PATHS_ALL, PATHS_SUSPECT, PATHS_FOLDER /* children first */ };
+/* PATHS_LATER, children first: the directories of a restore, or the sample of a drill. */
+enum path_list { PATHS_ALL, PATHS_SUSPECT, PATHS_LATER };
 enum search_scope { AT_PATH, BY_HASH, BY_TIME };
 enum { LOCATIONS_MAX = 64 };
 
@@ -203,7 +206,7 @@ size_t plan_locations(struct plan *, enum search_scope, const struct wish *,
     struct copy_location found[LOCATIONS_MAX]);
 bool plan_wants_below(struct plan *, const char *path, uint64_t least_seq);
 void plan_drop_below(struct plan *, const char *path);
-void plan_add_folder(struct plan *, const char *path);
+void plan_add_later(struct plan *, const char *path);
 void plan_add_suspect(struct plan *, const char *path, uint64_t seq);
 bool plan_has_suspect(struct plan *, const char *path, uint64_t seq);
 /* All wanted files, and the bytes that certainly need room on the primary. */

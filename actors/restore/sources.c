@@ -93,9 +93,14 @@ sources_close(struct run *self)
 static void
 give_up(struct run *self, struct source *source, const struct report *why)
 {
+    const size_t length = strlen(source->name);
+    const bool has_name = strncmp(why->text, source->name, length) == 0 &&
+        view_begins(view_of(why->text + length), ": ");
+
     if (source->answers)
         summary_warn(self, "backup '%s' %s: %s", source->name,
-            source->has_rows ? "stopped answering" : "was not seen", why->text);
+            source->has_rows ? "stopped answering" : "was not seen",
+            why->text + (has_name ? length + 2 : 0));
     source->answers = false;
 }
 
@@ -278,6 +283,7 @@ read_manifest(struct run *self, struct source *source, struct fiber *fiber, stru
 
     source->has_gap = manifest.head.series == 0 || manifest.head.whole_seq > SEQ_MAX;
     if (outcome == DONE) {
+        source->is_filling = !source->has_gap && manifest.head.cursor < manifest.head.since;
         source->whole_ns = source->has_gap ? 0 : manifest.head.whole_ns;
         source->highest = source->whole_seq = source->whole_ns ? manifest.head.whole_seq : 0;
         add_items(self, source, fiber, &manifest);
@@ -346,27 +352,31 @@ is_foreign(const struct walk *walk)
 static bool
 visit(struct run *self, struct source *source, const char *path)
 {
+    const bool takes = self->target && self->target->takes_unlisted;
     const bool is_listed = plan_lists(self->plan, path);
 
-    if (self->target->takes_unlisted && (!is_listed || source->has_gap))
+    if (takes && (!is_listed || source->has_gap))
         add_row(self, source,
             (struct message_item){ .path = view_of(path), .size = SIZE_UNKNOWN, .excluded = true },
             ROLE_UNLISTED, COPY_POSSIBLE, path);
-    if (self->target->takes_unlisted || is_listed)
+    if (takes || is_listed)
         return false;
     summary_note(self, NOTE_UNLISTED, path, source->name);
     return true;
 }
 
+/* A drill lists a place only if its manifest ends before its marker. */
 enum outcome
 source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
     struct source *source = arg;
+    const struct run *self = run;
+    const bool is_short = !source->has_gap && source->marker.seq > source->highest;
     bool has_left_out = false;
     struct walk walk;
 
     (void) report;
-    if (source->limit != UINT64_MAX)
+    if (source->limit != UINT64_MAX || (!self->target && (self->is_served || !is_short)))
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/", view_of(""));
     walk.fiber = fiber;
@@ -380,8 +390,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     if (walk.outcome != DONE)
         summary_warn(run, "'%s' was not searched for unlisted files: %s", source->name,
             walk.report.text);
-    else if (has_left_out && !source->has_gap && source->marker.seq > source->highest &&
-        !run_is_whole(run))
+    else if (has_left_out && is_short && !run_is_whole(run))
         summary_warn(run, "the manifest of '%s' lacks the last changes", source->name);
     walk_fini(&walk);
     return DONE;

@@ -20,9 +20,11 @@ static const struct {
     const char *name, *meaning;
 } kinds[NOTE_KINDS] = {
     [NOTE_BACKUP] = { "backups", "files may be missing or old because of these backups" },
+    [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
-    [NOTE_DAMAGED] = { "damaged", "these copies are wrong or cannot be read, and were not used" },
+    [NOTE_DAMAGED] = { "damaged",
+        "these copies are wrong or unreadable. See knarr verify --repair" },
     [NOTE_UNPROVED] = { "unproved", "taken as they are, because no hash is recorded" },
     [NOTE_RETURNED] = { "returned", "removed after the last whole point, and kept to be safe" },
     [NOTE_DISPLACED] = { "displaced",

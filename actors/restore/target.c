@@ -325,28 +325,34 @@ target_put_directory(struct wish *wish)
         summary_note(run, NOTE_MISSING, wish->path, report.text);
     } else if (run_check(run, outcome, &report)) {
         catalog_row_put(run->target->catalog, &wish->row);
-        plan_add_folder(run->plan, wish->path);
+        plan_add_later(run->plan, wish->path);
     }
 }
 
-/* The row stays while a later restore may find the content, and for a damaged file of the primary. */
+/*
+ * The row stays while some copy may exist, so no prune takes that copy. Any other row is doubted, and
+ * stays only for a repeated restore. With --whole, another version must not pass for the file.
+ */
 void
 target_put_missing(struct wish *wish)
 {
     struct run *run = wish->run;
-    struct lookup here = { .path = wish->path };
-    const bool is_occupied = look(run, wish->fiber, &here);
-    const bool stays = is_occupied ? !run->target->is_whole
-                                   : wish->has_hope || run->summary.counts[NOTE_BACKUP] > 0;
+    struct catalog *catalog = run->target->catalog;
+    const bool is_occupied = look(run, wish->fiber, &(struct lookup){ .path = wish->path });
+    const bool stays = is_occupied || wish->has_hope || run->summary.counts[NOTE_BACKUP] > 0;
     struct catalog_row row;
 
-    if (stays && catalog_row_get(run->target->catalog, wish->path, &row) &&
-        row.seq == wish->version->seq)
+    if ((is_occupied && run->target->is_whole) || wish->version->size > INT64_MAX) {
+        target_remove_row(run, wish->path);
         return;
-    target_remove_row(run, wish->path);
-    wish_describe(wish);
-    if (stays && wish->row.size != SIZE_UNKNOWN)
-        catalog_row_put(run->target->catalog, &wish->row);
+    }
+    if (!catalog_row_get(catalog, wish->path, &row) || row.seq != wish->version->seq) {
+        target_remove_row(run, wish->path);
+        wish_describe(wish);
+        row = wish->row;
+    }
+    row.is_doubted = !stays;
+    catalog_row_put(catalog, &row);
 }
 
 /* A tombstone with seq 0 removes no copy from a backup. */
@@ -413,7 +419,7 @@ target_finish(struct run *self, struct fiber *fiber, struct report *report)
     char path[PATH_BYTES_MAX + 1] = "";
     struct catalog_row row;
 
-    while (outcome == DONE && plan_next_path(self->plan, PATHS_FOLDER, path))
+    while (outcome == DONE && plan_next_path(self->plan, PATHS_LATER, path))
         if (catalog_row_get(target->catalog, path, &row) &&
             (row.mtime_ns != 0 || (row.mode & 0700) != 0700))
             outcome = change_primary(self, fiber,

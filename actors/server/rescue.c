@@ -92,12 +92,12 @@ know_workspace(struct rescuing *self, struct report *report)
 {
     struct server *s = &self->server;
     enum outcome outcome = primary_know(s->conf, &s->workspace, &self->target.known, report);
-    char name[32];
+    char name[32] = "";
 
     if (outcome != DONE && report->cause == CAUSE_DAMAGED) {
         outcome = workspace_set_aside(&s->workspace, s->conf, name, sizeof name, report);
         self->target.known = (struct known_primary){ .is_known = false };
-        LOG(WARN, "set_aside", "reason=%s as=%s", log_quote(".knarr is damaged, and is not used"),
+        LOG(ERROR, "set_aside", "reason=%s as=%s", log_quote(".knarr is damaged, and is not used"),
             name);
     }
     self->target.directory = s->workspace.directory;

@@ -171,7 +171,7 @@ rescue(struct run *run, const char *workspace)
     enum outcome outcome = owner_become(run->conf, workspace != NULL, &run->report);
     int status;
 
-    log_setup(LEVEL_WARN, run->conf->log_json);
+    log_setup(LEVEL_ERROR, run->conf->log_json);
     if (outcome == DONE)
         outcome = serve_rescue(run->conf, &wish, &run->report);
     progress_end(&restored.progress);
@@ -317,7 +317,8 @@ main(int argc, const char **argv)
     struct options options = { 0 };
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
-        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0, "answer in JSON (doctor, drill, plan, restore)", NULL },
+        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
+            "answer in JSON (doctor, drill, plan, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
             "give up redirected files that the old place alone has (accept)", NULL },
         { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,

@@ -224,6 +224,16 @@ open_rows(struct journal *self, struct report *report)
     return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
 }
 
+/* A restore has found no copy of a doubted file. A tombstone with seq 0 removes no copy. */
+static void
+give_up_row(void *catalog, const struct catalog_row *row)
+{
+    if (!row->is_doubted || row->kind == REMOVE)
+        return;
+    catalog_redirected_forget(catalog, row->path);
+    catalog_row_put(catalog, &(struct catalog_row){ .path = row->path, .kind = REMOVE });
+}
+
 enum outcome
 recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
@@ -240,6 +250,8 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;
+    if (catalog_number(self->catalog, RESTORED) > 0)
+        catalog_rows_unsettled(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
     self->epoch = epoch;
     self->primary.next_number = epoch << 32;
     scan_open(self);

@@ -7,9 +7,12 @@
 
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/commands/verify.h"
+#include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/restored.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { WORDS_MAX = 8 };
@@ -25,9 +28,11 @@ find_backup(void *context, const struct knarr_lag *lag)
 }
 
 static enum exit_code
-mend(struct call *call, const char *backup, const char *uri)
+mend(struct call *call, const char *backup, const char *word)
 {
     struct knarr_result result;
+    enum exit_code code;
+    char *uri;
 
     if (!call_connect(call))
         return call->status;
@@ -37,7 +42,10 @@ mend(struct call *call, const char *backup, const char *uri)
     if (backup)
         return call_failed("there is no backup '%s'. For a file or a directory, give its URI",
             backup);
-    return verify_places(call, VERIFY_ENTRIES, VERIFY_MEND, uri);
+    uri = arguments_uri(word);
+    code = verify_places(call, VERIFY_ENTRIES, VERIFY_MEND, uri);
+    free(uri);
+    return code;
 }
 
 /* --missing and --newer change nothing: every restore brings both kinds of file. */
@@ -71,12 +79,28 @@ run_restore(struct call *call)
     return mend(call, backup, uri ? uri : "");
 }
 
+/* The manifests cannot show changes that have not reached a backup, but the server knows. */
+static bool
+note_lag(void *context, const struct knarr_lag *lag)
+{
+    bool *is_followed = context;
+    const bool is_stuck =
+        lag->pending > 0 && (strcmp(lag->state, "paused") == 0 || strcmp(lag->state, "down") == 0);
+
+    if (is_stuck)
+        call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", lag->backup,
+            lag->state, lag->pending, lag->pending == 1 ? "" : "s");
+    *is_followed |= !is_stuck && strcmp(lag->kind, "memory") != 0;
+    return true;
+}
+
 enum exit_code
 run_drill(struct call *call)
 {
     struct restored restored = { .wants_json = options.json };
     const char *words[3] = { call->count > 0 ? call->arguments[0] : NULL };
     struct call offline = { call->command, words, .count = call->count };
+    bool is_followed = false;
     struct knarr_result result;
 
     if (options.all)
@@ -87,6 +111,10 @@ run_drill(struct call *call)
         return become_server(&offline);
     if (!call_connect(call))
         return call->status;
+    knarr_status(call->knarr, NULL, NULL, note_lag, NULL, &is_followed, &result);
+    if (call_end(&result) != EXIT_DONE)
+        return EXIT_FAILED;
+    restored.lacks_changes = !is_followed;
     knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, restored_show,
         &restored, &result);
     progress_end(&restored.progress);

@@ -24,6 +24,8 @@ struct verify {
     struct json json;
     const char *place, *prefix; /* of the faults that are being printed */
     uint64_t faults;
+    uint64_t lacking; /* the faults that are no extra files */
+    bool is_restore;  /* extra files do not fail the command */
 };
 
 static int reads_content, repairs;
@@ -107,6 +109,7 @@ print_fault(void *context, const struct knarr_finding *finding)
     if (!finding->is_fault || !is_in_tree(self, finding))
         return true;
     self->faults++;
+    self->lacking += strcmp(finding->kind, "held") != 0 && strcmp(finding->kind, "added") != 0;
     if (!options.json) {
         text_line(stdout, "%s%-9s  %s  %s", self->prefix, finding->kind, self->place, finding->uri);
         return true;
@@ -143,7 +146,7 @@ print_faults(struct verify *self, const char *key, const char *prefix)
     bool is_listed = true;
 
     self->prefix = prefix;
-    self->faults = 0;
+    self->faults = self->lacking = 0;
     open_list(self, key);
     for (struct view rest = bytes_view(&self->answer);
          is_listed && message_next(&rest, &message);) {
@@ -223,14 +226,14 @@ static bool
 print_places(struct verify *self)
 {
     struct message message;
-    bool is_well = self->faults == 0;
+    bool is_well = (self->is_restore ? self->lacking : self->faults) == 0;
 
     open_list(self, "places");
     for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
         if (message.tag == VERIFIED) {
             print_place(self, &message.verified);
             is_well &= message.verified.unseen.length == 0 &&
-                (self->tree[0] || message.verified.findings.length == 0);
+                (self->tree[0] || self->is_restore || message.verified.findings.length == 0);
         }
     close_list(self);
     return is_well;
@@ -266,7 +269,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
 {
     struct verify self = { call,
         { .run = clock_wall_ns(), .uri = view_of(uri), .local = remedy == VERIFY_ADOPT },
-        .json = { stdout, false } };
+        .is_restore = scan == VERIFY_ENTRIES && remedy == VERIFY_MEND, .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
     bool is_well = false;

@@ -50,7 +50,7 @@ print_result(const struct restored *self, const json_t *result)
     const uint64_t moment_ns = number(result, "moment_ns"), whole_ns = number(result, "whole_ns");
     char text[TEXT_SIZE_BYTES];
     const char *kind;
-    json_t *note;
+    json_t *notes = json_object_get(result, "notes"), *note;
 
     print_amount(self->workspace ? "restored" : "proved", json_object_get(result, "fetched"));
     for (size_t i = 0; i < json_array_size(backups); i++)
@@ -58,18 +58,28 @@ print_result(const struct restored *self, const json_t *result)
     printf(" in %s\n", text_duration(number(result, "spent_ms"), text));
     print_amount(self->workspace ? "the primary has" : "a restore would bring",
         json_object_get(result, "found"));
-    printf("as of %s", moment_ns ? text_time(moment_ns, text) : "an unknown time");
-    if (whole_ns > 0)
-        printf(whole_ns == moment_ns ? ", a whole point" : "; the last whole point is %s",
-            text_time(whole_ns, text));
+    printf("as of %s",
+        moment_ns ? text_time(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
+    if (whole_ns > 0 && whole_ns < moment_ns)
+        printf(", with some later writes up to %s", text_time(moment_ns, text));
+    else if (whole_ns > 0 && self->is_ok && !json_object_get(notes, "returned") &&
+        !json_object_get(notes, "unknown") && !json_object_get(notes, "unproved"))
+        printf(", a whole point");
     putchar('\n');
     if (!self->workspace)
         printf("expected time: about %s, and the time to write the new primary\n",
             text_duration(number(result, "expected_ms") + 999, text));
-    json_object_foreach(json_object_get(result, "notes"), kind, note)
+    json_object_foreach(notes, kind, note)
     {
         print_note(self, kind, note);
     }
+}
+
+static void
+print_json(const json_t *result)
+{
+    json_dumpf(result, stdout, JSON_COMPACT);
+    putchar('\n');
 }
 
 bool
@@ -80,6 +90,9 @@ restored_show(void *restored, const char *text)
     const json_t *planned = json_object_get(json, "planned"), *done = json_object_get(json, "done");
     const uint64_t files = number(planned, "files") ? number(planned, "files") : PROGRESS_UNKNOWN;
 
+    if (self->lacks_changes)
+        json_object_set_new(json, "ok", json_false());
+    self->is_ok = json_is_true(json_object_get(json, "ok"));
     if (planned && self->progress.total_files != files) {
         progress_end(&self->progress);
         progress_begin_files(&self->progress, files, number(planned, "bytes"));
@@ -89,11 +102,10 @@ restored_show(void *restored, const char *text)
     else
         progress_end(&self->progress);
     if (!planned && self->wants_json)
-        puts(text);
+        print_json(json);
     else if (!planned)
         print_result(self, json);
     fflush(stdout);
-    self->is_ok = json_is_true(json_object_get(json, "ok"));
     json_decref(json);
     return true;
 }

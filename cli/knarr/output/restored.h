@@ -11,10 +11,11 @@
 
 #include "cli/knarr/output/progress.h"
 
-/* Start with the first two fields, and zeros. */
+/* Start with the first fields, and zeros. */
 struct restored {
     const char *workspace; /* NULL: a drill */
     bool wants_json;
+    bool lacks_changes; /* the server has changes that reach no backup */
 
     struct progress progress;
     bool is_ok; /* the result has come, and nothing lacks */

@@ -359,6 +359,34 @@ def damaged(place):
     has(content_of(place.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
 
 
+def damaged_last_copy(place):
+    damaged(place)
+    has(place.knarr("restore", code=1), "missing (1)", "older (1)")
+    place.start()
+    until(lambda: place.status("c")["missing"] > 0, "the copy is a finding")
+    place.knarr("prune", "c", "--yes")
+    same(content_of(place.path("c/default/resources/d/new")), b"NEW")
+
+
+def still_filling(place):
+    os.makedirs(place.path(PRIMARY))
+    for number in range(1500):
+        replace(place.path(PRIMARY, str(number)), str(number))
+    place.configure([flaky("b", place.path("b"), place.say("control", "put slow 20"))])
+    place.start()
+    until(lambda: os.path.exists(place.path("b/default/resources")), "the fill has begun")
+    place.stop(signal.SIGKILL)
+    place.say("control", "")
+    has(place.knarr("drill", code=1), "has not finished its first copy")
+    place.start()
+    place.in_sync()
+    result = json.loads(place.knarr("drill", "--json"))
+    same((result["found"]["files"], result["fetched"]["files"]), (1500, 750), "a sample")
+    place.knarr("sync", "pause", "b")
+    place.write(ROOT + "late", "late")
+    has(place.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
+
+
 def forged(place):
     place.configure([backup("b", place.path("b"))])
     place.start()
@@ -436,7 +464,8 @@ stories = [
     ("a backup that missed a restore brings nothing back unasked", missed_restore),
     ("a backup in mid-work gives all writes, or exactly its whole point", in_mid_work),
     ("also with encryption and a retired key", lambda place: in_mid_work(place, True)),
-    ("a wrong copy never reaches the primary", damaged),
+    ("a wrong copy never reaches the primary, and no prune takes the last copy", damaged_last_copy),
+    ("a backup that fills or pauses passes no drill", still_filling),
     ("a forged manifest neither outranks the catalog nor leaves the root", forged),
     ("a drill finds what a restore would lack, with and without a server", drill),
     ("a drill beside busy clients raises no alarm", busy_drill),

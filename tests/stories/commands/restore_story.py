@@ -205,7 +205,7 @@ def unnoticed(place):
     place.say("b.control", "change fail refused permission_denied")
     place.knarr("rm", ROOT + "gone")
     place.knarr("rm", "-r", ROOT + "removed")
-    has(place.knarr("restore", "b", code=1), "left: held")
+    has(place.knarr("restore", "b", code=1), "3 mended", "left: held", "b: not seen")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
     place.say("b.control", "")
 
@@ -477,8 +477,10 @@ def in_the_journal(place):
     place.write(ROOT + "new", "new")
     place.stop(signal.SIGKILL)
     lose(place)
-    has(place.knarr("restore", code=1), "missing (1)", ROOT + "lost")
+    for _ in range(2):
+        has(place.knarr("restore", code=1), "missing (1)", ROOT + "lost")
     has_last(place, a=b"newer", new=b"new")
+    place.knarr("drill")
 
 
 def after_a_power_cut(place):
@@ -641,8 +643,11 @@ def encrypted(place):
         same(place.knarr("read", ROOT + "a"), SECRET)
         same(place.stop(), 0)
         comes_back(place, name)
-    lose(place)
+    place.start()
     os.rename(place.path("keys"), place.path("lost"))
+    has(place.knarr("drill", code=1), "key (1)")
+    same(place.stop(), 0)
+    lose(place)
     has(place.refused("restore", "sealed"), "master.key is missing")
     same(os.path.exists(place.path("keys")), False)
     shutil.copytree(place.path("lost"), place.path("keys"))

@@ -10,7 +10,7 @@ from encryption_story import configure as encrypt
 from restore_story import lose
 from s3_story import on, store
 from services import Ceph
-from support import content_of, has, main, same, until
+from support import content_of, has, main, same, tree, until
 from versions_story import ROOT, files, moment, round_trip, seen
 
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -55,7 +55,7 @@ def whole_point(place, service):
     same(place.stop(), 0)
     lose(place, catalog=True)
     place.knarr("restore", "--whole")
-    same(files(place), {"a": b"first"})
+    same(tree(place.path("data/viking/default/resources")), {b"a": b"first"})
     lose(place, catalog=True)
     place.configure([store(service, "b")])
     has(place.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
