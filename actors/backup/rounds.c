@@ -136,12 +136,15 @@ announce_again(struct backup *self)
 static uint64_t
 segment_due_ms(const struct backup *self)
 {
+    const bool is_first_point = self->whole.saved.whole_ns == 0 && self->manifest.head.whole_ns > 0;
     const struct rounds *rounds = &self->rounds;
 
     if (!manifest_has_news(&self->manifest) && !whole_has_news(self) &&
         rounds->saved == rounds->cursor.position)
         return UINT64_MAX;
-    return rounds->written_ms + (rounds->is_full ? FULL_MS : SEGMENT_MS);
+    if (rounds->is_full)
+        return rounds->written_ms + FULL_MS;
+    return is_first_point ? 0 : rounds->written_ms + SEGMENT_MS;
 }
 
 static enum outcome

@@ -40,7 +40,7 @@ add_moment(struct whole *self, struct moment new)
     size_t count;
     const struct moment *moments = moments_of(self, &count);
 
-    if (count >= MOMENTS_MAX ||
+    if (count >= MOMENTS_MAX || (count > 0 && moments[count - 1].seq == new.seq) ||
         (count >= DENSE_MOMENTS && moments[count - 1].seq != self->pinned_seq &&
             new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS))
         self->moments.length -= sizeof new;
@@ -123,6 +123,7 @@ set_point(struct message_segment *head, struct moment moment)
 void
 whole_advance(struct backup *self)
 {
+    struct message_segment *head = &self->manifest.head;
     size_t count;
     const struct moment *moments = moments_of(&self->whole, &count);
     uint64_t lacking = count > 0 ? first_failed_seq(self) : 0;
@@ -133,10 +134,13 @@ whole_advance(struct backup *self)
             lacking = job->item.row.seq;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
-    if (count == 0)
+    if (count == 0 ||
+        (self->whole.is_reached && head->whole_seq == moments[count - 1].seq &&
+            head->whole_ns == moments[count - 1].wall_ns))
         return;
-    set_point(&self->manifest.head, moments[count - 1]);
-    drop_moments(&self->whole, 0, lacking);
+    set_point(head, moments[count - 1]);
+    drop_moments(&self->whole, 0,
+        head->whole_seq); /* the moment may serve again after whole_give_up() */
     self->whole.is_reached = true;
     self->whole.lacks_room = self->rounds.is_full;
 }
