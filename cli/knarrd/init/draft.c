@@ -83,6 +83,8 @@ draft_text(const struct draft *self, char **text, struct report *report)
 
 /* ---- checks -------------------------------------------------------------------------------- */
 
+#define RESTORE_HINT ". For the backup of a lost primary, add --for-restore"
+
 /* Systems put names such as lost+found on every disk.  The names of knarr do count. */
 static bool
 is_users(const char *name)
@@ -110,7 +112,7 @@ check_empty(const char *path, struct report *report)
         if (is_users(name))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
                 "%.150s has files, such as '%.60s', and init takes over no files. Choose a new or "
-                "empty directory, such as %.150s/knarr",
+                "empty directory, such as %.150s/knarr" RESTORE_HINT,
                 path, name, path);
     disk->list_end(&stream);
     disk->close(directory);
@@ -154,10 +156,11 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
     outcome = place_look(backend_kind_of(conf, backup), &args, &place, report);
     self->has_versioning = outcome == DONE && s3_examine_keeping(&args, &keeping, report) == DONE &&
         (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
-    if (outcome != DONE || (place.is_empty && !place.marker.id[0]))
+    if (outcome != DONE || self->is_for_restore || (place.is_empty && !place.marker.id[0]))
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.200s has files, and init takes over no files. Choose a new prefix, such as %.100s/knarr",
+        "%.200s has files, and init takes over no files. Choose a new prefix, such as "
+        "%.100s/knarr" RESTORE_HINT,
         backup->place, backup->bucket->name);
 }
 
@@ -167,8 +170,10 @@ check_places(struct draft *self, const struct conf *conf, struct report *report)
     enum outcome outcome = check_directory(conf->workspace, report);
 
     for (size_t i = 0; i < conf->backup_count && outcome == DONE; i++)
-        outcome = conf->backups[i].bucket ? check_bucket(self, conf, &conf->backups[i], report)
-                                          : check_directory(conf->backups[i].place, report);
+        if (conf->backups[i].bucket)
+            outcome = check_bucket(self, conf, &conf->backups[i], report);
+        else if (!self->is_for_restore)
+            outcome = check_directory(conf->backups[i].place, report);
     return outcome;
 }
 

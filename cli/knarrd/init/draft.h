@@ -17,6 +17,7 @@ struct draft {
     char *endpoint, *region;
     char *access_key, *secret_key; /* NULL: the keys of the AWS tools */
     int port;                      /* of HTTP */
+    int is_for_restore;            /* the backups have the files of a lost primary */
     bool has_versioning; /* set by draft_check(): the bucket keeps versions for KEEP_DAYS */
 };
 

@@ -298,6 +298,12 @@ static int
 finish(const struct setup *self)
 {
     printf("Wrote %s.\n", self->file);
+    if (self->draft.is_for_restore) {
+        puts("\nAdd your earlier settings to the file: other backups, encryption, and a longer\n"
+             "\"keep_days\". Then bring the files back:\n");
+        print_command(self, "knarr", "restore");
+        return EXIT_DONE;
+    }
     if (!doctor(self->file, false)) {
         printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
         print_command(self, "knarr", "doctor");
@@ -382,6 +388,8 @@ init(int argc, const char **argv)
             "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
         { "port", 0, POPT_ARG_INT, &draft->port, 0, "of HTTP; default: 1933, or a free port above",
             "PORT" },
+        { "for-restore", 0, POPT_ARG_NONE, &draft->is_for_restore, 0,
+            "the backups have files: the primary and its configuration are lost", NULL },
         { "config", 'c', POPT_ARG_STRING, &self.config, 0,
             "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_FILE, "FILE" },
         { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },

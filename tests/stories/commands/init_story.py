@@ -4,6 +4,7 @@
 import json
 import os
 import shlex
+import shutil
 import signal
 
 import paths  # noqa: F401
@@ -58,6 +59,18 @@ def with_questions(place):
     place.knarr("rm", "hello.txt", "--wait")
     has(place.knarr("sync", "status"), "5 B of versions, kept for 30 days")
     has(place.knarr("restore", "--at", before), "restored 1 file")
+
+
+def for_restore(place):
+    words = (*INIT, "--dir", "files", "--disk", "disk")
+    follow_advice(place, place.knarr(*words))
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("files"))
+    os.remove(place.conf)
+    has(place.refused(*words), "add --for-restore")
+    place.knarr(*place.knarr(*words, "--for-restore").splitlines()[-1].split()[1:])
+    place.start()
+    same(place.knarr("cat", "hello.txt"), "hello")
 
 
 def without_backups(place):
@@ -122,6 +135,7 @@ def doctor_fails(place):
 
 stories = [
     ("init with options writes a configuration, and the next commands work", with_options),
+    ("init writes a lost configuration again, for a restore", for_restore),
     ("init asks again after a wrong answer", with_questions),
     ("init says that a server without backups has a single copy", without_backups),
     ("init refuses files, configurations and mistakes, and changes nothing", refusals),
