@@ -21,7 +21,7 @@ packages_test="
     python3-fsspec python3-pip python3-setuptools python3-wheel
     mount util-linux mandoc procps
     radosgw ceph-mon ceph-osd ceph-common
-    bindfs exfat-fuse exfatprogs ntfs-3g
+    bindfs exfat-fuse exfatprogs ntfs-3g restic
 "
 
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
@@ -30,7 +30,7 @@ packages_long="
     g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
-    s3cmd awscli python3-boto3 restic s3fs
+    s3cmd awscli python3-boto3 s3fs
     swift-proxy swift-account swift-container swift-object memcached
     zsh fish
 "

@@ -137,6 +137,12 @@ worker_stories(quick cursor replica)
 worker_stories(long append attributes catalog clock damage disk encryption file_system limits migrate outage pause
                places policy read redirect redirect_map reload findings repair restore restore_others times versions whole)
 
+# 50 losses of the primary in the long tier, half of them with the backup at a worker.
+set(losses /usr/bin/python3 ${stories}/faults/lost_primary_story.py ${programs})
+story(lost_primary quick ${losses} "a few")
+story(lost_primary_often long ${losses} many)
+story(at_workers/lost_primary_often long env KNARR_STORY_WORKERS=1 ${losses} many)
+
 set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
 busy_story(crash_sweep quick ${sweep} --kills 150)
 busy_story(crash_sweep_more long ${sweep} --kills 600)
