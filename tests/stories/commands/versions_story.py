@@ -186,7 +186,7 @@ def hostile_server(place):
         peer = server.hailed()
         server.admit(peer, 7)
         for number, kind in (1, 11), (2, 1):
-            server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", time.time_ns(), 1, 0, 0, 0, b"")
+            server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", time.time_ns(), 1, 0, 0, 0, b"", 0)
         until(lambda: os.path.isdir(place.path("far/.knarr-doctor7")), "the worker has heard both")
     same(content_of(kept), b"1")
 

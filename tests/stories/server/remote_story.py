@@ -451,7 +451,7 @@ def given_up(place):
         same(peer != first, True)
         server.admit(peer, 8)
         for session in (7, 8):
-            server.order(peer, session, 1, "ACCESS", 0, 1, "far", 1, 1, "/.knarr-doctor%d" % session, "", 0, 0, 0, 0, 0, b"")
+            server.order(peer, session, 1, "ACCESS", 0, 1, "far", 1, 1, "/.knarr-doctor%d" % session, "", 0, 0, 0, 0, 0, b"", 0)
         until(lambda: os.path.isdir(place.path("far/.knarr-doctor8")), "the new session works")
         same(os.path.isdir(place.path("far/.knarr-doctor7")), False)
 
