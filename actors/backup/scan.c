@@ -8,9 +8,27 @@
 #include "actors/backup/backup_internal.h"
 #include "backends/place/place.h"
 #include "base/bucket/bucket.h"
+#include "base/clock.h"
 #include "base/names/past.h"
+#include "base/system/pool.h"
 
-enum { PAGE_ITEMS = 256, WIDTH = 16 };
+enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, LOOK_MS = 20 };
+
+/* A restore needs the manifest.  After damage, the backup writes its manifest again. */
+static enum outcome
+await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
+    const uint64_t until_ms = clock_ms() + REWRITE_MS;
+
+    manifest_check(&self->manifest, backup_place(self, fiber));
+    while (
+        self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + LOOK_MS))
+        ;
+    return !self->manifest.has_gap ? DONE
+                                   : report_set(report, RETRY, CAUSE_DAMAGED,
+                                         "the manifest is damaged, and is not written again yet");
+}
 
 static enum outcome
 find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *paths,
@@ -20,7 +38,6 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
-    (void) fiber;
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
     for (struct view rest = bytes_view(&found);
@@ -29,7 +46,9 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
         bytes_add(paths, (struct view){ "", 1 });
     }
     bytes_free(&found);
-    return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
+    if (catalog_is_broken(self->manifest.index, report))
+        return RETRY;
+    return paths->length > 0 ? DONE : await_manifest(self, fiber, report);
 }
 
 /* The manifest has its own check, and mends itself. */
@@ -116,7 +135,7 @@ on_scan(void *arg, struct envelope *envelope)
         return;
     self->scans_content = m->depth == SCAN_CONTENT;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
-        self->claim->read_ms = 0; /* the marker and a segment are due */
+        self->claim->read_ms = 0; /* the check of the marker is due */
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);
     else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)

@@ -105,13 +105,15 @@ static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
     struct verify *self = context;
+    const bool is_kept = path_is_internal(view_of(finding->path)) && *finding->uri != '/';
 
     if (!finding->is_fault || !is_in_tree(self, finding))
         return true;
     self->faults++;
     self->lacking += strcmp(finding->kind, "held") != 0 && strcmp(finding->kind, "added") != 0;
     if (!options.json) {
-        text_line(stdout, "%s%-9s  %s  %s", self->prefix, finding->kind, self->place, finding->uri);
+        text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
+            finding->uri, is_kept ? "  (its redirected content)" : "");
         return true;
     }
     json_open(&self->json, NULL, '{');
@@ -298,11 +300,19 @@ run_verify(struct call *call)
         repairs ? VERIFY_MEND : VERIFY_REPORT, "");
 }
 
+/* A URI without a file is a mistake. */
 enum exit_code
 run_adopt(struct call *call)
 {
-    return verify_places(call, VERIFY_ENTRIES, VERIFY_ADOPT,
-        call->count > 0 ? call->arguments[0] : "");
+    const char *uri = call->count > 0 ? call->arguments[0] : "";
+    const enum exit_code code = verify_places(call, VERIFY_ENTRIES, VERIFY_ADOPT, uri);
+    struct knarr_result result;
+    struct knarr_entry entry;
+
+    if (code != EXIT_DONE || !*uri)
+        return code;
+    knarr_stat(call->knarr, uri, call_keep_entry, &entry, &result);
+    return call_end(&result);
 }
 
 enum exit_code

@@ -132,6 +132,7 @@ def adopted(place):
         replace(at(place, PRIMARY, name), "added")
     has(place.knarr("adopt", ROOT + "d"), "2 adopted, 0 left", "primary: 1 file added")
     place.refused("stat", ROOT + "other")
+    place.refused("adopt", ROOT + "typo")
     has(place.knarr("adopt"), "1 adopted, 0 left")
     place.stop(signal.SIGKILL)
     place.start()
@@ -248,7 +249,11 @@ def lost_manifest(place):
     shutil.rmtree(place.path("b1/.knarr-manifest"))
     rot(sorted(glob.glob(place.path("b2/.knarr-manifest/*")))[2])
     place.knarr("verify", "--content")
-    until(lambda: place.said().count("manifest_damaged") >= 2, "both backups notice", 10)
+    same(place.said().count("manifest_damaged") >= 2, True)
+    place.stop(signal.SIGKILL)
+    shutil.rmtree(place.path("data"))
+    place.knarr("restore", "b1", "--whole")
+    same(content_of(at(place, PRIMARY, "a")), b"x")
 
 
 def under_load(place):
@@ -289,7 +294,7 @@ stories = [
     ("kept versions and their keys are scanned", versions),
     ("adopt takes a longer file with the same time, and needs no backup", longer_with_same_time),
     ("an unknown file on a backup is a finding until the prune", unknown_file),
-    ("a scan lets a backup notice a damaged manifest", lost_manifest),
+    ("a scan ends after a damaged manifest is written again", lost_manifest),
     ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),
 ]
