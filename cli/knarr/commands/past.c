@@ -164,6 +164,36 @@ find_keepers(struct call *call, const char *uri)
     return past.chosen;
 }
 
+/* The versions show the backup's files, also where a scan has found that these are not the rows. */
+static bool
+print_finding(void *top, const struct knarr_finding *finding)
+{
+    const struct view path = view_of(finding->path);
+
+    if (path_is_internal(path) || !path_overlaps(path, past_plain(view_of(top))))
+        return true;
+    if (strcmp(finding->kind, "missing") == 0 || strcmp(finding->kind, "blocked") == 0) {
+        call_failed("'%s' has lost its copy of %s. Run knarr verify --repair", past_backup(),
+            finding->uri);
+        past.is_incomplete = true;
+    } else if (strcmp(finding->kind, "held") == 0 || strcmp(finding->kind, "aside") == 0) {
+        call_failed("%s is only on '%s', and may not be a file of that time", finding->uri,
+            past_backup());
+    }
+    return true;
+}
+
+static void
+print_findings(struct knarr *knarr, const char *uri)
+{
+    struct knarr_result result;
+    char *top = path_of(uri, &result);
+
+    knarr_findings(knarr, past_backup(), print_finding, top, &result);
+    past.is_incomplete |= call_end(&result) != EXIT_DONE;
+    free(top);
+}
+
 static bool
 begin(struct call *call, const char *uri)
 {
@@ -175,6 +205,8 @@ begin(struct call *call, const char *uri)
     if ((past.chosen->flaws & IS_PARTIAL) && (past.chosen->entry.is_directory || !options.at))
         call_failed("'%s' %s, and has no versions of these files", past.chosen->name,
             past.chosen->lack);
+    if (past.chosen->entry.is_directory)
+        print_findings(call->knarr, uri);
     if (past.chosen->flaws & IS_BEHIND) {
         call_failed(
             "'%s' is behind: changes from before that time are missing. See knarr sync status",

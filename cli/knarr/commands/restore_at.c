@@ -96,7 +96,10 @@ put_back(struct restoring *all, const struct knarr_entry *then, enum knarr_how h
     else if (past_stat(all->reader.knarr, then->uri, described_take, &details, &result) ==
         KNARR_DONE)
         relay_put(&relay, all->writer->knarr, then->uri, &wish, &result);
-    all->restored += is_done(all, &result);
+    if (is_done(all, &result))
+        all->restored++;
+    else
+        call_failed("%s is not restored", then->uri);
 }
 
 static void
@@ -137,6 +140,8 @@ restore_file(void *context, const struct knarr_entry *then)
         put_back(all, then, KNARR_CREATE);
     else if (is_done(all, &result))
         replace(all, then, &here);
+    else
+        call_failed("%s is not restored", then->uri);
     progress_add_file(&all->progress);
     return !all->is_over;
 }

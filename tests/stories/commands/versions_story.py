@@ -321,6 +321,23 @@ def best_backup(place):
     same(history(place, "b"), [b"3", b"2", b"1"])
 
 
+def left_out(place):
+    place.configure([keeping(place)])
+    place.start()
+    for path in "d/lost", "d/good", "e/blocked":
+        place.write(path, "1")
+    before = moment(place)
+    place.knarr("rm", "-r", "e")
+    place.write("e", "a file", "--wait")
+    has(place.refused("restore", "e", "--at", before), ROOT + "e/blocked is not restored")
+    os.rename(place.path("b/default/resources/d/lost"), place.path("b/default/resources/d/foreign"))
+    place.knarr("verify", code=1)
+    listed = place.run("ls", "d", "--at", before)
+    same(listed.returncode, 1)
+    has(listed.stderr.decode(), "lost its copy of " + ROOT + "d/lost", "d/foreign is only on 'b'")
+    same(place.knarr("ls", "e", "--at", before), "blocked\n")
+
+
 def attack(place):
     """The attacker keeps size and time of a file, and renames another file."""
     place.configure([keeping(place)])
@@ -375,6 +392,7 @@ stories = [
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),
     ("a damaged version is refused, or comes from another backup", damaged_version),
+    ("files that do not come back are named", left_out),
     ("the version before an append is a length", appends),
     ("without a name, the backup that knows most answers", best_backup),
     ("files come back after an attack that keeps their sizes and times", attack),
