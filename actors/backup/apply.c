@@ -47,7 +47,7 @@ is_comparison(const struct job *job)
     return head->compares &&
         (row->position <= head->since || row->seq == 0 ||
             (head->cursor < head->since && row->kind != REMOVE &&
-                job->old.row.series != head->series));
+                (job->old.row.state == ITEM_ANNOUNCED || job->old.row.series != head->series)));
 }
 
 static bool

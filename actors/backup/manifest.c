@@ -410,6 +410,19 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     return DONE;
 }
 
+/* Positions are comparable only within a series: a restore or a snapshot may lower them. */
+static bool
+is_announced_later(const struct manifest *self, const struct message_item *old,
+    const struct message_item *next)
+{
+    if (old->state != ITEM_ANNOUNCED || next->kind == NO_ROW)
+        return false;
+    if (old->series != next->series && old->series != 0 && next->series != 0 &&
+        (old->series == self->head.series || next->series == self->head.series))
+        return old->series == self->head.series;
+    return old->position > next->position;
+}
+
 /*
  * An announcement says nothing about the copy. A result may follow the next row's announcement.
  * Returns the bytes of valid items.
@@ -426,13 +439,14 @@ replay_items(struct manifest *self, struct view items)
         struct item merged = item;
 
         manifest_get(self, item.path, &old);
+        if (item.row.state == ITEM_ANNOUNCED && item.row.series == 0)
+            merged.row.series = self->head.series;
         if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
             merged.copy = old.copy;
         if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&
             old.row.position == item.row.position)
             merged.row = old.row;
-        if (old.row.state == ITEM_ANNOUNCED && item.row.kind != NO_ROW &&
-            old.row.position > item.row.position)
+        if (is_announced_later(self, &old.row, &merged.row))
             merged.row = old.row;
         packed.length = 0;
         item_pack(&merged, &packed);
@@ -446,8 +460,8 @@ replay_items(struct manifest *self, struct view items)
 static void
 replay(struct manifest *self, const struct segment *segment)
 {
-    replay_items(self, segment->items);
     self->head = segment->head;
+    replay_items(self, segment->items);
     note_written(self, &segment->head, bytes_view(&segment->file));
 }
 
