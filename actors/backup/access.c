@@ -18,6 +18,7 @@ struct access {
     struct envelope *envelope;
     char *path, *after;
     bool is_running;
+    uint64_t session, round; /* the request waits for this round */
     struct message_accessed answer;
     struct bytes found, body;
     struct old_versions pruned;
@@ -344,9 +345,25 @@ on_access(void *arg, struct envelope *envelope)
     access->after = view_dup(m->after);
     if (m->for_restore && view_begins(m->path, MANIFEST_DIRECTORY))
         self->manifest.read_until_ms = clock_ms() + BOOKMARK_MS;
+    if (m->for_restore && view_is(m->path, MANIFEST_DIRECTORY) && self->phase == FOLLOWING) {
+        access->session = self->session;
+        access->round = self->rounds.sealed + 2; /* a flush, and then the segment */
+    }
     if (!self->claim)
         self->assigned.backup = m->backup; /* for the answer, without an ASSIGN */
     DL_APPEND(self->accesses, access);
+}
+
+/* A drill must see the acknowledged changes that only the intake log has so far. */
+static bool
+awaits_round(struct backup *self, const struct access *access)
+{
+    if (self->phase != FOLLOWING || access->session != self->session ||
+        self->rounds.flushed >= access->round)
+        return false;
+    self->rounds.is_urgent = true;
+    rounds_want(self, true);
+    return true;
 }
 
 /* While a place is being judged, the requests wait. */
@@ -361,7 +378,7 @@ accesses_work(struct backup *self)
         return;
     DL_FOREACH_SAFE(self->accesses, access, next)
     {
-        if (access->is_running)
+        if (access->is_running || awaits_round(self, access))
             continue;
         access->is_running = true;
         fiber_start(&self->readers, access_job, NULL, access);

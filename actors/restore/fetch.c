@@ -243,6 +243,7 @@ fetch_from(struct wish *wish, const struct copy_location *location)
         note_failure(&self, location->is_recorded, &report);
     else if (!has_hash && self.source->backup)
         summary_note(wish->run, NOTE_UNPROVED, wish->path, self.source->name);
+    self.source->has_given |= outcome == DONE;
     decryptor_free(&self.decryptor);
     content_hash_free(&self.hash);
     bytes_free(&self.plain);

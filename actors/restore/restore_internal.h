@@ -36,6 +36,7 @@ struct source {
     struct blocking place; /* without a fiber */
     bool answers;          /* content may be read */
     bool has_rows;         /* the plan has the rows, and the fields below are set */
+    bool has_given;        /* content */
     bool is_filling;       /* the backup has not got all older rows yet */
     bool has_gap;          /* the manifest is missing or damaged */
 

@@ -9,6 +9,7 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
 #include "backends/encrypted/encrypted.h"
+#include "backends/place/aside.h"
 #include "backends/place/walk.h"
 #include "base/names/uri.h"
 
@@ -359,7 +360,7 @@ visit(struct run *self, struct source *source, const char *path)
         add_row(self, source,
             (struct message_item){ .path = view_of(path), .size = SIZE_UNKNOWN, .excluded = true },
             ROLE_UNLISTED, COPY_POSSIBLE, path);
-    if (takes || is_listed)
+    if (takes || is_listed || strstr(strrchr(path, '/'), ASIDE_INFIX))
         return false;
     summary_note(self, NOTE_UNLISTED, path, source->name);
     return true;

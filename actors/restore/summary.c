@@ -137,7 +137,7 @@ json_result(const struct run *run)
                     kinds[i].meaning, "first", self->names[i]));
     }
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
-        if (run->sources[i].has_rows)
+        if (run->sources[i].has_given)
             json_array_append_new(read, json_string(run->sources[i].name));
     return json_pack("{sb so sI sI so so sI sI so}", "ok", is_ok, "backups", read, "moment_ns",
         (json_int_t) self->moment_ns, "whole_ns",

@@ -55,7 +55,8 @@ print_result(const struct restored *self, const json_t *result)
     print_amount(self->workspace ? "restored" : "proved", json_object_get(result, "fetched"));
     for (size_t i = 0; i < json_array_size(backups); i++)
         printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
-    printf(" in %s\n", text_duration(number(result, "spent_ms"), text));
+    printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
+        text_duration(number(result, "spent_ms"), text));
     print_amount(self->workspace ? "the primary has" : "a restore would bring",
         json_object_get(result, "found"));
     printf("as of %s",

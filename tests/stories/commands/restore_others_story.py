@@ -387,6 +387,27 @@ def still_filling(place):
     has(place.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
 
 
+def lower_positions(place):
+    """Each start raises the positions. The backup has announced a write that never comes."""
+    place.configure([flaky("b", place.path("b"), place.say("control", ""))])
+    for _ in range(3):
+        place.start()
+        place.write(ROOT + "a", "first")
+        place.in_sync()
+        same(place.stop(), 0)
+    place.start()
+    place.knarr("sync", "limit", "b", "100K")
+    place.knarr("put", "-", ROOT + "a", stdin=b"x" * (30 << 20))
+    until(lambda: "pending (1)" in place.knarr("drill"), "the row is announced")
+    place.stop(signal.SIGKILL)
+    lose(place, catalog=True)
+    has(place.knarr("restore", code=1), "older (1)")
+    ends_well(place, {"a": "first"}, "b")
+    lose(place, catalog=True)
+    place.knarr("restore", "--whole")
+    same(contents(place), {"a": "first"})
+
+
 def forged(place):
     place.configure([backup("b", place.path("b"))])
     place.start()
@@ -409,10 +430,10 @@ def forged(place):
 def drill(place):
     place.configure([backup("b", place.path("b"), excludes=[extensions("zip")])])
     place.start()
-    place.write(ROOT + "a", "first")
-    place.in_sync()
-    os.remove(place.path(PRIMARY, "a"))
-    until(lambda: "proved 1 file, 5 B" in place.run("drill").stdout.decode(), "the manifest has the file")
+    for size in range(1, 6):  # some of these are only in the intake log
+        place.write(ROOT + "a", "x" * size, "--wait")
+        os.remove(place.path(PRIMARY, "a"))
+        has(place.knarr("drill"), "proved 1 file, %d B" % size)
     place.knarr("reload")
     place.write(ROOT + "b.zip", "excluded")
     place.write(ROOT + "c", "right")
@@ -468,6 +489,7 @@ stories = [
     ("a backup that fills or pauses passes no drill", still_filling),
     ("a forged manifest neither outranks the catalog nor leaves the root", forged),
     ("a drill finds what a restore would lack, with and without a server", drill),
+    ("a restored file stays in the manifest, though the positions begin lower", lower_positions),
     ("a drill beside busy clients raises no alarm", busy_drill),
     ("a backup that was not seen, and is older, goes on", unseen_but_older),
     ("the backup of another server is not merged", foreign),

@@ -91,7 +91,7 @@ def new_disk(place):
         lose(place, catalog=catalog)
         if not (catalog and AT_WORKERS):
             refuses(place, "mounted?", "knarr restore")
-        has(place.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b', 'c' in 0:", "the primary has 3 files")
+        has(place.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
         same(tree(place.path("data/viking")), whole)
         same(metadata(place.path("data/viking")), details)
     place.start()
