@@ -209,6 +209,13 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
         plan_add_suspect(run->plan, wish->path, wish->version->seq);
     else if (is_recorded && self->source->answers)
         summary_note(run, NOTE_DAMAGED, wish->path, report->text);
+    if (is_recorded && run->is_recheck && self->source->answers && self->source->backup &&
+        (report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause)))
+        host_post(run->host, "journal",
+            &(struct message){ .tag = MEND,
+                .mend = { self->source->backup->serial, view_of(self->reading.path),
+                    cause_is_absent(report->cause) } },
+            NULL);
 }
 
 bool

@@ -171,8 +171,7 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_receive(s,
-            http_keep(s->http, s->conf), &envelope, report);
+        outcome = server_receive(s, http_keep(s->http, s->conf), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope_message(envelope));
         else if (envelope)

@@ -18,7 +18,6 @@ what_is_printed_is_read_again(void)
         .workspace = WORKSPACE,
         .name = "cold disk",
         .seq = 4711,
-        .complete = 4709,
         .used_s = 1766440000,
         .used_by = "db1:/srv/a b" };
     struct marker found;

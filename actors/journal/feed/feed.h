@@ -35,6 +35,8 @@ struct offer {
     bool counts; /* in the status */
 };
 
+enum { SUSPECTS_MAX = 1024 }; /* further findings wait */
+
 /* A path whose copy must be read, because the copy may be damaged. */
 struct suspect {
     UT_hash_handle hh;

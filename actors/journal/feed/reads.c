@@ -149,7 +149,8 @@ on_mend(void *arg, struct envelope *envelope)
 
     if (backup < self->backup_count && self->feeds[backup].session.is_open)
         finding_note_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
-    if (backup < self->backup_count && !path_is_internal(m->path))
+    if (backup < self->backup_count && !path_is_internal(m->path) &&
+        HASH_COUNT(self->feeds[backup].suspects) < SUSPECTS_MAX)
         feed_suspect(self, backup, path);
     free(path);
 }

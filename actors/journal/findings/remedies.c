@@ -18,7 +18,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { TURN_FINDINGS = 256, SUSPECTS_MAX = 1024 };
+enum { TURN_FINDINGS = 256 };
 
 /* False: the path is already under way. */
 static bool

@@ -256,6 +256,16 @@ def lost_manifest(place):
     same(content_of(at(place, PRIMARY, "a")), b"x")
 
 
+def drilled(place):
+    begin(place)
+    put(place, "a", b"x")
+    settle(place)
+    for where in PRIMARY, "b1", "b2":
+        os.remove(at(place, where, "a"))
+    place.knarr("drill", code=1)
+    await_check(place, "1 file missing")
+
+
 def under_load(place):
     place.configure([backup("b1", place.path("b1"), keep_days=1)])
     place.start()
@@ -295,6 +305,7 @@ stories = [
     ("adopt takes a longer file with the same time, and needs no backup", longer_with_same_time),
     ("an unknown file on a backup is a finding until the prune", unknown_file),
     ("a scan ends after a damaged manifest is written again", lost_manifest),
+    ("a drill makes findings", drilled),
     ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),
 ]
