@@ -14,7 +14,7 @@ from encryption_story import configure as encrypt
 from redirect_story import away, extensions
 from remote_story import FAR, Worker
 from restore_story import ROOT, lose, two
-from support import backup, content_of, files_in, flaky, has, main,  needs_root, replace, same, tree, until
+from support import AT_WORKERS, backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
 YEAR_2020_NS = 1577836800 * 10 ** 9
@@ -443,10 +443,11 @@ def drill(place):
     place.start()
     served = json.loads(place.knarr("drill", "--all", "--json", code=1))
     same(place.stop(), 0)
-    os.rename(place.path("data"), place.path("dead"))
+    dead = place.path("data/viking" if AT_WORKERS else "data")  # the workers' socket is in .knarr
+    os.rename(dead, place.path("dead"))
     for result in served, json.loads(place.knarr("drill", "--json", code=1)):
         same((result["fetched"]["files"], sorted(result["notes"]["missing"]["first"])), (1, [ROOT + "b.zip", ROOT + "c"]))
-    same(os.path.exists(place.path("data")), False)
+    same(os.path.exists(dead), False)
 
 
 def busy_drill(place):
