@@ -32,7 +32,6 @@ struct node {
     struct path_lock_place *queue;   /* in the order of the requests */
     struct path_lock_place *waiting; /* the first waiting place, or NULL */
     UT_hash_handle hh;
-    size_t key_bytes;
     char key[]; /* the address of the parent, then the name */
 };
 
@@ -41,7 +40,6 @@ struct path_lock_place {
     struct node *node;
     struct path_lock_place *prev, *next; /* in the queue of the node */
     bool is_exclusive;
-    bool is_granted;
     /* Only for the first place of a lock: granted, but granted() has not been called yet. */
     bool is_ready;
     struct path_lock_place *ready_prev, *ready_next;
@@ -96,7 +94,6 @@ node_at(struct path_locks *locks, const struct node *parent, struct view name)
     if (node)
         return node;
     node = memory_new(sizeof *node + bytes);
-    node->key_bytes = bytes;
     memcpy(node->key, key, bytes);
     HASH_ADD(hh, locks->nodes, key, bytes, node);
     return node;
@@ -118,7 +115,6 @@ advance(struct path_locks *locks, struct node *node)
         struct path_lock_place *place = node->waiting, *first = place->lock->places;
 
         node->waiting = place->next;
-        place->is_granted = true;
         if (--place->lock->waiting > 0)
             continue;
         first->is_ready = true;

@@ -253,10 +253,7 @@ enum knarr_outcome knarr_describe(struct knarr *, const char *uri, knarr_found *
  */
 enum knarr_outcome knarr_list_names(struct knarr *, const char *uri, const char *after_name,
     uint64_t limit, knarr_found *, void *context, struct knarr_result *);
-/*
- * Like knarr_describe, for the copy on a backup. "" is the copy on the primary, which another
- * program may have touched. `path` is as in knarr_list_copy.
- */
+/* Like knarr_describe, for the copy on a backup. `path` is as in knarr_list_copy. */
 enum knarr_outcome knarr_describe_copy(struct knarr *, const char *backup, const char *path,
     knarr_found *, void *context, struct knarr_result *);
 /*

@@ -193,5 +193,6 @@ void conf_problems_free(struct conf_problems *);
 
 /* A problem as a line for users: "ov.conf:12: storage.agfs.backend: ...". */
 char *conf_problem_line(const struct conf_problem *, const char *file);
+void conf_problems_print(const struct conf_problems *); /* all lines, on standard error */
 
 #endif

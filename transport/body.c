@@ -4,8 +4,6 @@
 
 #include <assert.h>
 
-enum { RECEIVE_BUFFER_BYTES = 8 << 10 };
-
 void
 body_init(struct body *body)
 {
@@ -64,18 +62,6 @@ body_view(const struct body *body)
     struct body *read = (struct body *) (uintptr_t) body;
 
     return (struct view){ zmq_msg_data(&read->frame), zmq_msg_size(&read->frame) };
-}
-
-/*
- * libzmq receives small messages into a shared buffer of 8 KiB. The buffer is freed only after all
- * its messages are closed.
- */
-size_t
-body_holds(const struct body *body)
-{
-    const size_t length = body_view(body).length;
-
-    return length < RECEIVE_BUFFER_BYTES ? RECEIVE_BUFFER_BYTES : length;
 }
 
 void

@@ -28,7 +28,5 @@ void body_share(struct body *, const struct body *from);
 void body_move(struct body *, struct body *from);
 void body_clear(struct body *);
 struct view body_view(const struct body *);
-/* The greatest amount of memory for this body. Small bodies occupy more than their length. */
-size_t body_holds(const struct body *);
 
 #endif

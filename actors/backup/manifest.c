@@ -108,13 +108,6 @@ manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, si
         catalog_items(self->index, &search, found);
 }
 
-void
-manifest_find_wanting(struct manifest *self, struct view hash, size_t limit, struct bytes *found)
-{
-    catalog_items(self->index,
-        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = limit }, found);
-}
-
 bool
 manifest_wants(struct manifest *self, struct view hash, const char *except)
 {
@@ -122,7 +115,8 @@ manifest_wants(struct manifest *self, struct view hash, const char *except)
     struct item item = { .path = NULL };
     bool is_wanted = false;
 
-    manifest_find_wanting(self, hash, 2, &found);
+    catalog_items(self->index,
+        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = 2 }, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
         is_wanted |= strcmp(item.path, except) != 0;
     bytes_free(&found);

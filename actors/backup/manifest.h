@@ -57,9 +57,7 @@ bool manifest_get(struct manifest *, const char *path, struct item *); /* as ite
 /* Append up to `limit` items whose copies may have this content, from this change on. */
 void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, size_t limit,
     struct bytes *found);
-/* Append up to `limit` unfinished items whose rows may have this hash. */
-void manifest_find_wanting(struct manifest *, struct view hash, size_t limit, struct bytes *found);
-/* True if such an item exists at another path. */
+/* True if an unfinished item at another path has a row that may have this hash. */
 bool manifest_wants(struct manifest *, struct view hash, const char *except);
 
 void manifest_announce(struct manifest *, const struct item *);

@@ -96,28 +96,6 @@ op_of(const struct message_commit *m, struct body *take_body)
     return op;
 }
 
-static void
-send_committed(struct journal *self, uint64_t request, const struct message_committed *m,
-    struct body *take_body)
-{
-    struct message message = { .tag = COMMITTED, .committed = *m };
-
-    message.committed.request = request;
-    host_post(self->host, "router", &message, take_body);
-}
-
-void
-send_refused(struct journal *self, const struct op *op, enum outcome outcome,
-    const struct report *report)
-{
-    send_committed(self, op->request,
-        &(struct message_committed){ .outcome = outcome,
-            .cause = report->cause,
-            .reason = view_of(report->text),
-            .is_final = true },
-        NULL);
-}
-
 /* ---- records ------------------------------------------------------------------ */
 
 size_t
@@ -206,7 +184,7 @@ log_change(struct journal *self, struct op *op)
 
     op->seq = self->next_seq++;
     if (append_promise(self, op, &report) != DONE) {
-        send_refused(self, op, REFUSED, &report);
+        journal_answer(self, op->request, REFUSED, &report);
         op_free(&op);
         return;
     }
@@ -317,7 +295,7 @@ on_examined(struct journal *self, struct step *step)
     }
     if (op->stage)
         primary_remove(self, op->stage);
-    send_refused(self, op, outcome, &step->report);
+    journal_answer(self, op->request, outcome, &step->report);
     op_free(&op);
 }
 
@@ -361,7 +339,7 @@ rename_flushed(struct journal *self, struct step *flush)
     if (flush->outcome == DONE) {
         log_change(self, op);
     } else {
-        send_refused(self, op, RETRY, &flush->report);
+        journal_answer(self, op->request, RETRY, &flush->report);
         op_free(&op);
     }
     changes_resume(self);
@@ -402,7 +380,7 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
     if (op->is_tail &&
         op->report.cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
         journal_break(self, &op->report);
-        send_refused(self, op, RETRY, &op->report);
+        journal_answer(self, op->request, RETRY, &op->report);
         op_free(&op);
         return;
     }

@@ -50,7 +50,7 @@ refuse_group(struct journal *self, const struct report *report)
     {
         DL_DELETE(self->group, op);
         HASH_DEL(self->ops, op);
-        send_refused(self, op, RETRY, report);
+        journal_answer(self, op->request, RETRY, report);
         op_free(&op);
     }
 }
@@ -73,7 +73,7 @@ group_failed(struct journal *self, const struct report *report)
     DL_FOREACH_SAFE(self->aborted, op, next)
     {
         DL_DELETE(self->aborted, op);
-        send_refused(self, op, RETRY, report);
+        journal_answer(self, op->request, RETRY, report);
         op_free(&op);
     }
 }
@@ -108,7 +108,7 @@ group_commit(struct journal *self)
     DL_FOREACH_SAFE(self->aborted, op, next)
     {
         DL_DELETE(self->aborted, op);
-        send_refused(self, op, op->outcome, &op->report);
+        journal_answer(self, op->request, op->outcome, &op->report);
         op_free(&op);
     }
     DL_FOREACH_SAFE(self->group, op, next)

@@ -238,7 +238,6 @@ void op_free(struct op **);
 void op_set_attributes(struct op *, struct view);
 struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
-void send_refused(struct journal *, const struct op *, enum outcome, const struct report *);
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *);
 void change_apply(struct journal *, struct op *); /* after its record is durable */
 void ask_rename(struct journal *);

@@ -379,7 +379,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     (void) report;
     if (source->limit != UINT64_MAX || (!self->target && (self->is_served || !is_short)))
         return DONE;
-    walk_init(&walk, source->place.kind, source->place.backend, "/", view_of(""));
+    walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;
     walk.tells_closed = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {

@@ -116,7 +116,7 @@ walk_primary(struct run *self, struct fiber *fiber, const char *path, visitor *v
     enum outcome outcome = DONE;
     struct walk walk;
 
-    walk_init(&walk, primary.kind, primary.backend, path, view_of(""));
+    walk_init(&walk, primary.kind, primary.backend, path);
     walk.fiber = fiber;
     while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
         outcome = visit(self, &walk, report);

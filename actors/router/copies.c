@@ -235,13 +235,6 @@ void
 copies_read(struct request *r, const struct message_read_copy *m)
 {
     r->version = m->version;
-    if (m->backup.length == 0) {
-        r->offset = m->offset;
-        r->length = m->length;
-        r->shows_damage = true;
-        read_primary(r);
-        return;
-    }
     ask_named(r, m->backup,
         &(struct message){
             .tag = READ_BACKUP,

@@ -45,8 +45,8 @@ static enum outcome
 look_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
-    const enum outcome outcome = (r->tag == STAT ? look_with_attributes : look_at_stored)(r, entry,
-        r->is_detailed ? attributes : NULL, report);
+    const enum outcome outcome =
+        look_with_attributes(r, entry, r->is_detailed ? attributes : NULL, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -71,21 +71,14 @@ answer_stat(struct request *r)
         return;
     }
     path_to_uri(view_of(r->path), uri);
-    message = entry_message(r->tag == STAT ? uri : r->path, &entry);
-    if (r->is_detailed)
+    message = entry_message(uri, &entry);
+    if (r->is_detailed) {
         entry_add_details(&message, r->path, &entry, &attributes);
-    if (r->is_detailed && r->tag == STAT)
         message.entry.hash = content_hash_view(r->file.recorded.hash);
+    }
     length = message_pack(&message, packed, sizeof packed);
     body_copy(&body, (struct view){ packed, length });
     request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
-}
-
-static void
-begin_stat(struct request *r, bool is_detailed)
-{
-    r->is_detailed = is_detailed;
-    request_run(r, answer_stat);
 }
 
 /* ---- lookups that other actors answer ------------------------------------------------- */
@@ -159,12 +152,7 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: copies_read(r, &message->read_copy); break;
-    case LIST_COPY:
-        if (message->list_copy.backup.length == 0 && message->list_copy.limit == 0)
-            begin_stat(r, message->list_copy.detailed);
-        else
-            copies_list(r, &message->list_copy);
-        break;
+    case LIST_COPY: copies_list(r, &message->list_copy); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -317,8 +305,10 @@ on_stat(void *arg, struct envelope *envelope)
     const struct message_stat *m = &envelope_message(envelope)->stat;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && request_paths(r, m->uri, view_of("")))
-        begin_stat(r, m->detailed);
+    if (!r || !request_paths(r, m->uri, view_of("")))
+        return;
+    r->is_detailed = m->detailed;
+    request_run(r, answer_stat);
 }
 
 void

@@ -317,8 +317,6 @@ void request_run(struct request *, void (*step)(struct request *));
 enum outcome look(struct request *, const char *path, struct entry *, struct report *);
 enum outcome look_with_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
-/* The primary's file instead of the row, unless the file is released. */
-enum outcome look_at_stored(struct request *, struct entry *, struct attributes *, struct report *);
 /* Is anything in the directory? */
 enum outcome look_for_names(struct request *, bool *has_names, struct report *);
 /* Read the first `size` bytes of a small file, for a change of a part of the file. */

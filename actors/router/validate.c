@@ -73,20 +73,6 @@ look_with_attributes(struct request *r, struct entry *entry, struct attributes *
 }
 
 enum outcome
-look_at_stored(struct request *r, struct entry *entry, struct attributes *attributes,
-    struct report *report)
-{
-    struct lookup stored = { .path = r->path, .attributes = attributes };
-    enum outcome outcome = look_with_attributes(r, entry, attributes, report);
-
-    if (outcome == RETRY || r->file.content_id != 0)
-        return outcome;
-    outcome = resume(r, blocking_lookup(suspend(r), &stored, report), report);
-    *entry = stored.entry;
-    return outcome;
-}
-
-enum outcome
 look_for_names(struct request *r, bool *has_names, struct report *report)
 {
     struct children children = { .limit = 1, .has_more = true };

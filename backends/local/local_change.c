@@ -66,7 +66,7 @@ make_at(struct backend *self, int dir, const struct change *change, struct repor
             break;
         if (errno != EEXIST || tries == TRIES_MAX)
             return local_not_made(self, errno, "make", change->path, report);
-        if (!change->clear && is_directory(dir, name))
+        if (is_directory(dir, name))
             break;
         outcome = local_remove_at(self, dir, name, change->path, report);
         if (outcome != DONE)
@@ -79,7 +79,7 @@ static enum outcome
 make_directory(struct backend *self, const struct change *change, struct report *report)
 {
     if (change->path[1] == '\0')
-        return change->clear ? local_empty(self, self->root, "/", report) : DONE;
+        return DONE;
     for (int tries = 1;; tries++) {
         struct parent *parent;
         enum outcome outcome = parent_open(self, change->path, true, &parent, report);

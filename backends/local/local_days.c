@@ -248,7 +248,7 @@ visit_day(struct backend *self, struct fiber *fiber, const struct day *day,
     struct past_record record;
     struct walk walk;
 
-    walk_init(&walk, backend_kind_find("local"), self, day->path, view_of(""));
+    walk_init(&walk, backend_kind_find("local"), self, day->path);
     walk.fiber = fiber;
     walk.shows_internal = true;
     for (uint64_t count = 1; outcome == DONE && walk_next(&walk) == WALK_ENTRY; count++) {

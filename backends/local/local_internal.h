@@ -207,7 +207,6 @@ enum outcome local_remove_at(struct backend *, int dir, const char *name, const 
 /* Remove a directory name by name. Stop when clock_ns() reaches `until_ns`; 0: no limit. */
 enum outcome local_remove_tree(struct backend *, int dir, const char *name, const char *path,
     uint64_t until_ns, struct report *);
-enum outcome local_empty(struct backend *, int dir, const char *path, struct report *);
 enum outcome local_removal_failed(struct backend *, const char *path, struct report *);
 /* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);

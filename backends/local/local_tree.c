@@ -184,12 +184,6 @@ empty(struct backend *self, int dir, const char *path, uint64_t until_ns, struct
 }
 
 enum outcome
-local_empty(struct backend *self, int dir, const char *path, struct report *report)
-{
-    return empty(self, dir, path, 0, report);
-}
-
-enum outcome
 local_remove_tree(struct backend *self, int dir, const char *name, const char *path,
     uint64_t until_ns, struct report *report)
 {

@@ -303,13 +303,10 @@ versions_keep(struct backend *self, const struct change *change, bool is_placing
         keeping.fate = REMOVED;
         return keep(&keeping, change->path, change->kind == REMOVE_TREE);
     }
-    if (change->kind == MKDIR && change->clear && !change->path[1])
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "%s: a place with kept versions cannot be emptied", self->name);
     outcome = keep_above(&keeping, change->path);
     if (outcome != DONE || (change->kind == PUT && !is_placing))
         return outcome;
-    return keep(&keeping, change->path, change->kind == PUT || change->clear);
+    return keep(&keeping, change->path, change->kind == PUT);
 }
 
 /* ---- births ---------------------------------------------------------------------------------- */

@@ -264,12 +264,9 @@ make_directory(struct backend *self, const struct change *change, struct report 
     struct node *at = store_find(store, change->path), *parent;
 
     (void) report;
-    if (at == store->root) {
-        while (change->clear && at->children[0])
-            node_remove(store, at->children[0]);
+    if (at == store->root)
         return DONE;
-    }
-    if (at && (change->clear || !at->is_directory)) {
+    if (at && !at->is_directory) {
         node_remove(store, at);
         at = NULL;
     }

@@ -1,6 +1,5 @@
 #include "backends/openviking/metafile_internal.h"
 
-#include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -12,8 +11,6 @@
 
 /* Backends hide names with this prefix.  No change has such a high number. */
 #define DRAFT BACKEND_TEMPORARY "ffffffffffffffff"
-
-enum { DIRECTORY_MODE = 0755 };
 
 static int
 open_directory(const struct metafile *self)
@@ -256,23 +253,6 @@ metafile_remove(const struct metafile *self, struct report *report)
         outcome = failed(self, "remove", report);
     disk->close(directory);
     return outcome;
-}
-
-enum outcome
-metafile_make_directory(const struct metafile *self, struct report *report)
-{
-    const struct metafile_home *home = self->home;
-
-    if (home->root < 0)
-        return backend_do(home->kind, home->backend,
-            &(struct change){ .kind = MKDIR,
-                .path = self->directory,
-                .seq = METAFILE_SEQ,
-                .mode = DIRECTORY_MODE },
-            NULL, report);
-    if (disk->mkdirat(home->root, self->directory + 1, DIRECTORY_MODE) != 0 && errno != EEXIST)
-        return report_errno(report, errno, "cannot make %s", self->directory);
-    return DONE;
 }
 
 enum outcome

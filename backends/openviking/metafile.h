@@ -66,9 +66,6 @@ void metafile_drop(struct metafile_draft *);
 
 enum outcome metafile_remove(const struct metafile *, struct report *);
 
-/* Creates the directory of the file, if necessary. */
-enum outcome metafile_make_directory(const struct metafile *, struct report *);
-
 /* Writes a small file in a single call.  The file is durable after DONE. */
 enum outcome metafile_put(const struct metafile *, struct view text, struct report *);
 

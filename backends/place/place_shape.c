@@ -61,7 +61,7 @@ place_find_shape(const struct backend_kind *kind, struct backend *backend,
 
     place->shape = SHAPE_UNKNOWN;
     place->has_other_key = false;
-    walk_init(walk, kind, backend, "/", view_of(""));
+    walk_init(walk, kind, backend, "/");
     do {
         step = walk_next(walk);
         if (step == WALK_ENTRY && says_something(walk))

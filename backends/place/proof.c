@@ -2,7 +2,6 @@
 
 #include "backends/request.h"
 #include "base/memory.h"
-#include "base/sums/sums.h"
 
 #include <stdlib.h>
 
@@ -33,8 +32,6 @@ proof_add(struct proof *self, const struct reading *reading)
         return;
     fresh = (struct view){ (char *) reading->into + known, (size_t) (reading->got - known) };
     content_hash_add(self->hash, fresh.at, fresh.length);
-    if (self->summing)
-        summing_add(self->summing, fresh.at, fresh.length);
     self->hashed += fresh.length;
 }
 

@@ -11,13 +11,10 @@
 
 #include "backends/backend.h"
 
-struct summing;
-
 /* One copy, and the progress of its hash. Start with the first fields, and zeros. */
 struct proof {
     const char *path;
-    const char *owner;       /* as in a reading; or NULL */
-    struct summing *summing; /* also gets the bytes; or NULL */
+    const char *owner; /* as in a reading; or NULL */
 
     struct entry entry; /* of the copy; valid from the first byte on */
     uint64_t hashed;    /* bytes */

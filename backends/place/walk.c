@@ -23,9 +23,9 @@ top(struct walk *self)
     return &self->levels[self->level_count - 1];
 }
 
-/* Enter the directory in the first `path_bytes` of self->path, and begin after `after`. */
+/* Enter the directory in the first `path_bytes` of self->path. */
 static void
-push(struct walk *self, size_t path_bytes, struct view after)
+push(struct walk *self, size_t path_bytes)
 {
     struct walk_level *level;
 
@@ -37,7 +37,7 @@ push(struct walk *self, size_t path_bytes, struct view after)
     *level = (struct walk_level){
         .path_bytes = path_bytes,
         .limit = PAGE_LEAST,
-        .page = { .has_more = true, .last = view_dup(after) },
+        .page = { .has_more = true },
     };
 }
 
@@ -48,32 +48,9 @@ pop(struct walk *self)
     self->level_count--;
 }
 
-/* Push a level for each parent of `after`, and a level for `after` in case it is a directory. */
-static bool
-resume(struct walk *self, struct view after)
-{
-    size_t bytes = self->start_bytes;
-    struct view rest, part;
-
-    if (after.length > PATH_BYTES_MAX - bytes - 1)
-        return false;
-    self->path[bytes] = '/';
-    memcpy(self->path + bytes + 1, after.at, after.length);
-    self->path[bytes + 1 + after.length] = '\0';
-    rest = (struct view){ self->path + bytes, after.length + 1 };
-    if (path_flaw(rest))
-        return false;
-    while (path_next(&rest, &part)) {
-        push(self, bytes, part);
-        bytes += 1 + part.length;
-    }
-    push(self, bytes, (struct view){ NULL, 0 });
-    return true;
-}
-
-bool
+void
 walk_init(struct walk *self, const struct backend_kind *kind, struct backend *backend,
-    const char *start, struct view after)
+    const char *start)
 {
     size_t length = strlen(start);
 
@@ -82,11 +59,7 @@ walk_init(struct walk *self, const struct backend_kind *kind, struct backend *ba
     self->kind = kind;
     self->backend = backend;
     memcpy(self->path, start, length + 1);
-    self->start_bytes = length > 1 ? length : 0;
-    if (after.length > 0)
-        return resume(self, after);
-    push(self, self->start_bytes, after);
-    return true;
+    push(self, length > 1 ? length : 0);
 }
 
 void
@@ -102,12 +75,6 @@ void
 walk_prune(struct walk *self)
 {
     self->descends = false;
-}
-
-struct view
-walk_relative(const struct walk *self)
-{
-    return view_of(self->path + self->start_bytes + 1);
 }
 
 /* ---- listing ---------------------------------------------------------------------- */
@@ -160,17 +127,11 @@ take_item(struct walk *self)
         (strchr(self->path + 1, '/') || !place_is_own_name(self->path + 1));
 }
 
-static bool
-may_descend(const struct walk *self)
-{
-    return self->entry.is_directory && (self->depth == 0 || self->level_count < self->depth);
-}
-
 enum walk_step
 walk_next(struct walk *self)
 {
     if (self->descends)
-        push(self, strlen(self->path), (struct view){ NULL, 0 });
+        push(self, strlen(self->path));
     self->descends = false;
     while (self->level_count > 0 && self->outcome == DONE) {
         struct walk_level *level = top(self);
@@ -178,10 +139,10 @@ walk_next(struct walk *self)
         if (level->at < level->page.count) {
             if (!take_item(self))
                 continue;
-            self->descends = may_descend(self);
+            self->descends = self->entry.is_directory;
             return WALK_ENTRY;
         }
-        if (!level->page.has_more || (self->depth > 0 && self->level_count > self->depth))
+        if (!level->page.has_more)
             pop(self);
         else if (!list(self))
             return WALK_CLOSED;

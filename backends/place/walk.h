@@ -2,7 +2,7 @@
 #define BACKENDS_PLACE_WALK_H
 
 /*
- * walk - a resumable traversal of a tree, one entry at a time.
+ * walk - a traversal of a tree, one entry at a time.
  *
  *     walk_init ──▶ walk_next* ──▶ WALK_OVER or WALK_FAILED ──▶ walk_fini
  *
@@ -10,11 +10,8 @@
  * internal names, paths longer than PATH_BYTES_MAX, and system entries at the top of a disk, such
  * as lost+found.
  *
- * A walk can begin after a path of an earlier walk, relative to the start, even if the path no
- * longer exists. The path identifies the unfinished directories and the position in each. A long
- * answer therefore needs no state between two pages, and concurrent changes do no harm. A directory
- * that vanishes during the walk counts as empty; only the start must exist. A directory without
- * permission to list is a failure, or WALK_CLOSED with `tells_closed`.
+ * A directory that vanishes during the walk counts as empty; only the start must exist. A directory
+ * without permission to list is a failure, or WALK_CLOSED with `tells_closed`.
  *
  * A walk needs memory for the names of each directory on its path.
  */
@@ -32,7 +29,6 @@ struct walk_level;
 
 struct walk {
     /* Set by the owner between init and the first next. */
-    uint64_t depth; /* levels below the start; 0: all */
     bool tells_closed, shows_internal;
     struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
 
@@ -46,21 +42,15 @@ struct walk {
     /* Private. */
     const struct backend_kind *kind;
     struct backend *backend;
-    size_t start_bytes;
     struct walk_level *levels;
     size_t level_count, level_room;
     bool descends; /* the next step enters the last returned entry */
 };
 
-/* `after` is empty, or walk_relative() of the entry to continue after. false: an invalid path. */
-bool walk_init(struct walk *, const struct backend_kind *, struct backend *, const char *start,
-    struct view after);
+void walk_init(struct walk *, const struct backend_kind *, struct backend *, const char *start);
 void walk_fini(struct walk *);
 
 enum walk_step walk_next(struct walk *);
 void walk_prune(struct walk *); /* do not enter the directory just returned */
-
-/* The path just returned, without the start: "b/c.txt". */
-struct view walk_relative(const struct walk *);
 
 #endif

@@ -3,7 +3,7 @@
  * ordered so that a repeat after a crash at any point reaches the intended state:
  *
  *     RENAME     remove the target, copy the object, delete the source; directories: s3_move.c
- *     MKDIR      write a marker; with `clear`, delete all objects below
+ *     MKDIR      write a marker
  *     CHMOD      copy the object onto itself, with the new mode
  *
  * A directory must survive the removal of its last object. So a directory without a marker gets a
@@ -179,14 +179,9 @@ make_directory(struct task *task)
 {
     char *marker = key_below(task->key);
     bool is_new;
-    enum outcome outcome = folder_make(&task->job, marker, &is_new);
+    const enum outcome outcome = folder_make(&task->job, marker, &is_new);
 
     free(marker);
-    if (outcome == DONE && task->change->clear) {
-        folder_forget_below(task->job.place, task->key);
-        outcome =
-            sweep_run(&task->job, &(struct sweep){ .from = task->key, .spares_marker = true });
-    }
     if (outcome != DONE || (is_new && task->change->mode == DIRECTORY_MODE))
         return outcome;
     return set_directory_mode(task);

@@ -20,7 +20,7 @@
 
 #include <stdint.h>
 
-enum { WAL_RECORD_MAX = 2 << 20, WAL_TYPES_MAX = 255 };
+enum { WAL_RECORD_MAX = 2 << 20 };
 
 struct wal;
 

@@ -32,12 +32,7 @@ load(const char *named)
     struct conf *conf = NULL;
 
     conf_load_worker(&conf, named, &problems);
-    for (size_t i = 0; i < problems.count; i++) {
-        char *line = conf_problem_line(&problems.at[i], problems.file);
-
-        fprintf(stderr, "%s\n", line);
-        free(line);
-    }
+    conf_problems_print(&problems);
     conf_problems_free(&problems);
     return conf;
 }

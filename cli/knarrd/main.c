@@ -76,12 +76,7 @@ load(const char *named, struct conf **conf)
     enum outcome outcome = conf_load(conf, named, &problems);
     struct report report;
 
-    for (size_t i = 0; i < problems.count; i++) {
-        char *line = conf_problem_line(&problems.at[i], problems.file);
-
-        fprintf(stderr, "%s\n", line);
-        free(line);
-    }
+    conf_problems_print(&problems);
     conf_problems_free(&problems);
     return outcome == DONE ? finish(keyring_fetch(*conf, &report), &report) : EXIT_USAGE;
 }

@@ -99,7 +99,7 @@ walk_all(struct plan_preview *self, const struct backend_kind *kind, struct back
     struct walk *walk = memory_new(sizeof *walk);
     enum outcome outcome;
 
-    walk_init(walk, kind, primary, "/", view_of(""));
+    walk_init(walk, kind, primary, "/");
     while (walk_next(walk) == WALK_ENTRY)
         if (!walk->entry.is_directory)
             judge(self, was, is, walk->path, walk->entry.size);

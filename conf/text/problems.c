@@ -205,3 +205,14 @@ conf_problem_line(const struct conf_problem *problem, const char *file)
         return memory_print("%s: %s%s%s", file, problem->path, colon, problem->text);
     return memory_print("%s:%u: %s%s%s", file, problem->line, problem->path, colon, problem->text);
 }
+
+void
+conf_problems_print(const struct conf_problems *problems)
+{
+    for (size_t i = 0; i < problems->count; i++) {
+        char *line = conf_problem_line(&problems->at[i], problems->file);
+
+        fprintf(stderr, "%s\n", line);
+        free(line);
+    }
+}

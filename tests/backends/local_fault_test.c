@@ -25,7 +25,6 @@ static const struct deed {
     { "put with a time", { .kind = PUT, .path = "/f", .size = 4, .mtime_ns = 5 }, "/f", NULL },
     { "put a large one", { .kind = PUT, .path = "/f", .size = 9 << 20 }, NULL, NULL },
     { "mkdir", { .kind = MKDIR, .path = "/new/d", .mode = 0707 }, NULL, NULL },
-    { "clear", { .kind = MKDIR, .path = "/tree", .mode = 0755, .clear = true }, NULL, "/tree/a/b" },
     { "remove", { .kind = REMOVE, .path = "/file" }, NULL, "/file" },
     { "remove a directory", { .kind = REMOVE, .path = "/empty" }, NULL, "/empty" },
     { "remove a tree", { .kind = REMOVE_TREE, .path = "/tree" }, NULL, "/tree" },

@@ -177,6 +177,23 @@ changes_below_links_stay_inside(void)
     yard_end(&yard);
 }
 
+/* A raw listing also has the links. */
+static void
+drop_all(struct scene *scene)
+{
+    const struct listing all = { .path = "/", .limit = 1000, .is_raw = true };
+    struct names names = { 0 };
+    char path[NAME_BYTES_MAX + 2];
+
+    check(blocking_list((struct blocking){ scene->kind, scene->backend, NULL }, &all, &names,
+              &scene->report) == DONE);
+    for (size_t i = 0; i < names.count; i++) {
+        snprintf(path, sizeof path, "/%s", names.at[i].name);
+        check(drop_tree(scene, path) == DONE);
+    }
+    names_free(&names);
+}
+
 static void
 links_are_removed_as_links(void)
 {
@@ -187,14 +204,15 @@ links_are_removed_as_links(void)
     set_links(&yard);
     check(drop(scene, "/file") == DONE && is_nothing(scene, "/file"));
     check(drop_tree(scene, "/parent") == DONE && is_nothing(scene, "/parent"));
-    check(make_clear(scene, "/dots") == DONE && is_directory(scene, "/dots"));
+    check(make(scene, "/dots") == DONE && is_directory(scene, "/dots"));
     check(make(scene, "/tree/a") == DONE);
     add_link(&yard, "tree/a/out", yard.outside);
     check(drop_tree(scene, "/tree") == DONE && is_nothing(scene, "/tree"));
     set_links(&yard);
     check(make(scene, "/parent") == DONE && is_directory(scene, "/parent"));
     check(put(scene, "/parent/f", "mine") == DONE);
-    check(make_clear(scene, "/") == DONE && names_are(scene, "/", ""));
+    drop_all(scene);
+    check(names_are(scene, "/", ""));
     yard_end(&yard);
 }
 
@@ -247,7 +265,7 @@ swapped_links_lead_nowhere(void)
         if (i % 16 == 0)
             drop_tree(scene, "/target/d");
         if (i % 64 == 0) {
-            make_clear(scene, "/target");
+            drop_tree(scene, "/target");
             make(scene, "/target/d");
         }
         set_mode(scene, "/target/d", 0700);
@@ -292,7 +310,7 @@ no_path_escapes(void)
         const enum change_kind kind = (enum change_kind) draw(&seed, CHANGE_KINDS);
 
         if (i % 200 == 0) {
-            make_clear(scene, "/");
+            drop_all(scene);
             set_links(&yard);
             add_link(&yard, "up", "..");
             add_link(&yard, "here", ".");
@@ -311,7 +329,7 @@ no_path_escapes(void)
             check_outside(&yard);
     }
     check(done > paths / 50);
-    make_clear(scene, "/");
+    drop_all(scene);
     yard_end(&yard);
 }
 

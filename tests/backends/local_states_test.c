@@ -42,7 +42,6 @@ static const struct step {
     { IS_CHANGE, { .kind = PUT, .path = "/d/f", .mode = 0644 }, "in a directory" },
     { IS_CHANGE, { .kind = PUT, .path = "/n/f", .mode = 0644 }, "in a new directory" },
     { IS_CHANGE, { .kind = MKDIR, .path = "/d", .mode = 0755 }, NULL },
-    { IS_CHANGE, { .kind = MKDIR, .path = "/d", .mode = 0700, .clear = true }, NULL },
     { IS_CHANGE, { .kind = REMOVE, .path = "/a" }, NULL },
     { IS_CHANGE, { .kind = REMOVE_TREE, .path = "/d" }, NULL },
     { IS_CHANGE, { .kind = RENAME, .path = "/a", .to = "/d/f" }, NULL },

@@ -94,7 +94,7 @@ nothing_stays_open(void)
         act_cancel(&act);
         check(folder_open_files() <= open_files + 20);
     }
-    check(make_clear(&scene, "/") == DONE);
+    check(drop_tree(&scene, "/d99") == DONE);
     scene.kind->close(&scene.backend);
     check(folder_open_files() == open_files);
     scene_end(&scene);

@@ -150,7 +150,6 @@ follow_changes(unsigned seed)
 
         what.path = paths[rand_r(&seed) % 8];
         what.to = what.kind == RENAME ? paths[rand_r(&seed) % 8] : NULL;
-        what.clear = what.kind == MKDIR && i % 2;
         if (what.kind == CHMOD && is_directory(&scene, what.path))
             what.kind = REMOVE;
         apply(&scene, what);

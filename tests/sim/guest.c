@@ -2,8 +2,28 @@
 
 #include "actors/server/places/identity.h"
 #include "backends/openviking/metafile.h"
+#include "backends/shorthand.h"
+#include "base/disk.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+
+#include <errno.h>
+
+static enum outcome
+make_directory(const struct metafile *file, struct report *report)
+{
+    const struct metafile_home *home = file->home;
+    const struct change make = { .kind = MKDIR,
+        .path = file->directory,
+        .seq = UINT64_MAX,
+        .mode = 0755 };
+
+    if (home->root < 0)
+        return backend_do(home->kind, home->backend, &make, NULL, report);
+    if (disk->mkdirat(home->root, make.path + 1, make.mode) != 0 && errno != EEXIST)
+        return report_errno(report, errno, "cannot make %s", make.path);
+    return DONE;
+}
 
 /* The disk and its power do not fail during the run. */
 void
@@ -22,7 +42,7 @@ guest_run(const struct conf *conf)
     backend_args_of(conf, &conf->primary, &args);
     outcome = metafile_open(&primary, backend_kind_of(conf, &conf->primary), &args, &report);
     if (outcome == DONE)
-        outcome = metafile_make_directory(&state, &report);
+        outcome = make_directory(&state, &report);
     if (outcome == DONE)
         outcome = metafile_put(&state, view_of("{\"version\":1,\"next_seq\":2}"), &report);
     sim_trace("OpenViking ran: %s", outcome == DONE ? "done" : report.text);

@@ -103,7 +103,7 @@ examine_tree(struct journal *self, struct step *step)
 
     if (outcome != DONE || !primary_is_atomic(self))
         return outcome;
-    walk_init(&walk, step->place.kind, step->place.backend, step->path, view_of(""));
+    walk_init(&walk, step->place.kind, step->place.backend, step->path);
     walk.tells_closed = true;
     for (enum walk_step found = walk_next(&walk); outcome == DONE && found <= WALK_CLOSED;
          found = walk_next(&walk))

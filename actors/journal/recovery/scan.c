@@ -153,7 +153,7 @@ scan_primary(struct journal *self, struct report *report)
     scan_open(self);
     if (scan == SCAN_NONE)
         return DONE;
-    walk_init(&walk, self->primary.kind, self->primary.backend, "/", view_of(""));
+    walk_init(&walk, self->primary.kind, self->primary.backend, "/");
     walk.tells_closed = true;
     outcome = walk_primary(self, &walk, scan, report);
     walk_fini(&walk);

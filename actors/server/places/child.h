@@ -9,7 +9,7 @@
  *        └───children_receive───┘ a pipe
  *
  * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal
- * ends the process.  So a command opens places in child processes only.  A child that takes too
+ * ends the process.  So the doctor opens places in child processes only.  A child that takes too
  * long is killed and left behind, and Ctrl-C ends the command at once.
  *
  * The parent must have no threads, and so no ZeroMQ sockets: a fork copies locks, but not the

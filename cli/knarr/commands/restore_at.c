@@ -87,8 +87,7 @@ put_back(struct restoring *all, const struct knarr_entry *then, enum knarr_how h
         .mode = then->mode,
         .acks = KNARR_ACKS_CONFIGURED,
         .mtime_ns = then->mtime_ns > 0 ? then->mtime_ns : 1 };
-    struct relay relay = { all->reader.knarr, then->uri, .size = KNARR_SIZE_UNKNOWN,
-        .progress = &all->progress };
+    struct relay relay = { all->reader.knarr, then->uri, .progress = &all->progress };
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (all->is_dry)

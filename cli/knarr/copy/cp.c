@@ -33,7 +33,7 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
 {
     struct progress progress;
     struct relay relay = { self->reader, entry->uri, { .consistency = KNARR_FRESH, .proves = true },
-        KNARR_SIZE_UNKNOWN, .progress = &progress };
+        .progress = &progress };
     struct described source = { .attributes = "" };
     struct knarr_wish wish = self->wish;
 

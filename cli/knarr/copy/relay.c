@@ -16,9 +16,10 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 {
     struct stream *self = context;
 
+    (void) size;
     memcpy(self->into, bytes, length);
     self->into += length;
-    return self->relay->size == KNARR_SIZE_UNKNOWN || self->relay->size == size;
+    return true;
 }
 
 static ssize_t
@@ -29,8 +30,7 @@ read_more(void *context, void *into, size_t room)
     uint64_t got;
 
     self->into = into;
-    if (relay->size == KNARR_SIZE_UNKNOWN && self->read.version != 0 &&
-        self->offset == self->read.size)
+    if (self->read.version != 0 && self->offset == self->read.size)
         return 0;
     knarr_result_clear(&self->read);
     if (past_get(relay->reader, relay->source, self->offset, room, take, self, &relay->need,
@@ -49,7 +49,7 @@ relay_put(struct relay *relay, struct knarr *writer, const char *uri, const stru
 {
     struct stream self = { .relay = relay };
 
-    knarr_put(writer, uri, relay->size, read_more, &self, wish, result);
+    knarr_put(writer, uri, KNARR_SIZE_UNKNOWN, read_more, &self, wish, result);
     if (self.read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self.read;

@@ -16,8 +16,6 @@ struct relay {
     struct knarr *reader;
     const char *source; /* as in knarr_get */
     struct knarr_need need;
-    /* KNARR_SIZE_UNKNOWN: read to the end, and compare the content with its record (checked.h) */
-    uint64_t size;
     struct progress *progress;
 };
 

@@ -47,7 +47,7 @@ count_bytes(struct patient *patient, size_t number, const struct backend_kind *k
     enum walk_step step = WALK_ENTRY;
     uint64_t bytes = 0;
 
-    walk_init(walk, kind, backend, "/", view_of(""));
+    walk_init(walk, kind, backend, "/");
     while (clock_ms() < until_ms && (step = walk_next(walk)) == WALK_ENTRY) {
         if (walk->entry.is_directory)
             continue;

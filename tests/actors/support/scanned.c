@@ -16,7 +16,7 @@ scan_into(struct catalog **catalog, const char *kind_name, const char *place)
               &(struct backend_args){ .name = "primary", .place = place, .is_reader = true },
               &report) == DONE);
     catalog_rows_clear(*catalog, INT64_MAX);
-    walk_init(&walk, kind, backend, "/", view_of(""));
+    walk_init(&walk, kind, backend, "/");
     while (walk_next(&walk) == WALK_ENTRY)
         catalog_row_put(*catalog,
             &(struct catalog_row){ .path = walk.path,

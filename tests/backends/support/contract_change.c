@@ -32,27 +32,6 @@ contract_mkdir_keeps_what_is_there(const struct subject *subject)
 }
 
 void
-contract_mkdir_clear_empties(const struct subject *subject)
-{
-    struct scene scene;
-
-    scene_begin(&scene, subject);
-    check(put(&scene, "/a/b/f", "goes") == DONE);
-    check(put(&scene, "/a/g", "goes") == DONE);
-    for (int i = 0; i < 2; i++) {
-        check(make_clear(&scene, "/a") == DONE);
-        check(is_directory(&scene, "/a"));
-        check(names_are(&scene, "/a", ""));
-    }
-    check(put(&scene, "/a/b/f", "anew") == DONE);
-    check(is_file(&scene, "/a/b/f", "anew"));
-    check(put(&scene, "/file", "goes") == DONE);
-    check(make_clear(&scene, "/file") == DONE);
-    check(is_directory(&scene, "/file"));
-    scene_end(&scene);
-}
-
-void
 contract_mkdir_replaces_a_file(const struct subject *subject)
 {
     struct scene scene;
@@ -86,9 +65,6 @@ contract_root_can_be_made(const struct subject *subject)
     check(move(&scene, "/a", "/") == REFUSED);
     check(link_file(&scene, "/a/f", "/") == REFUSED);
     check(is_file(&scene, "/a/f", "x"));
-    check(make_clear(&scene, "/") == DONE);
-    check(names_are(&scene, "/", ""));
-    check(put(&scene, "/a/f", "y") == DONE);
     scene_end(&scene);
 }
 

@@ -149,11 +149,7 @@ model_change(const struct change *change, const char *text)
 
     switch (change->kind) {
     case PUT: model_set(at, FILE_THERE, change->mode, text); return DONE;
-    case MKDIR:
-        if (change->clear)
-            remove_all(at);
-        model_set(at, DIRECTORY, change->mode, "");
-        return DONE;
+    case MKDIR: model_set(at, DIRECTORY, change->mode, ""); return DONE;
     case REMOVE:
         if (has_below(at))
             return REFUSED;
@@ -206,8 +202,7 @@ contract_changes_repeat(const struct subject *subject)
         const struct change what = { .kind = (enum change_kind) draw(&seed, CHANGE_KINDS),
             .path = items[draw(&seed, PATHS)].path,
             .to = items[draw(&seed, PATHS)].path,
-            .mode = modes[draw(&seed, 4)],
-            .clear = draw(&seed, 2) };
+            .mode = modes[draw(&seed, 4)] };
         char text[24];
 
         snprintf(text, sizeof text, "step %d", step);

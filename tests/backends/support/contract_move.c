@@ -174,7 +174,7 @@ contract_put_after_rename(const struct subject *subject)
         check(drop_tree(&scene, "/a") == DONE);
         check(put(&scene, "/a/b/f", "third") == DONE);
         check(is_file(&scene, "/a/b/f", "third"));
-        check(make_clear(&scene, "/a") == DONE);
+        check(drop_tree(&scene, "/a") == DONE);
     }
     scene_end(&scene);
 }

@@ -128,13 +128,6 @@ make(struct scene *scene, const char *path)
 }
 
 enum outcome
-make_clear(struct scene *scene, const char *path)
-{
-    return change(scene,
-        (struct change){ .kind = MKDIR, .path = path, .mode = 0755, .clear = true });
-}
-
-enum outcome
 drop(struct scene *scene, const char *path)
 {
     return change(scene, (struct change){ .kind = REMOVE, .path = path });

@@ -80,7 +80,6 @@ enum outcome put(struct scene *, const char *path, const char *text);
 enum outcome put_bytes(struct scene *, const char *path, const void *bytes, size_t size,
     uint32_t mode);
 enum outcome make(struct scene *, const char *path);
-enum outcome make_clear(struct scene *, const char *path);
 enum outcome drop(struct scene *, const char *path); /* REMOVE */
 enum outcome drop_tree(struct scene *, const char *path);
 enum outcome move(struct scene *, const char *path, const char *to);
