@@ -113,6 +113,22 @@ check_guard(const struct exporting *self, struct report *report)
     return self->shape == wanted ? DONE : refuse_unfinished(report);
 }
 
+/* OpenViking mends no file, and can delete the copies of a file that the primary lacks. */
+static enum outcome
+check_findings(struct catalog *catalog, uint32_t place, const char *name, struct report *report)
+{
+    const uint64_t count = catalog_finding_count(catalog, place, FINDING_MISSING) +
+        catalog_finding_count(catalog, place, FINDING_DAMAGED) +
+        catalog_finding_count(catalog, place, FINDING_BLOCKED);
+
+    if (count == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "%" PRIu64 " files are missing or damaged on '%s'. Start knarr, run `knarr verify "
+        "--repair`, stop knarr, and run `knarr export` again",
+        count, name);
+}
+
 static enum outcome
 check_idle(struct catalog *catalog, const struct conf_backend *backup, struct report *report)
 {
@@ -125,7 +141,7 @@ check_idle(struct catalog *catalog, const struct conf_backend *backup, struct re
         return refuse_unfinished(report);
     pending = journal_count_pending(catalog, row.id);
     if (pending == 0)
-        return DONE;
+        return check_findings(catalog, row.id, backup->name, report);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "'%s' has %" PRIu64 " pending paths, and OpenViking would not know of them. Start knarr, "
         "run `knarr sync wait`, stop knarr, and run `knarr export` again. Or remove the backup "
@@ -215,7 +231,7 @@ print_result(const struct exporting *self)
         warn_of_accounts(&self->primary);
     for (size_t b = 0; b < conf->backup_count; b++)
         warn_of_backup(self->catalog, &conf->backups[b]);
-    printf("The workspace is exported: the primary has every file.\n");
+    printf("The workspace is exported: no file is redirected, or known to be missing.\n");
     if (conf->s3.is_on)
         printf(
             "Remove s3_api from the configuration: older versions of OpenViking refuse the key.\n"
@@ -251,6 +267,8 @@ run(struct exporting *self, struct report *report)
         outcome = check_stop(self, report);
     if (outcome == DONE)
         outcome = check_redirects(self, report);
+    if (outcome == DONE)
+        outcome = check_findings(self->catalog, 0, "primary", report);
     if (outcome == DONE)
         outcome = export_check_files(conf, &self->primary, report);
     if (outcome == DONE)

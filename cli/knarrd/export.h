@@ -8,7 +8,7 @@
  * So the export refuses, with the necessary commands, unless
  *
  *     the last stop was clean, and every backup was idle
- *     the primary has the content of every file
+ *     no file is redirected, and no finding calls a file missing or damaged
  *     OpenViking can read every file (export_files.c)
  *
  * The server moves and converts files (`knarr plan --apply`).  The export never opens a backup.

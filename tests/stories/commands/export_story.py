@@ -115,6 +115,19 @@ def backups_must_be_idle(place):
     has(place.refused("export"), "Start knarr")
 
 
+def findings_are_mended_first(place):
+    place.configure()
+    run_knarr(place, ("write", "a", "--content", "a"))
+    for name, directory in ("primary", "data/viking"), ("b1", "b1"):
+        place.start()
+        os.remove(place.path(directory, "default/resources/a"))
+        place.knarr("verify", code=1)
+        same(place.stop(), 0)
+        has(place.refused("export"), f"missing or damaged on '{name}'")
+        run_knarr(place, ("verify", "--repair"))
+    exported(place)
+
+
 def risks_are_named(place):
     put(in_primary(place, "default/resources/a.txt"), "a")
     put(place.path("b2/default/resources/extra.txt"), "the only copy")
@@ -228,6 +241,7 @@ main([
     ("only a clean stop is exported", only_a_clean_stop_is_exported),
     ("an unknown redirect stops the export", an_unknown_redirect_stops_the_export),
     ("backups must be idle", backups_must_be_idle),
+    ("findings are mended first", findings_are_mended_first),
     ("risks are named", risks_are_named),
     ("large encrypted files are converted first", large_encrypted_files_are_converted),
     ("a redirected file is converted, too", a_redirected_file_is_converted_in_place),
