@@ -5,8 +5,8 @@
  *     recorded as written    lost: the removal from the primary bypassed the server
  *     not recorded           held: the origin of the file is unknown
  *
- * After a restore, the records are incomplete. Then every extra file counts as lost, until the
- * operator accepts the backup.
+ * After a restore or the loss of the catalog, the records are incomplete. Then every extra file
+ * counts as lost, until the operator accepts the backup.
  *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.

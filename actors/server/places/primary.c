@@ -322,6 +322,7 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
 
 /*
  * A new catalog for marked files does not know the backups.  An empty place may be a mount point.
+ * And an extra file of a backup may be lost, as after a restore.
  */
 static enum outcome
 note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
@@ -331,6 +332,8 @@ note_older_backups(const struct beginning *self, struct catalog *catalog, struct
     char name[OLDER_NAME_BYTES];
     enum outcome outcome = DONE;
 
+    if (is_lost && !journal_passed_seq(catalog))
+        journal_note_restore(catalog);
     for (size_t b = 0; is_lost && b < self->conf->backup_count && outcome == DONE; b++) {
         older_name(self->conf->backups[b].name, name);
         outcome = catalog_set_number(catalog, name, 1, report);

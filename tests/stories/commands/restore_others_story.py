@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import re
+import shutil
 import signal
 import threading
 
@@ -311,6 +312,26 @@ def not_configured(place):
     until(lambda: place.status("c")["missing"] == 1, "the file is not held")
 
 
+def half_lost(place):
+    """The server starts without a restore."""
+    two(place)
+    place.start()
+    for name in "stays", "lost":
+        place.write(ROOT + name, name)
+    place.in_sync()
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("data/.knarr"))
+    os.remove(place.path(PRIMARY, "lost"))
+    place.start()
+    has(place.knarr("verify", code=1), "1 file that the primary has lost")
+    for name in "bc":
+        place.run("prune", name, "--yes")
+    place.knarr("restore", code=1)
+    same(place.stop(), 0)
+    has(place.run("restore", "--unlisted").stdout.decode(), "the primary has 2 files")
+    same(contents(place), {"stays": "stays", "lost": "lost"})
+
+
 def in_mid_work(place, is_encrypted=False):
     """The backup cannot take one file, so every later change is after the last whole point."""
     first = {"log": "x" * 200000, "a": "first", "gone": "gone", "d/in": "in", "f": "file"}
@@ -503,6 +524,7 @@ stories = [
     ("the journal's older changes destroy no restored file", after_the_checkpoint),
     ("an old pending removal keeps no new file away", written_again),
     ("no file counts as held on a backup that was not configured", not_configured),
+    ("prune keeps a file that was lost with the catalog", half_lost),
 ]
 
 if __name__ == "__main__":
