@@ -61,7 +61,7 @@ struct succession {
     struct fingerprint replaced; /* of the stored bytes */
     bool has_gap;                /* the place has missed a change in between */
     bool is_repeated;            /* an earlier attempt may have kept the file */
-    bool is_repair;              /* the file is a damaged copy of the same version */
+    bool is_repair;              /* the file is the same version: damaged, or in another form */
 };
 
 struct change {

@@ -332,6 +332,8 @@ apply_file(struct job *job, struct occupant *here, struct report *report)
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version)
         return keep_file(job, here, report);
+    if (here->is_right)
+        versions_note_right(job);
     if (outcome == DONE)
         outcome =
             here->kind == A_DIRECTORY ? remove_path(job, report) : give_up_file(job, here, report);

@@ -122,6 +122,7 @@ struct whole {
 
     /* prior.c */
     bool has_priors, has_old_rows;
+    bool had_secrets; /* a released prior is from before the encryption */
     bool is_release_due, is_listed;
     uint64_t release_ms; /* the earliest time for a release; UINT64_MAX: a release runs */
 };
@@ -187,7 +188,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
-    bool scans_content;
+    bool scans_manifest;
     struct kept_versions versions;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
@@ -356,6 +357,7 @@ void on_scan(void *, struct envelope *);
 /* versions.c */
 struct succession versions_succession(const struct job *);
 void versions_note_aside(struct job *, const struct proof *);
+void versions_note_right(struct job *);     /* the old file has the content in another form */
 void versions_note_row(const struct job *); /* after its change */
 void versions_work(struct backup *);
 void versions_advise(const struct backup *, struct report *); /* adds the remedy for a full place */

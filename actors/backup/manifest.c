@@ -194,7 +194,7 @@ bool
 manifest_has_news(const struct manifest *self)
 {
     return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 || self->has_gap ||
-        manifest_wants_save(self);
+        (self->has_secrets && self->has_segments) || manifest_wants_save(self);
 }
 
 /* ---- segments ------------------------------------------------------------------------------ */

@@ -205,6 +205,8 @@ release(struct job *job, struct item *listed)
         return;
     if (!is_passed(self, prior))
         whole_give_up(self);
+    self->whole.had_secrets |= is_encrypting(&self->args.backend.encrypted) &&
+        copy_has(&prior->copy, content_hash_view(prior->copy.stored.hash));
     job_hold_source(job, prior->path);
     outcome = prior->copy.exists ? remove_content(job, prior, &untold) : DONE;
     if (outcome != RETRY && job_await_index(job))
@@ -284,6 +286,10 @@ release_all(struct job *job, struct report *report)
     if (whole->has_old_rows) {
         whole->has_old_rows = false;
         visit_items(job, "/", retire);
+    }
+    if (whole->had_secrets && job_await_flush(job, true, report) == DONE) {
+        whole->had_secrets = false;
+        job->backup->manifest.has_secrets = true; /* even the last item of a prior has the hash */
     }
     whole->release_ms = clock_ms() + RELEASE_MS;
     return DONE;

@@ -68,7 +68,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
             : EXPECT_ANYTHING;
         if (expected->kind == EXPECT_VERSION)
             expected->content = record.stored;
-    } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_content) {
+    } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_NO_LOOK;
         manifest_check(&self->manifest, backup_place(self, fiber));
     }
@@ -133,7 +133,8 @@ on_scan(void *arg, struct envelope *envelope)
 
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
-    self->scans_content = m->depth == SCAN_CONTENT;
+    self->scans_manifest =
+        m->depth == SCAN_CONTENT || (m->depth > SCAN_EXTRAS && backup_has(self, IS_NEAR));
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
         self->claim->read_ms = 0; /* the check of the marker is due */
     if (claim_check_path(self, &report) != DONE)

@@ -49,6 +49,17 @@ versions_note_aside(struct job *job, const struct proof *wrong)
         !(wrong->hash && content_hash_is(wrong->hash, old->stored.hash));
 }
 
+/*
+ * A new key or form is no new version. But a worker does not believe the server's proof of equal
+ * content, and the versions before an append are heads of the old file.
+ */
+void
+versions_note_right(struct job *job)
+{
+    job->is_repair = !job->backup->args.relay && !job->offer.appended && job->old.copy.exists &&
+        job->old.copy.seq == job->item.row.seq;
+}
+
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 /* The hash is unknown while the place is closed, or the path is changing. */

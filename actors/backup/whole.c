@@ -132,6 +132,8 @@ whole_advance(struct backup *self)
         if (job->run == apply_row && job->state != JOB_OFFERED && job->item.row.kind == PUT &&
             job->item.row.seq < lacking)
             lacking = job->item.row.seq;
+    if (lacking == UINT64_MAX) /* room may return without a change */
+        self->whole.lacks_room = self->rounds.is_full;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
     if (count == 0 ||
@@ -223,8 +225,12 @@ whole_note_full(struct backup *self)
 static bool
 is_same_file(const struct message_item *old, const struct message_item *new)
 {
+    const bool is_same_find = old->changed_ns == new->changed_ns && old->size == new->size &&
+        old->mtime_ns == new->mtime_ns; /* of a scan, which gives no number */
+
     return old->kind == new->kind &&
-        ((old->seq == new->seq && old->seq > 0) || view_equal(old->hash, new->hash));
+        ((old->seq == new->seq && (old->seq > 0 || is_same_find)) ||
+            view_equal(old->hash, new->hash));
 }
 
 /* A row from before the whole point must fit that point. */

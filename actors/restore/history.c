@@ -152,6 +152,14 @@ judge_fork(struct run *self, struct source *source, bool is_guess, struct report
 
 /* ---- the base ------------------------------------------------------------------------------ */
 
+/* The point of a fast backup may have a redirected file that the slow target still lacks. */
+static bool
+outruns_named(const struct run *self, const struct source *source)
+{
+    return run_is_whole(self) && self->named && self->named->whole_ns > 0 &&
+        source->borrowed_seq > self->named->whole_seq;
+}
+
 static const struct source *
 find_whole(const struct run *self)
 {
@@ -162,7 +170,7 @@ find_whole(const struct run *self)
 
         if (source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit &&
             (self->fork_seq == UINT64_MAX || source == self->named) &&
-            (!best || source->whole_seq > best->whole_seq))
+            !outruns_named(self, source) && (!best || source->whole_seq > best->whole_seq))
             best = source;
     }
     return best;

@@ -23,14 +23,17 @@ _Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOV
 #define RANK "rank_of(source, seq, role)"
 #define IS_WANTED "(kind < 2 AND " RANK " NOT IN (0, 2))"
 #define BELOW "path > CAST(?1 || '/' AS BLOB) AND path < CAST(?1 || '0' AS BLOB)"
+/* Of many appended versions, only the last has a file. The manifest lists that file. */
+#define HAS_FILE "iif(v.at IS NULL, 1, EXISTS (SELECT 1 FROM version WHERE path = v.at))"
 /* The file of a version, the file at the path of that version, and the priors of that path. */
-#define ELSEWHERE(condition)                                                                    \
-    "WITH alike AS (SELECT path, source, at FROM version WHERE " condition " AND presence > 0"  \
-    " AND path <> ?1 ORDER BY presence DESC LIMIT 16) SELECT source, at, 0 FROM ("              \
-    "SELECT source, ifnull(at, path) AS at, 0 AS step FROM alike UNION SELECT source, path, 1 " \
-    "FROM"                                                                                      \
-    " alike UNION SELECT source, v.at, 2 FROM alike CROSS JOIN version v USING (path, source)"  \
-    " WHERE v.at NOT NULL) GROUP BY 1, 2 ORDER BY min(step), 1"
+#define ELSEWHERE(condition)                                                                   \
+    "WITH alike AS (SELECT path, source, at FROM version WHERE " condition " AND presence > 0" \
+    " AND path <> ?1 ORDER BY presence DESC LIMIT 16) SELECT source, at, 0 FROM ("             \
+    "SELECT source, ifnull(at, path) AS at, 0 AS step, 0 AS seq FROM alike"                    \
+    " UNION SELECT source, path, 1, 0 FROM alike"                                              \
+    " UNION SELECT source, v.at, 3 - " HAS_FILE ", v.seq"                                      \
+    " FROM alike CROSS JOIN version v USING (path, source)"                                    \
+    " WHERE v.at NOT NULL) GROUP BY 1, 2 ORDER BY min(step), 1, min(seq)"
 
 /* The first two groups are in the order of enum path_list and enum search_scope. */
 enum query {
@@ -53,8 +56,9 @@ static const char *const queries[QUERIES] = {
     [NEXT + PATHS_SUSPECT] = "SELECT path FROM suspect WHERE path > ?1 ORDER BY path",
     [NEXT + PATHS_LATER] = "SELECT path FROM later WHERE path < ?1 ORDER BY path DESC",
     [LOCATE_COPY + AT_PATH] =
-        "SELECT source, ifnull(at, path), max(presence * (hash = ?2)) FROM version WHERE path = ?1 "
-        "AND presence > 0 GROUP BY 1, 2 ORDER BY 3 DESC, 1",
+        "SELECT source, ifnull(at, path), max(presence * (hash = ?2)) FROM version v"
+        " WHERE path = ?1 AND presence > 0"
+        " GROUP BY 1, 2 ORDER BY 3 DESC, max(hash = ?2 OR " HAS_FILE ") DESC, 1, min(seq)",
     [LOCATE_COPY + BY_HASH] = ELSEWHERE("hash = ?2"),
     [LOCATE_COPY + BY_TIME] = ELSEWHERE("time = ?2"),
     [ADD] = "INSERT INTO version VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",

@@ -43,6 +43,7 @@ struct source {
     struct marker marker;
     uint64_t highest;             /* seq of any row */
     uint64_t whole_seq, whole_ns; /* the time 0: no whole point */
+    uint64_t borrowed_seq;        /* of its newest excluded file that the named backup gets */
     uint64_t floor;               /* the base knows the changes up to this seq */
     uint64_t limit;               /* later changes belong to a fork */
 };

@@ -8,6 +8,7 @@
 #include "actors/backup/manifest.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
+#include "actors/policy/plan.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
@@ -168,6 +169,17 @@ presence_of(const struct item *item)
     return item->row.kind == PUT && !item->row.excluded ? COPY_POSSIBLE : COPY_ABSENT;
 }
 
+static void
+note_borrowed(const struct run *self, struct source *source, const struct message_item *row)
+{
+    char *path = view_dup(row->path);
+
+    if (!plan_rule(self->conf, (unsigned) (self->named->backup - self->conf->backups), path,
+            row->size))
+        source->borrowed_seq = MAX(source->borrowed_seq, row->seq);
+    free(path);
+}
+
 /* An item may stand for three rows: its own row, the row of an older copy, and a removal. */
 static void
 add_item(struct run *self, struct source *source, const struct item *item,
@@ -181,6 +193,8 @@ add_item(struct run *self, struct source *source, const struct item *item,
 
     content_hash_from(hash, row.hash);
     row.path = item_origin(item);
+    if (self->named && role == ROLE_WHOLE && row.kind == PUT && row.excluded)
+        note_borrowed(self, source, &row);
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (copy->exists && !copy_has(copy, row.hash))
@@ -300,7 +314,8 @@ warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
     struct report untold;
 
     if (source->has_gap && !(self->target && self->target->takes_unlisted))
-        summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
+        summary_warn(self, "the manifest of '%s' is missing or damaged%s", source->name,
+            self->is_served ? ". To write it again: knarr verify --content" : "");
     if (!self->is_served &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
             &untold) == DONE)

@@ -2,6 +2,7 @@
 """A backup keeps its last whole point, and never gets worse while the backup catches up (I14)."""
 
 import glob
+import hashlib
 import itertools
 import os
 import shutil
@@ -13,7 +14,7 @@ import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import backup, content_of, has, main, needs_no_worker, same, until
+from support import backup, content_of, has, main, needs_no_worker, replace, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
 
@@ -124,6 +125,57 @@ def full(place):
         assert "no room" not in place.knarr("sync", "status")
 
 
+def full_for_a_while(place):
+    with Mounted(place, "small", 12 * MIB):
+        place.configure([backup("b1", place.path("small/b1"))])
+        place.start()
+        put(place, "a", b"")
+        put(place, "b", b"old")
+        is_whole(place)
+        subprocess.run(["cp", "--sparse=never", "/dev/zero", place.path("small/fill")], capture_output=True)
+        place.knarr("rm", "a", "--wait")
+        os.remove(place.path("small/fill"))
+        is_whole(place)
+        os.makedirs(on(place, "small/b1", "late/in the way"))
+        put(place, "late", b"late")
+        put(place, "b", b"new", "--wait")
+        same(place.stop(), 0)
+        lose_and_restore(place)
+        same(content_of(on(place, "data/viking", "b")), b"old")
+
+
+def taken_over(place):
+    """A file from before the first start has no seq, and encryption changes its hash."""
+    items = [steered(place)]
+    os.makedirs(on(place, "data/viking", ""))
+    replace(on(place, "data/viking", "a"), "old")
+    place.configure(items)
+    place.start()
+    is_whole(place)
+    place.say("control", REFUSE)
+    put(place, "late", b"late")
+    same(place.stop(), 0)
+    encryption_story.begin(place, *items, knarr={"legacy_plaintext": "allow"})
+    place.knarr("plan", "--apply")
+    until(lambda: content_of(on(place, "b1", "a")) != b"old", "the copy is encrypted")
+    same(place.stop(), 0)
+    has(lose_and_restore(place), "has 1 file, 3 B", "a whole point")
+
+
+def lost_segment(place):
+    place.configure()
+    place.start()
+    for name in "abcdef":
+        put(place, name, b"1")
+        place.knarr("sync", "wait")
+    same(place.stop(), 0)
+    place.start()
+    place.in_sync()
+    os.remove(sorted(glob.glob(place.path("b1/.knarr-manifest/0*")))[-6])
+    place.knarr("verify")
+    has(place.knarr("drill"), "6 files", "a whole point")
+
+
 def without_history(place):
     place.configure([backup("b0", place.path("b0"))])
     place.start()
@@ -152,6 +204,72 @@ def acknowledged(place):
     shutil.rmtree(place.path("data"))
     place.knarr("restore", "--whole")
     same((os.listdir(on(place, "data/viking", "")), content_of(on(place, "data/viking", "a"))), (["a"], b"new"))
+
+
+def lose_and_restore(place, *more, **how):
+    shutil.rmtree(place.path("data"))
+    return place.knarr("restore", "--whole", *more, **how)
+
+
+def rotated_logs(place):
+    """A log has many prior rows, and only the last row has a file. Its hash sorts behind the other hashes."""
+    place.configure()
+    place.start()
+    old = {name: put(place, name, os.urandom(2 * MIB)) for name in "ab"}
+    is_whole(place)
+    os.makedirs(on(place, "b1", "late/in the way"))
+    put(place, "late", b"late")
+    place.knarr("mv", "b", "c", "--wait")
+    for name, head in zip("ac", old.values()):
+        last = next(str(n) for n in itertools.count() if hashlib.sha256(head + b"x" * 70 + b"%d" % n).digest()[0] > 250)
+        for tail in *"x" * 70, last:
+            place.write(ROOT + name, tail, "--append", "--wait")
+        place.knarr("rm", name, "--wait")
+    same(place.stop(), 0)
+    lose_and_restore(place)
+    assert {name: content_of(on(place, "data/viking", name)) for name in old} == old
+
+
+def slow_target(place):
+    place.configure([backup(name, place.path(name)) for name in ("b1", "b2")],
+                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
+    place.start()
+    for name in "data.zip", "index":
+        put(place, name, b"old " + name.encode())
+    place.knarr("sync", "wait")
+    pause(place)
+    for name in "data.zip", "index":
+        put(place, name, b"new " + name.encode())
+    until(lambda: place.status("b2").get("whole_ms") == 0, "b2 has the newer point")
+    same(place.stop(), 0)
+    has(lose_and_restore(place, code=1), "missing (1)")
+    lose_and_restore(place, "b1")
+    place.start()
+    same(place.knarr("cat", "data.zip", "index"), "old data.zipold index")
+
+
+def plain_priors(place):
+    def shows(digest):
+        pause(place)
+        segments = b"".join(map(content_of, glob.glob(place.path("b1/.knarr-manifest/*"))))
+        place.knarr("sync", "resume", "b1")
+        return digest in segments or digest.hex().encode() in segments
+
+    items = [steered(place)]
+    place.configure(items)
+    place.start()
+    digest = hashlib.sha256(put(place, "a", b"secret")).digest()
+    is_whole(place)
+    place.say("control", REFUSE)
+    put(place, "late", b"late")
+    place.knarr("rm", "a", "--wait")
+    assert shows(digest)
+    same(place.stop(), 0)
+    encryption_story.begin(place, *items, knarr={"legacy_plaintext": "allow"})
+    place.say("control", "")
+    place.knarr("sync", "retry")
+    until(lambda: not os.path.exists(place.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
+    assert not priors(place) and not shows(digest)
 
 
 def cut_history(place, seq):
@@ -195,8 +313,14 @@ if __name__ == "__main__":
         ("a refused removal delays no whole point", refused_removal),
         ("whole points come under constant overwrites", overwritten),
         ("a full backup gives its whole point up", full),
+        ("a backup that has room again keeps its whole point", full_for_a_while),
+        ("encryption of files without a seq keeps the whole point", taken_over),
+        ("verify without content has a lost segment written again", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),
+        ("a log comes back after many appends and its removal", rotated_logs),
+        ("the name of a slow target gives a whole point with its redirected files", slow_target),
+        ("a prior from before the encryption leaves no plain hash", plain_priors),
         ("restore --whole gives the state that the history has at that change", restored),
         ("restore --whole does so with encryption", lambda place: restored(place, True)),
     ])

@@ -235,6 +235,25 @@ def all_of_it(place):
         same(len(content_of(place.path("data/viking/backend_meta.json"))), 100 if is_on else 0)
 
 
+def no_version_of_a_form(place):
+    needs_no_worker("a worker keeps every replaced file")
+    item = backup("one", place.path("one"), keep_days=30)
+    place.configure([item])
+    place.start()
+    place.write(ROOT + "a", SECRET, "--wait")
+    versions = place.knarr("versions", "a")
+    for step in "init", "rotate":
+        same(place.stop(), 0)
+        configure(place, item, knarr={"legacy_plaintext": "allow"})
+        place.knarr("key", step)
+        place.start()
+        place.knarr("plan", "--apply", "--wait")
+        assert "retired" not in place.knarr("key", "audit")
+        same(place.knarr("versions", "a"), versions)
+    same(place.stop(), 0)
+    finds_nothing(place, "one")
+
+
 def rotated(place):
     """A new root key: only the heads of files change, and the old one is not needed any more."""
     begin(place, backup("one", place.path("one")))
@@ -389,6 +408,7 @@ if __name__ == "__main__":
         ("a workspace in plain is encrypted file by file, if that is wanted", from_plain),
         ("a workspace is encrypted as a whole while it serves, and back", all_of_it),
         ("a new root key takes the place of the old one while it serves", rotated),
+        ("encryption and a new key leave no kept version of the old form", no_version_of_a_form),
         ("an audit tells of files that it cannot read", unread),
         ("OpenViking's maps have the new key, too", maps_rotated),
         ("a damaged copy is passed over and made anew", mended),
