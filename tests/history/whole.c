@@ -155,7 +155,7 @@ whole_add_directory(struct snapshot *snapshot, const char *directory)
         whole_add(snapshot,
             &(struct whole_place){ read_file, directory,
                 strtoull(strrchr(found.gl_pathv[found.gl_pathc - 1], '/') + 1, NULL, 16),
-                .is_ahead = access(log, F_OK) == 0 });
+                .is_ahead = access(log, F_OK) == 0 || getenv("KNARR_SNAPSHOT_FULL") });
     globfree(&found);
     free(pattern);
     free(log);

@@ -25,6 +25,7 @@ struct whole_place {
 
 /* Adds nothing if the place has no whole point. */
 void whole_add(struct snapshot *, const struct whole_place *);
+/* $KNARR_SNAPSHOT_FULL says that the disk has been full. */
 void whole_add_directory(struct snapshot *, const char *directory);
 
 #endif

@@ -139,6 +139,8 @@ class Lane:
         environment = dict(os.environ)
         environment.pop("KNARR_FAULT", None)
         if fault:
+            if "ENOSPC" in fault or "EDQUOT" in fault:
+                self.environment["KNARR_SNAPSHOT_FULL"] = "1"
             environment["KNARR_FAULT"] = fault
             environment["KNARR_FAULT_COUNT"] = os.path.join(self.records, "counts")
         self.log.write(b"---- start %s\n" % (fault or "").encode())

@@ -50,7 +50,7 @@ def waiting_for_rights(place):
     until(lambda: place.status()["state"] == "down", "the backup is down")
     heard = place.refused("sync", "wait", "--timeout", "3")
     # If the first write is still in the backup's log, the reason names the log first.
-    same(len(re.findall("still waiting for b1: .*put was told to fail", heard)), 1, heard)
+    same(len(re.findall("still waiting for b1: .*(?:put|mkdir) was told to fail", heard)), 1, heard)
     has(heard, "b1: failed")
     waiting = place.begin("sync", "wait")
     place.say("control", "")
