@@ -120,5 +120,9 @@ run_drill(struct call *call)
     progress_end(&restored.progress);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
+    if (restored.has_wrong_copies) { /* else the status is well as soon as the sample is mended */
+        call_notice("more copies may be missing, so a scan follows; see knarr sync status");
+        verify_silently(call);
+    }
     return restored.is_ok ? EXIT_DONE : call_failed("a restore may lack files");
 }

@@ -266,6 +266,21 @@ conclude(struct verify *self, enum verify_work scan, enum verify_work remedy)
         (remedy == VERIFY_REPORT || await_remedy(self, remedy)) && print_places(self);
 }
 
+/* A URI without a file is a mistake. */
+static enum exit_code
+check_exists(const struct verify *self, const char *uri)
+{
+    struct knarr_result result;
+    struct knarr_entry entry;
+
+    if (!*uri)
+        return EXIT_DONE;
+    if (knarr_stat(self->call->knarr, uri, call_keep_entry, &entry, &result) == KNARR_REFUSED &&
+        self->is_restore)
+        call_notice("for a file that a client has removed, add --at TIME");
+    return call_end(&result);
+}
+
 enum exit_code
 verify_places(struct call *call, enum verify_work scan, enum verify_work remedy, const char *uri)
 {
@@ -290,7 +305,20 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
         knarr_result_clear(&result);
     }
     bytes_free(&self.answer);
-    return is_well ? EXIT_DONE : EXIT_FAILED;
+    return is_well ? check_exists(&self, uri) : EXIT_FAILED;
+}
+
+void
+verify_silently(struct call *call)
+{
+    struct verify self = { call, .asked = { .run = clock_wall_ns() } };
+    struct knarr_result result;
+
+    if (await_work(&self, VERIFY_ENTRIES)) {
+        ask(&self, VERIFY_END, &result);
+        knarr_result_clear(&result);
+    }
+    bytes_free(&self.answer);
 }
 
 enum exit_code
@@ -300,19 +328,11 @@ run_verify(struct call *call)
         repairs ? VERIFY_MEND : VERIFY_REPORT, "");
 }
 
-/* A URI without a file is a mistake. */
 enum exit_code
 run_adopt(struct call *call)
 {
-    const char *uri = call->count > 0 ? call->arguments[0] : "";
-    const enum exit_code code = verify_places(call, VERIFY_ENTRIES, VERIFY_ADOPT, uri);
-    struct knarr_result result;
-    struct knarr_entry entry;
-
-    if (code != EXIT_DONE || !*uri)
-        return code;
-    knarr_stat(call->knarr, uri, call_keep_entry, &entry, &result);
-    return call_end(&result);
+    return verify_places(call, VERIFY_ENTRIES, VERIFY_ADOPT,
+        call->count > 0 ? call->arguments[0] : "");
 }
 
 enum exit_code

@@ -19,4 +19,7 @@ enum exit_code run_key_audit(struct call *);
 enum exit_code verify_places(struct call *, enum verify_work scan, enum verify_work remedy,
     const char *uri);
 
+/* Scan without content, and only leave the findings in the server. */
+void verify_silently(struct call *);
+
 #endif

@@ -94,6 +94,7 @@ restored_show(void *restored, const char *text)
     if (self->lacks_changes)
         json_object_set_new(json, "ok", json_false());
     self->is_ok = json_is_true(json_object_get(json, "ok"));
+    self->has_wrong_copies = json_object_get(json_object_get(json, "notes"), "damaged");
     if (planned && self->progress.total_files != files) {
         progress_end(&self->progress);
         progress_begin_files(&self->progress, files, number(planned, "bytes"));

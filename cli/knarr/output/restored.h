@@ -18,6 +18,7 @@ struct restored {
     bool lacks_changes; /* the server has changes that reach no backup */
 
     struct progress progress;
+    bool has_wrong_copies;
     bool is_ok; /* the result has come, and nothing lacks */
 };
 

@@ -256,6 +256,18 @@ def lost_manifest(place):
     same(content_of(at(place, PRIMARY, "a")), b"x")
 
 
+def beyond_the_sample(place):
+    begin(place)
+    for name in "ab":
+        put(place, name, name.encode())
+    settle(place)
+    os.remove(at(place, "b1", "a"))
+    os.remove(at(place, "b2", "b"))  # the drill does not read this copy
+    place.run("drill", "b1")
+    has(place.knarr("sync", "status", "--check", code=1), "b2", "1 file missing")
+    has(place.refused("restore", "viking://resources/removed"), "add --at")
+
+
 def drilled(place):
     begin(place)
     put(place, "a", b"x")
@@ -306,6 +318,7 @@ stories = [
     ("an unknown file on a backup is a finding until the prune", unknown_file),
     ("a scan ends after a damaged manifest is written again", lost_manifest),
     ("a drill makes findings", drilled),
+    ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),
 ]

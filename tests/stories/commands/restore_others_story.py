@@ -464,6 +464,7 @@ def drill(place):
     place.start()
     served = json.loads(place.knarr("drill", "--all", "--json", code=1))
     same(place.stop(), 0)
+    replace(place.path("b/default/resources/c"), "wrong")  # the server has mended that copy
     dead = place.path("data/viking" if AT_WORKERS else "data")  # the workers' socket is in .knarr
     os.rename(dead, place.path("dead"))
     for result in served, json.loads(place.knarr("drill", "--json", code=1)):
