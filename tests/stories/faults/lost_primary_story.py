@@ -26,7 +26,6 @@ import paths  # noqa: F401
 from s3_api_support import ALL, Client, after, configure
 from support import PATIENCE_SECONDS, SEED, LeftOut, has, main, same, until
 
-RATE = "300K"  # the clients write faster
 PASSWORD = "password"
 
 
@@ -146,7 +145,8 @@ def lose_primary(place, s3, table, restic, delay_seconds):
     return promised
 
 
-def losses(place, count, seed, is_encrypted=False):
+def losses(place, count, seed, is_encrypted=False, rate="300K"):
+    """The clients write faster than the rate."""
     if not shutil.which("restic"):
         raise LeftOut("needs restic")
     configure(place, top={"encryption": {"enabled": is_encrypted, "local": {"key_file": place.path("master.key")}}})
@@ -156,7 +156,7 @@ def losses(place, count, seed, is_encrypted=False):
     s3.do("PUT", "/table")
     table, restic, chance, behind = Table(seed), Restic(place, s3, seed + 1), random.Random(seed + 2), []
     for _ in range(count):
-        place.knarr("sync", "limit", "b1", RATE)
+        place.knarr("sync", "limit", "b1", rate)
         promised = lose_primary(place, s3, table, restic, chance.uniform(0, 3))
         written = table.manifest["version"]
         place.knarr("restore", "--whole")
@@ -170,7 +170,7 @@ def losses(place, count, seed, is_encrypted=False):
 
 
 stories = [
-    ("a few losses of the primary leave restic and a table whole", functools.partial(losses, count=2, seed=1)),
+    ("a few losses of the primary leave restic and a table whole", functools.partial(losses, count=2, seed=1, rate="800K")),
     ("many losses leave both whole", functools.partial(losses, count=15, seed=SEED)),
     ("many losses leave both whole with encryption", functools.partial(losses, count=10, seed=SEED + 3, is_encrypted=True)),
 ]
