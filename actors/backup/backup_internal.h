@@ -260,6 +260,8 @@ bool job_await_index(struct job *); /* call before a change of the index; false:
 void job_hold_source(struct job *, const char *path);
 void job_drop_source(struct job *);
 void job_await_source(struct job *, const char *path); /* until no job holds the path */
+/* Wait for the next flush without hurry, and then for a turn. */
+enum outcome job_await_round(struct job *, struct report *);
 enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
 /* Give the row up for now, without a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);

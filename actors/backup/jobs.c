@@ -443,6 +443,22 @@ job_await_index(struct job *job)
     return !fiber_is_cancelled(job->fiber);
 }
 
+/* One flush wakes many jobs. Between these jobs, newer rows must arrive and supersede older rows. */
+enum outcome
+job_await_round(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    const uint64_t round = self->rounds.sealed + 1;
+
+    rounds_want(self, job->offer.awaited);
+    while (self->rounds.flushed < round)
+        if (!job_await_news(job))
+            return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+    if (!job->offer.awaited)
+        fiber_pause(job->fiber);
+    return DONE;
+}
+
 void
 job_hold_source(struct job *job, const char *path)
 {

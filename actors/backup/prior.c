@@ -119,7 +119,9 @@ keep_content(struct job *job, bool is_moved, struct report *report)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
     note_prior(self, prior.row.until);
-    return is_moved || backup_has(self, IS_NEAR) ? job_await_flush(job, is_moved, report) : DONE;
+    if (is_moved)
+        return job_await_flush(job, true, report);
+    return backup_has(self, IS_NEAR) ? job_await_round(job, report) : DONE;
 }
 
 static bool
