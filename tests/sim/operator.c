@@ -149,12 +149,13 @@ may_be_closed(void)
     return sim_now_ns() < opened_ns;
 }
 
-/* True if the backup is complete. */
+/* True if the backup is complete, and that state is its whole point. */
 static bool
 hear_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
     const bool is_at_rest = (lag->pending == 0 || lacks_only_large(lag, waited_ms)) &&
-        !view_is(lag->state, "down") && !may_be_closed();
+        (lag->whole_ms == 0 || view_is(lag->kind, "memory")) && !view_is(lag->state, "down") &&
+        !may_be_closed();
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
         world_complain("I10 counters",

@@ -75,7 +75,7 @@ expect(struct snapshot *expected, unsigned place, const struct snapshot *everyth
     snapshot_sort(expected);
 }
 
-/* A stop does not wait for a bucket or a worker, so only a disk surely has the last point. */
+/* The status has shown the last state as the whole point (operator.c). */
 static void
 check_last_point(struct replay *replay, unsigned place, const char *name, struct snapshot *seen)
 {
@@ -86,9 +86,7 @@ check_last_point(struct replay *replay, unsigned place, const char *name, struct
     point = snapshot_find(seen, WHOLE);
     if (!replay->may_be_half)
         replay_see_whole(replay, name, seen);
-    if (!settings_is_in_bucket(&world->settings, place) &&
-        !settings_is_far(&world->settings, place) && order->count > 0 &&
-        (!point || point->size < order->ops[order->count - 1]->seq))
+    if (order->count > 0 && (!point || point->size < order->ops[order->count - 1]->seq))
         verdict_add(replay->verdict, RULE_NOT_WHOLE, "%s is idle, but its whole point is old",
             name);
 }
