@@ -14,7 +14,7 @@
  *                        primary's file
  *
  * The copy of an excluded file stays until the file changes, or until the operator migrates. A
- * directory goes only when it is empty.
+ * directory goes only when it is empty. For a file, copies from before a restore are set aside.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -60,12 +60,7 @@ was_applied(const struct job *job)
 static bool
 has_items_below(const struct job *job, enum item_query query)
 {
-    struct bytes found = { NULL, 0, 0 };
-    const size_t count = catalog_items(job->backup->manifest.index,
-        &(struct item_search){ query, job->item.path, .limit = 1 }, &found);
-
-    bytes_free(&found);
-    return count > 0;
+    return manifest_has_below(&job->backup->manifest, query, job->item.path);
 }
 
 /* ---- the path and its parents -------------------------------------------------------------- */
@@ -172,6 +167,52 @@ remove_path(struct job *job, struct report *report)
         "%s: the directory %s is in the way of a file. Move the directory away, or run knarr prune "
         "%s",
         name, path_excerpt(job->item.path).text, name);
+}
+
+/* The leftover's directories go as soon as they are empty. */
+static enum outcome
+set_leftover_aside(struct job *job, struct item *leftover, struct report *report)
+{
+    struct backup *self = job->backup;
+    char *const path = leftover->path;
+    struct lookup found = { .path = path };
+    enum outcome outcome = blocking_lookup(job_place(job), &found, report);
+
+    if (leftover->row.kind == PUT && item_is_in_whole(leftover, &self->whole.saved))
+        whole_give_up(self);
+    if (outcome == DONE && !found.entry.is_directory) {
+        outcome = content_set_aside(job, &(struct proof){ .path = path, .entry = found.entry },
+            false, report);
+        if (outcome == DONE)
+            outcome = job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+    }
+    if (outcome != DONE && !is_absent(outcome, report))
+        return outcome;
+    if (job_await_index(job))
+        manifest_put_copy(&self->manifest, path, NULL);
+    for (; strcmp(path, job->item.path) != 0; *strrchr(path, '/') = '\0')
+        if (blocking_lookup(job_place(job), &found, report) == DONE && found.entry.is_directory)
+            job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+    return DONE;
+}
+
+/* A restore makes no tombstones. So copies from before the restore may be in the way of a file. */
+static enum outcome
+give_up_directory(struct job *job, struct report *report)
+{
+    struct manifest *manifest = &job->backup->manifest;
+    struct item_pages pages = { ITEMS_BELOW, .directory = job->item.path };
+    enum outcome outcome = remove_path(job, report);
+
+    if (outcome != REFUSED || report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
+        return outcome;
+    outcome = DONE;
+    while (outcome == DONE && job_await_index(job) && manifest_next_page(manifest, &pages))
+        while (outcome == DONE && item_pages_next(&pages))
+            if (pages.item.row.series != manifest->head.series || pages.item.row.kind == NO_ROW)
+                outcome = set_leftover_aside(job, &pages.item, report);
+    item_pages_fini(&pages);
+    return outcome == DONE ? remove_path(job, report) : outcome;
 }
 
 /* ---- the file at the path ------------------------------------------------------------------ */
@@ -335,8 +376,8 @@ apply_file(struct job *job, struct occupant *here, struct report *report)
     if (here->is_right)
         versions_note_right(job);
     if (outcome == DONE)
-        outcome =
-            here->kind == A_DIRECTORY ? remove_path(job, report) : give_up_file(job, here, report);
+        outcome = here->kind == A_DIRECTORY ? give_up_directory(job, report)
+                                            : give_up_file(job, here, report);
     if (outcome == DONE)
         outcome = check_parents(job, report);
     if (outcome != DONE)

@@ -122,8 +122,9 @@ struct whole {
 
     /* prior.c */
     bool has_priors, has_old_rows;
-    bool had_secrets; /* a released prior is from before the encryption */
-    bool is_release_due, is_listed;
+    bool had_secrets;       /* a released prior is from before the encryption */
+    bool may_have_unlisted; /* an earlier session has left priors */
+    bool is_release_due;
     uint64_t release_ms; /* the earliest time for a release; UINT64_MAX: a release runs */
 };
 

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 enum {
+    PAGE_ITEMS = 256,
     FORMAT = 2,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     FIRST_READ_BYTES = 1 << 20,
@@ -121,6 +122,45 @@ manifest_wants(struct manifest *self, struct view hash, const char *except)
         is_wanted |= strcmp(item.path, except) != 0;
     bytes_free(&found);
     return is_wanted;
+}
+
+bool
+manifest_has_below(struct manifest *self, enum item_query query, const char *path)
+{
+    struct bytes found = { NULL, 0, 0 };
+    const size_t count =
+        catalog_items(self->index, &(struct item_search){ query, path, .limit = 1 }, &found);
+
+    bytes_free(&found);
+    return count > 0;
+}
+
+/* A page without a valid item ends the pages, so a damaged index causes no endless loop. */
+bool
+manifest_next_page(struct manifest *self, struct item_pages *pages)
+{
+    pages->page.length = 0;
+    catalog_items(self->index,
+        &(struct item_search){ pages->query, pages->directory, pages->after, .limit = PAGE_ITEMS },
+        &pages->page);
+    pages->rest = bytes_view(&pages->page);
+    return item_next(&(struct view){ pages->rest.at, pages->rest.length }, &pages->item);
+}
+
+bool
+item_pages_next(struct item_pages *self)
+{
+    if (!item_next(&self->rest, &self->item))
+        return false;
+    strcpy(self->after, self->item.path);
+    return true;
+}
+
+void
+item_pages_fini(struct item_pages *self)
+{
+    item_fini(&self->item);
+    bytes_free(&self->page);
 }
 
 /* ---- new items ----------------------------------------------------------------------------- */

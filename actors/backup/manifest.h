@@ -59,6 +59,32 @@ void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, s
     struct bytes *found);
 /* True if an unfinished item at another path has a row that may have this hash. */
 bool manifest_wants(struct manifest *, struct view hash, const char *except);
+bool manifest_has_below(struct manifest *, enum item_query, const char *path);
+
+/*
+ * The items below a directory, in path order. The index may change between the pages.
+ *
+ *     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
+ *
+ *     while (manifest_next_page(manifest, &pages))
+ *         while (item_pages_next(&pages))
+ *             use(&pages.item);
+ *     item_pages_fini(&pages);
+ */
+struct item_pages {
+    enum item_query query;
+    const char *directory;
+    struct item item;
+
+    /* Private. */
+    struct bytes page;
+    struct view rest;
+    char after[PATH_BYTES_MAX + 1];
+};
+
+bool manifest_next_page(struct manifest *, struct item_pages *);
+bool item_pages_next(struct item_pages *);
+void item_pages_fini(struct item_pages *);
 
 void manifest_announce(struct manifest *, const struct item *);
 /* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */

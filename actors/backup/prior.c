@@ -231,26 +231,17 @@ retire(struct job *job, struct item *item)
     manifest_put(manifest, item, 0);
 }
 
-/* Returns false if no item is below the directory. */
-static bool
+static void
 visit_items(struct job *job, const char *directory, void (*visit)(struct job *, struct item *))
 {
-    char after[PATH_BYTES_MAX + 1] = "";
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
+    struct item_pages pages = { ITEMS_BELOW, .directory = directory };
 
-    for (bool has_more = true; has_more && job_await_index(job); fiber_pause(job->fiber)) {
-        has_more = false;
-        found.length = 0;
-        catalog_items(job->backup->manifest.index,
-            &(struct item_search){ ITEMS_BELOW, directory, after, .limit = PAGE_NAMES }, &found);
-        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
-            strcpy(after, item.path);
-            visit(job, &item);
-        }
+    while (job_await_index(job) && manifest_next_page(&job->backup->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            visit(job, &pages.item);
+        fiber_pause(job->fiber);
     }
-    bytes_free(&found);
-    return after[0];
+    item_pages_fini(&pages);
 }
 
 /* A crash may have come between a link and its item. The prior row is there in any case. */
@@ -281,9 +272,10 @@ release_all(struct job *job, struct report *report)
 {
     struct whole *whole = &job->backup->whole;
 
-    if (visit_items(job, PRIOR_DIRECTORY, release) && whole->is_saved && !whole->is_listed) {
+    visit_items(job, PRIOR_DIRECTORY, release);
+    if (whole->is_saved && whole->may_have_unlisted) {
         remove_unlisted(job, report);
-        whole->is_listed = true;
+        whole->may_have_unlisted = false;
     }
     if (whole->has_old_rows) {
         whole->has_old_rows = false;
@@ -301,17 +293,14 @@ uint64_t
 priors_release(struct backup *self)
 {
     struct whole *whole = &self->whole;
-    struct bytes found = { NULL, 0, 0 };
 
     if (!whole->is_release_due || (!whole->has_priors && !whole->has_old_rows))
         return UINT64_MAX;
     if (clock_ms() < whole->release_ms)
         return whole->release_ms;
     whole->is_release_due = false;
-    whole->has_priors = whole->has_old_rows ||
-        catalog_items(self->manifest.index,
-            &(struct item_search){ ITEMS_BELOW, PRIOR_DIRECTORY, .limit = 1 }, &found) > 0;
-    bytes_free(&found);
+    whole->has_priors = whole->has_old_rows || whole->may_have_unlisted ||
+        manifest_has_below(&self->manifest, ITEMS_BELOW, PRIOR_DIRECTORY);
     if (whole->has_priors) {
         whole->release_ms = UINT64_MAX;
         job_start_own(self, release_all);

@@ -108,37 +108,36 @@ retries_note(struct job *job, enum outcome outcome, const struct report *report)
 /* ---- a new session ------------------------------------------------------------------------- */
 
 static void
+add_item_result(struct backup *self, const struct item *item, enum result_kind kind,
+    struct bytes *results)
+{
+    struct message message = { .tag = RESULT,
+        .result = { .kind = kind,
+            .path = item->row.path,
+            .position = item->row.position,
+            .size = item->copy.stored.size,
+            .outcome = item->row.refused ? REFUSED : RETRY,
+            .cause = cause_of(item),
+            .reason = item->row.reason } };
+
+    if (path_is_under(item->row.path, view_of(NEWER_ITEMS)))
+        message.result.path = view_after(item->row.path, strlen(NEWER_ITEMS));
+    describe(self, item, &message.result);
+    message_append(&message, results);
+}
+
+static void
 report_items(struct backup *self, enum item_query query, const char *path, enum result_kind kind)
 {
-    struct bytes found = { NULL, 0, 0 }, results = { NULL, 0, 0 };
-    char after[PATH_BYTES_MAX + 1] = "";
-    struct item item = { .path = NULL };
+    struct item_pages pages = { query, .directory = path };
+    struct bytes results = { NULL, 0, 0 };
 
-    do {
-        found.length = 0;
-        catalog_items(self->manifest.index,
-            &(struct item_search){ query, path, after, .limit = PAGE_ITEMS }, &found);
-        for (struct view rest = bytes_view(&found); item_next(&rest, &item);) {
-            struct message message = { .tag = RESULT,
-                .result = { .kind = kind,
-                    .path = item.row.path,
-                    .position = item.row.position,
-                    .size = item.copy.stored.size,
-                    .outcome = item.row.refused ? REFUSED : RETRY,
-                    .cause = cause_of(&item),
-                    .reason = item.row.reason } };
-
-            if (path_is_under(item.row.path, view_of(NEWER_ITEMS)))
-                message.result.path = view_after(item.row.path, strlen(NEWER_ITEMS));
-            describe(self, &item, &message.result);
-            message_append(&message, &results);
-            strcpy(after, item.path);
-        }
-        found.length = results.length;
-        if (results.length > 0)
-            send_progress(self, PLACE_OPENING, &results);
-    } while (found.length > 0);
-    bytes_free(&found);
+    while (manifest_next_page(&self->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            add_item_result(self, &pages.item, kind, &results);
+        send_progress(self, PLACE_OPENING, &results);
+    }
+    item_pages_fini(&pages);
 }
 
 /* The journal may have lost both lists in a crash. */

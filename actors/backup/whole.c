@@ -174,7 +174,8 @@ whole_begin(struct backup *self, uint64_t series)
         head->whole_ns = 0;
     self->whole.saved = *head;
     self->whole.saved.series = series;
-    self->whole.has_priors = true; /* until the first release has looked */
+    self->whole.has_priors = manifest_has_below(&self->manifest, ITEMS_BELOW, PRIOR_DIRECTORY);
+    self->whole.may_have_unlisted = self->whole.has_priors;
 }
 
 bool

@@ -25,7 +25,6 @@ enum {
     BUCKET_SILENCE_MS = 300000, /* a bucket answers only after a whole piece */
     RETURN_MS = 12000,          /* for a worker to notice a new server, and to connect */
     AGAIN_MS = 200,
-    PAGE_ITEMS = 1024,
 };
 
 /* ---- opening ------------------------------------------------------------------------------- */
@@ -266,23 +265,17 @@ check_key(struct run *self, struct source *source, struct fiber *fiber, struct r
 static void
 add_items(struct run *self, struct source *source, struct fiber *fiber, struct manifest *manifest)
 {
-    char after[PATH_BYTES_MAX + 1] = "";
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
+    struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
     struct report report;
 
-    for (bool has_more = true; has_more && self->outcome == DONE; fiber_pause(fiber)) {
-        has_more = false;
-        found.length = 0;
-        catalog_items(manifest->index,
-            &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
-        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
-            strcpy(after, item.path);
+    while (self->outcome == DONE && manifest_next_page(manifest, &pages)) {
+        while (item_pages_next(&pages)) {
             self->summary.done.files += source == &self->sources[SOURCE_BACKUPS];
-            add_item(self, source, &item, &manifest->head);
+            add_item(self, source, &pages.item, &manifest->head);
         }
+        fiber_pause(fiber);
     }
-    bytes_free(&found);
+    item_pages_fini(&pages);
     if (catalog_is_broken(manifest->index, &report))
         run_check(self, RETRY, &report);
 }

@@ -211,6 +211,29 @@ def lose_and_restore(place, *more, **how):
     return place.knarr("restore", "--whole", *more, **how)
 
 
+def leftover_directory(place):
+    place.configure()
+    place.start()
+    put(place, "a", b"file")
+    is_whole(place)
+    os.makedirs(on(place, "b1", "late/in the way"))
+    put(place, "late", b"late")
+    place.knarr("rm", "a")
+    place.knarr("mkdir", "a/empty", "--wait")
+    put(place, "a/b/c", b"newer", "--wait")
+    same(place.stop(), 0)
+    lose_and_restore(place)
+    place.start()
+    place.knarr("sync", "wait", "--timeout", "30")
+    same(content_of(on(place, "b1", "a")), b"file")
+    aside = place.path("b1/.knarr-aside/*/default/resources/a/b/c")
+    same([content_of(path) for path in glob.glob(aside)], [b"newer"])
+    place.knarr("verify", "--content")
+    place.knarr("prune", "b1", "--yes")
+    until(lambda: not glob.glob(aside), "prune removes the leftover")
+    has(place.knarr("drill"), "1 file", "a whole point")
+
+
 def rotated_logs(place):
     """A log has many prior rows, and only the last row has a file. Its hash sorts behind the other hashes."""
     place.configure()
@@ -318,6 +341,7 @@ if __name__ == "__main__":
         ("verify without content has a lost segment written again", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),
+        ("a directory that is newer than the restored file is set aside", leftover_directory),
         ("a log comes back after many appends and its removal", rotated_logs),
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
         ("a prior from before the encryption leaves no plain hash", plain_priors),
