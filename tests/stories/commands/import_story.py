@@ -13,6 +13,7 @@ import subprocess
 import time
 
 import paths  # noqa: F401
+from repair_story import rot
 from support import LeftOut, PATIENCE_SECONDS, content_of, flaky, has, main, needs_root, same, tree, until
 
 URI = "viking://resources/copy"
@@ -196,13 +197,6 @@ def names(place):
 # ---- no claim without a look ---------------------------------------------------------------------------
 
 
-def edit_secretly(path):
-    before = os.stat(path)
-    with open(path, "r+b") as file:
-        file.write(b"new")
-    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
-
-
 def hidden_edits(place):
     make(place, {"small": b"old", "large": b"o" * MIB, "one/f": b"1", "two/f": b"2", "same": b"x"})
     for name in ("one/f", "two/f"):
@@ -212,7 +206,7 @@ def hidden_edits(place):
     place.knarr("get", "-r", URI, "got")
     place.knarr("get", "-r", URI, "got")
     for name in ("source/small", "source/large"):
-        edit_secretly(place.path(name))
+        rot(place.path(name))
     for old, new in (("one", "three"), ("two", "one"), ("three", "two")):  # no time of a file changes
         os.rename(place.path("source", old), place.path("source", new))
     place.knarr("chmod", "644", URI + "/small")  # the row is newer than the edit
@@ -269,7 +263,7 @@ def files_in_use(place):
         write_through_map()
         time.sleep(0.05)
         same(during_the_read(place, importing, write_through_map)[0], 1)
-    for words, act in ((putting, lambda: edit_secretly(file.name)),
+    for words, act in ((putting, lambda: rot(file.name)),
                        (("write", URI + "/db", "--from-file", "source/db"), lambda: os.truncate(file.name, 60 * MIB))):
         code, said = during_the_read(place, words, act)
         same(code, 1, said)

@@ -9,6 +9,7 @@ import signal
 import paths  # noqa: F401
 from read_story import reading
 from redirect_story import ZIP, extensions, files, has_only, kept, kept_by_both, put, rule
+from repair_story import rot
 from support import backup, content_of, files_in, flaky, has, main, same, until
 
 FILES = {"a.zip": 3, "d/b.zip": 4, "c.txt": 5, "e.tmp": 6}
@@ -84,13 +85,6 @@ def killed(place):
     place.say("two.control", "")
     until(lambda: b"arranged moved=" in content_of(place.path("log")), "it ends", 60)
     kept_by_both(place, 2)
-
-
-def rot(path):
-    found = os.stat(path)
-    with open(path, "r+b") as file:
-        file.write(b"y")
-    os.utime(path, ns=(found.st_atime_ns, found.st_mtime_ns))
 
 
 def damaged_long_ago(place):
