@@ -77,8 +77,9 @@ read_piece(struct transfer *self, struct report *report)
     while (outcome != DONE &&
         source_may_return(self->wish->run, self->source, self->wish->fiber, &until_ms, report));
     reading->attributes = NULL;
-    return outcome == DONE && reading->offset > 0 && reading->got == 0 ? refuse(self, report)
-                                                                       : outcome;
+    return outcome == DONE && reading->got == 0 && (reading->offset > 0 || reading->entry.size > 0)
+        ? refuse(self, report)
+        : outcome;
 }
 
 /* The first piece shows the form and the size of the copy. */

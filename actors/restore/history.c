@@ -215,7 +215,8 @@ check_sources(const struct run *self, struct report *report)
     }
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
         first ? json_string_value(first) : "the configuration has no lasting backup",
-        is_seen ? ". To take the files as they are: knarr restore --unlisted" : "");
+        is_seen && !self->is_served ? ". To take the files as they are: knarr restore --unlisted"
+                                    : "");
 }
 
 /* Without a base, only a backup that has got all older rows can name the missing files. */

@@ -68,7 +68,7 @@ sources_open(struct run *self, struct view preferred, struct report *report)
             add_backup(self, backup);
     self->named = self->source_count > SOURCE_BACKUPS ? &self->sources[SOURCE_BACKUPS] : NULL;
     if (preferred.length > 0 && !self->named)
-        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "there is no backup '%.*s' in %.200s. Without a name, all backups are read",
             VIEW(preferred), self->conf->file);
     for (int is_far = 0; is_far < 2; is_far++)
@@ -307,8 +307,7 @@ warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
     struct report untold;
 
     if (source->has_gap && !(self->target && self->target->takes_unlisted))
-        summary_warn(self, "the manifest of '%s' is missing or damaged%s", source->name,
-            self->is_served ? ". To write it again: knarr verify --content" : "");
+        summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
     if (!self->is_served &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
             &untold) == DONE)

@@ -94,6 +94,22 @@ note_lag(void *context, const struct knarr_lag *lag)
     return true;
 }
 
+/* The scan keeps the status true (I10). "Not found" means that no backup could be used. */
+static enum exit_code
+end_drill(struct call *call, const struct restored *restored, struct knarr_result *result)
+{
+    const bool needs_scan = restored->has_seen_damage || strcmp(result->cause, "not_found") == 0;
+    const enum exit_code code = call_end(result);
+
+    if (needs_scan) {
+        call_notice("a scan follows, and mends damaged manifests. Then see knarr sync status");
+        verify_silently(call);
+    }
+    if (code != EXIT_DONE)
+        return EXIT_FAILED;
+    return restored->is_ok ? EXIT_DONE : call_failed("a restore may lack files");
+}
+
 enum exit_code
 run_drill(struct call *call)
 {
@@ -118,11 +134,5 @@ run_drill(struct call *call)
     knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, restored_show,
         &restored, &result);
     progress_end(&restored.progress);
-    if (call_end(&result) != EXIT_DONE)
-        return EXIT_FAILED;
-    if (restored.has_wrong_copies) { /* else the status is well as soon as the sample is mended */
-        call_notice("more copies may be missing, so a scan follows; see knarr sync status");
-        verify_silently(call);
-    }
-    return restored.is_ok ? EXIT_DONE : call_failed("a restore may lack files");
+    return end_drill(call, &restored, &result);
 }

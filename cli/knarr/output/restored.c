@@ -89,12 +89,13 @@ restored_show(void *restored, const char *text)
     struct restored *self = restored;
     json_t *json = json_loads(text, 0, NULL);
     const json_t *planned = json_object_get(json, "planned"), *done = json_object_get(json, "done");
+    const json_t *notes = json_object_get(json, "notes");
     const uint64_t files = number(planned, "files") ? number(planned, "files") : PROGRESS_UNKNOWN;
 
     if (self->lacks_changes)
         json_object_set_new(json, "ok", json_false());
     self->is_ok = json_is_true(json_object_get(json, "ok"));
-    self->has_wrong_copies = json_object_get(json_object_get(json, "notes"), "damaged");
+    self->has_seen_damage = json_object_get(notes, "damaged") || json_object_get(notes, "backups");
     if (planned && self->progress.total_files != files) {
         progress_end(&self->progress);
         progress_begin_files(&self->progress, files, number(planned, "bytes"));

@@ -18,8 +18,8 @@ struct restored {
     bool lacks_changes; /* the server has changes that reach no backup */
 
     struct progress progress;
-    bool has_wrong_copies;
-    bool is_ok; /* the result has come, and nothing lacks */
+    bool has_seen_damage; /* of a copy, or of a backup */
+    bool is_ok;           /* the result has come, and nothing lacks */
 };
 
 /* The callback of knarr_drill() and serve_rescue(). */

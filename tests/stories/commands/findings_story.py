@@ -256,6 +256,21 @@ def lost_manifest(place):
     same(content_of(at(place, PRIMARY, "a")), b"x")
 
 
+def drilled_manifest(place):
+    begin(place)
+    put(place, "a", b"x")
+    settle(place)
+    place.knarr("drill")
+    for damaged in "b2", "b[12]":  # at last, no manifest is left
+        for path in glob.glob(place.path(damaged, ".knarr-manifest/*")):
+            rot(path)
+        place.run("drill")
+        place.knarr("drill")
+    os.remove(place.path("b1/.knarr-place"))
+    place.run("drill")
+    has(place.knarr("sync", "status", "--check", code=1), "b1")
+
+
 def beyond_the_sample(place):
     begin(place)
     for name in "ab":
@@ -318,6 +333,7 @@ stories = [
     ("an unknown file on a backup is a finding until the prune", unknown_file),
     ("a scan ends after a damaged manifest is written again", lost_manifest),
     ("a drill makes findings", drilled),
+    ("a manifest or marker that fails a drill is mended, or shows in the status", drilled_manifest),
     ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),

@@ -61,6 +61,17 @@ def whole_point(place, service):
     has(place.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
 
 
+def drilled_manifest(place, service):
+    place.configure([store(service, "b")])
+    place.start()
+    for number in range(10):  # more segments than the regular checks reach, but no sweep
+        place.write(ROOT + "a", str(number), "--wait")
+        place.knarr("drill")
+    same(service.ask("PUT", "/%s/openviking/.knarr-manifest/%016x" % (service.bucket, 15), body=b"rot")[0], 200)
+    has(place.run("drill").stdout.decode(), "the manifest of 'b' is missing or damaged")
+    place.knarr("drill")
+
+
 def versioned(place, service):
     place.configure([store(service, "b", keep_days=7)])
     has(place.knarr("doctor", code=1), "enable versioning")
@@ -117,6 +128,7 @@ stories = [
     ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
     ("a whole point comes back from the versions of a bucket", on(Ceph, whole_point)),
+    ("a drill has the manifest of a bucket mended", on(Ceph, drilled_manifest)),
     ("also encrypted files, from a bucket with Object Lock", on(Ceph, locked)),
 ]
 
