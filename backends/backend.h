@@ -59,6 +59,7 @@ const char *change_name(enum change_kind); /* "put" */
 struct succession {
     uint64_t changed_ns;         /* the time of the client's change; 0: now */
     struct fingerprint replaced; /* of the stored bytes */
+    bool ends_copy;              /* the path should have a file of an earlier change */
     bool has_gap;                /* the place has missed a change in between */
     bool is_repeated;            /* an earlier attempt may have kept the file */
     bool is_repair;              /* the file is the same version: damaged, or in another form */

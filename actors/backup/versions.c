@@ -34,6 +34,8 @@ versions_succession(const struct job *job)
         succession.changed_ns = row->changed_ns;
     if (old->exists && job->old.row.state != ITEM_ANNOUNCED)
         succession.replaced = old->stored;
+    succession.replaced.mtime_ns = old->mtime_ns;
+    succession.ends_copy = is_newer && job->old.row.state != ITEM_ANNOUNCED;
     succession.has_gap = is_newer && job->offer.previous_seq != old->seq;
     return succession;
 }

@@ -59,9 +59,10 @@ struct located {
 };
 
 struct version {
-    struct located next, file; /* the first record after the time; the first such .file */
+    struct located next, file; /* the first record after the time; the first .file or .lost */
     uint64_t since_ns;         /* of the last record up to the time */
     bool has_tree;             /* some path below may have had a file */
+    bool is_lost;              /* the path had a file, but the place lacks the bytes */
     const char *content;       /* the path of the bytes */
     struct entry entry;
 };
@@ -93,7 +94,7 @@ search_day(const struct past *past, const struct day *day, const char *path, str
             found->has_tree = true;
         } else if (record.until_ns > past->at_ns) {
             take_earlier(&found->next, &record, directory, name);
-            if (record.kind == RECORD_FILE)
+            if (record.kind == RECORD_FILE || record.kind == RECORD_LOST)
                 take_earlier(&found->file, &record, directory, name);
         } else if (record.until_ns > found->since_ns) {
             found->since_ns = record.until_ns;
@@ -122,11 +123,11 @@ start_of(const struct past *past, const struct version *found, uint64_t mtime_ns
 static void
 take_file(const struct past *past, struct version *found, struct entry entry)
 {
-    if (found->next.record.kind == RECORD_HEAD) {
-        struct lookup head = { .path = found->next.path };
+    if (found->next.record.kind == RECORD_HEAD || found->is_lost) {
+        struct lookup record = { .path = found->next.path };
 
-        local_lookup(past->place, NULL, &head, past->report);
-        entry.mtime_ns = head.entry.mtime_ns;
+        local_lookup(past->place, NULL, &record, past->report);
+        entry.mtime_ns = record.entry.mtime_ns;
         entry.size = found->next.record.stored.size;
     }
     entry.since_ns = start_of(past, found, entry.mtime_ns);
@@ -157,6 +158,12 @@ version_find(const struct past *past, const char *path, struct version *found)
     found->content = file.path = found->file.path ? found->file.path : path;
     if (found->file.path)
         outcome = local_lookup(past->place, NULL, &file, past->report);
+    found->is_lost = found->file.record.kind == RECORD_LOST ||
+        (found->next.path && is_absent(outcome, past->report));
+    if (found->is_lost) {
+        take_file(past, found, (struct entry){ .mode = 0600 });
+        return DONE;
+    }
     if (outcome == DONE && !file.entry.is_directory)
         take_file(past, found, file.entry);
     return outcome == REFUSED && !found->next.path && past->report->cause != CAUSE_PERMISSION_DENIED
@@ -185,6 +192,14 @@ resolve(struct backend *self, const char *path, struct version *found, struct re
     return outcome;
 }
 
+static enum outcome
+refuse_lost(const struct backend *self, const char *path, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_IO,
+        "'%s' has lost this version of %s. Another backup may have the version", self->name,
+        path_excerpt(past_plain(view_of(path)).at).text);
+}
+
 enum outcome
 past_lookup(struct backend *self, struct lookup *lookup, struct report *report)
 {
@@ -192,8 +207,11 @@ past_lookup(struct backend *self, struct lookup *lookup, struct report *report)
     enum outcome outcome = resolve(self, lookup->path, &found, report);
 
     if (outcome == DONE && !found.entry.is_directory && lookup->attributes)
-        outcome = local_lookup(self, NULL,
-            &(struct lookup){ .path = found.content, .attributes = lookup->attributes }, report);
+        outcome = found.is_lost
+            ? refuse_lost(self, lookup->path, report)
+            : local_lookup(self, NULL,
+                  &(struct lookup){ .path = found.content, .attributes = lookup->attributes },
+                  report);
     if (lookup->kept && found.next.path)
         *lookup->kept = found.next.record.stored;
     lookup->entry = found.entry;
@@ -212,6 +230,11 @@ read_found(struct backend *self, const struct version *found, struct reading *re
 
     if (found->entry.is_directory)
         return local_failed(self, ENOENT, "read", reading->path, report);
+    if (found->is_lost) { /* an encrypted listing reads the header, and must go on */
+        reading->entry = (struct entry){ .version = found->entry.version };
+        reading->got = 0;
+        return reading->shows_damage ? DONE : refuse_lost(self, reading->path, report);
+    }
     if (reading->if_version && reading->if_version != found->entry.version)
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: a late change has replaced %s",
             self->name, path_excerpt(reading->path).text);

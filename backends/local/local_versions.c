@@ -16,7 +16,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-enum fate { REPLACED, REMOVED, RENAMED };
+enum fate { REPLACED, REMOVED, RENAMED, LOST };
 
 struct keeping {
     struct backend *place;
@@ -125,15 +125,15 @@ record_file(const struct keeping *keeping, const char *path, int dir, const char
 }
 
 static enum outcome
-record_empty(const struct keeping *keeping, int dir, const char *record, const struct stat *head)
+record_empty(const struct keeping *keeping, int dir, const char *record, const struct stat *file)
 {
     const int fd =
         disk->openat(dir, name_of(record), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     if (fd < 0)
         return local_failed(keeping->place, errno, "create", record, keeping->report);
-    if (head)
-        local_set_time(fd, head->st_mtim);
+    if (file)
+        local_set_time(fd, file->st_mtim);
     disk->close(fd);
     return DONE;
 }
@@ -154,6 +154,8 @@ describe(const struct keeping *keeping, const char *path, const struct stat *fil
     if (strcmp(path, has_target ? change->to : change->path) == 0)
         record.stored = succession->replaced;
     record.kind = change->kind == PUT && change->whole > 0 ? RECORD_HEAD : RECORD_FILE;
+    if (keeping->fate == LOST)
+        record.kind = RECORD_LOST;
     record.stored.size = (uint64_t) file->st_size;
     record.has_gap = succession->has_gap;
     return record;
@@ -186,6 +188,22 @@ write_record(struct keeping *keeping, const char *path, const struct stat *file)
 }
 
 /* ---- the files of a change ------------------------------------------------------------------- */
+
+/* If an earlier attempt has removed the file, the record of that attempt is older, and counts. */
+static enum outcome
+record_loss(struct backend *self, const struct change *change, struct report *report)
+{
+    const struct fingerprint *copy = &change->succession.replaced;
+    const struct stat file = { .st_size = (off_t) copy->size,
+        .st_mtim = mtime_timespec(copy->mtime_ns) };
+    const char *path = change->to ? change->to : change->path;
+    struct stat found;
+
+    if (!change->succession.ends_copy || path_is_internal(view_of(path)) ||
+        (stat_path(self, path, &found) == 0 ? S_ISREG(found.st_mode) : !is_nothing(errno)))
+        return DONE;
+    return write_record(&(struct keeping){ self, change, LOST, 0, report }, path, &file);
+}
 
 /* A path with a file gets the record of that file instead. */
 static enum outcome
@@ -297,6 +315,9 @@ versions_keep(struct backend *self, const struct change *change, bool is_placing
     if (!self->keeps_versions || change->kind == CHMOD || change->succession.is_repair)
         return DONE;
     days_tend(self);
+    outcome = is_placing ? DONE : record_loss(self, change, report);
+    if (outcome != DONE)
+        return outcome;
     if (change->kind == RENAME || change->kind == LINK)
         return keep_for_move(&keeping);
     if (change->kind == REMOVE || change->kind == REMOVE_TREE) {

@@ -12,6 +12,7 @@
  *     .file    the path had this file
  *     .head    the path had the first SIZE bytes of the next file: the change was an append
  *     .absent  the path had no file
+ *     .lost     the path had a file, whose copy had vanished before the change
  *
  * The file of a path at the time T is the first record after T, or else the present file, unless
  * the file was born after T. The birth is an extended attribute, so a new file needs no record. An
@@ -39,7 +40,6 @@
 #include "base/names/past.h"
 
 #define BIRTH_XATTR "user.knarr.at" /* so short that it fits into an inode beside the sums */
-#define NS_PER_DAY (86400 * UINT64_C(1000000000))
 
 struct day {
     uint64_t date; /* days since 1970 */

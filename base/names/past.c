@@ -48,7 +48,7 @@ past_plain(struct view path)
 
 #define UNTIL "until-%Y-%m-%dT%H.%M.%S."
 
-static const char *const kind_names[RECORD_KINDS] = { "file", "head", "absent" };
+static const char *const kind_names[RECORD_KINDS] = { "file", "head", "absent", "lost" };
 
 void
 past_record_name(const struct past_record *record, char name[RECORD_NAME_BYTES])

@@ -23,6 +23,7 @@
 #include <stdint.h>
 
 #define PAST_NEWEST ((uint64_t) INT64_MAX)
+#define NS_PER_DAY (86400 * UINT64_C(1000000000))
 
 /* The caller frees the result. `at_ns` is greater than 0. */
 char *past_path(uint64_t at_ns, const char *path);
@@ -37,7 +38,7 @@ struct view past_plain(struct view path);
 
 #define VERSIONS "/" INTERNAL_PREFIX "-versions"
 
-enum record_kind { RECORD_FILE, RECORD_HEAD, RECORD_ABSENT, RECORD_KINDS };
+enum record_kind { RECORD_FILE, RECORD_HEAD, RECORD_ABSENT, RECORD_LOST, RECORD_KINDS };
 enum { RECORD_NAME_BYTES = 192 };
 
 struct past_record {

@@ -176,10 +176,13 @@ void *
 source_read_small(struct source *self, size_t *length)
 {
     char bytes[KNARR_BATCH_FILE_BYTES + 1];
-    ssize_t got = 1;
+    ssize_t got;
 
-    for (*length = 0; got > 0 && *length<sizeof bytes; *length += got> 0 ? (size_t) got : 0)
+    *length = 0;
+    do {
         got = more(self, bytes + *length, sizeof bytes - *length);
+        *length += got > 0 ? (size_t) got : 0;
+    } while (got > 0 && *length < sizeof bytes);
     return got == 0 ? memory_copy(bytes, *length) : NULL;
 }
 

@@ -10,7 +10,6 @@
 #include <xxhash.h>
 
 #define RESULT "ListVersionsResult"
-#define NS_PER_DAY (86400 * UINT64_C(1000000000))
 #define SKEW_NS (900 * UINT64_C(1000000000)) /* a service refuses a clock that differs more */
 #define GAP "-gap"                           /* follows a time, for succession.has_gap */
 #define VERSIONS_OF_ONE "50" /* a page for one key; longer keys with the same start fill the rest */

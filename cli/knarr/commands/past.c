@@ -146,7 +146,6 @@ find_keepers(struct call *call, const char *uri)
 {
     struct knarr_result result;
 
-    past.count = 0;
     knarr_status(call->knarr, NULL, NULL, add_keeper, NULL, NULL, &result);
     if (call_end(&result) != EXIT_DONE)
         return false;
@@ -197,7 +196,11 @@ print_findings(struct knarr *knarr, const char *uri)
 static bool
 begin(struct call *call, const char *uri)
 {
-    if (!find_keepers(call, uri)) {
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    free(path_of(uri, &result)); /* a wrong URI is no failure of a backup */
+    past.count = 0;
+    if (call_end(&result) != EXIT_DONE || !find_keepers(call, uri)) {
         print_failures(true);
         call->status = EXIT_FAILED;
         return false;
@@ -285,22 +288,26 @@ print_gap(const struct knarr_entry *entry)
 }
 
 static bool
+has_file_below(const struct visit *self, const char *path)
+{
+    return visit_below(&(struct visit){ .knarr = self->knarr, .result = self->result }, path);
+}
+
+static bool
 visit_entry(void *context, const struct knarr_entry *entry)
 {
     struct visit *self = context;
     const struct view path = past_plain(view_of(entry->uri));
     struct knarr_entry named = *entry;
     char *uri = memory_new(URI_BYTES_MAX + 1);
+    const bool exists =
+        path_to_uri(path, uri) && (!entry->is_directory || has_file_below(self, entry->uri));
 
-    if (path_to_uri(path, uri) &&
-        (!entry->is_directory ||
-            visit_below(&(struct visit){ .knarr = self->knarr, .result = self->result },
-                entry->uri))) {
-        named.uri = uri;
-        self->has_file = true;
-        self->is_over = !self->found;
-    }
-    if (named.uri == uri && self->found && !(self->skips_hidden && *path_name(path).at == '.')) {
+    named.uri = uri;
+    self->has_file |= exists;
+    if (!self->found) {
+        self->is_over = exists;
+    } else if (exists && !(self->skips_hidden && *path_name(path).at == '.')) {
         print_gap(&named);
         self->is_over = !self->found(self->context, &named);
         if (entry->is_directory && self->is_deep && !self->is_over)

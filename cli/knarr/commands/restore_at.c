@@ -53,9 +53,11 @@ take_for_hash(void *context, const void *bytes, size_t length, uint64_t size)
     return true;
 }
 
-/* Compares the primary's file with the earlier version, or with the backup's present copy. */
+enum copy { EARLIER_COPY, PRESENT_COPY };
+
+/* True if the primary's file equals this copy on the backup. */
 static bool
-has_same_content(struct restoring *all, const char *uri, bool is_earlier)
+has_same_content(struct restoring *all, const char *uri, enum copy copy)
 {
     struct content_hash *here = content_hash_new(), *there = content_hash_new();
     const struct knarr_need backup = { .backup = past_backup() },
@@ -66,10 +68,11 @@ has_same_content(struct restoring *all, const char *uri, bool is_earlier)
     bool is_same;
 
     call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
-    if (knarr_get(all->writer->knarr, uri, 0, UINT64_MAX, take_for_hash, here, &fresh, &result) ==
-        KNARR_DONE)
-        (is_earlier ? past_get : knarr_get)(all->reader.knarr, is_earlier ? uri : path, 0,
-            UINT64_MAX, take_for_hash, there, &backup, &result);
+    knarr_get(all->writer->knarr, uri, 0, UINT64_MAX, take_for_hash, here, &fresh, &result);
+    if (result.outcome == KNARR_DONE && copy == EARLIER_COPY)
+        past_get(all->reader.knarr, uri, 0, UINT64_MAX, take_for_hash, there, NULL, &result);
+    else if (result.outcome == KNARR_DONE)
+        knarr_get(all->reader.knarr, path, 0, UINT64_MAX, take_for_hash, there, &backup, &result);
     content_hash_result(here, hash);
     is_same = result.outcome == KNARR_DONE && content_hash_is(there, hash);
     content_hash_free(&here);
@@ -78,11 +81,13 @@ has_same_content(struct restoring *all, const char *uri, bool is_earlier)
     return is_same;
 }
 
+/* Replaces only the version `here`, because the backup may miss a later version. NULL: no file. */
 static void
-put_back(struct restoring *all, const struct knarr_entry *then, enum knarr_how how)
+put_back(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
 {
     struct described details = { .attributes = "" };
-    const struct knarr_wish wish = { .how = how,
+    const struct knarr_wish wish = { .how = here ? KNARR_REPLACE : KNARR_CREATE,
+        .version = here ? here->version : 0,
         .attributes = details.attributes,
         .mode = then->mode,
         .acks = KNARR_ACKS_CONFIGURED,
@@ -91,7 +96,7 @@ put_back(struct restoring *all, const struct knarr_entry *then, enum knarr_how h
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (all->is_dry)
-        text_line(stdout, "would %s %s", how == KNARR_REPLACE ? "replace" : "restore", then->uri);
+        text_line(stdout, "would %s %s", here ? "replace" : "restore", then->uri);
     else if (past_stat(all->reader.knarr, then->uri, described_take, &details, &result) ==
         KNARR_DONE)
         relay_put(&relay, all->writer->knarr, then->uri, &wish, &result);
@@ -114,15 +119,15 @@ replace(struct restoring *all, const struct knarr_entry *then, const struct knar
 {
     if (here->is_directory)
         leave(all, then->uri, "is a directory now, and stays");
-    else if (here->size == then->size && has_same_content(all, then->uri, true))
+    else if (here->size == then->size && has_same_content(all, then->uri, EARLIER_COPY))
         all->unchanged++;
     else if (!all->overwrites)
         leave(all, then->uri, "has changed, and stays");
-    else if (!has_same_content(all, then->uri, false))
+    else if (!has_same_content(all, then->uri, PRESENT_COPY))
         leave(all, then->uri,
             "stays: the backup does not have the present version, which would be lost");
     else
-        put_back(all, then, KNARR_REPLACE);
+        put_back(all, then, here);
 }
 
 static bool
@@ -134,9 +139,9 @@ restore_file(void *context, const struct knarr_entry *then)
 
     if (then->is_directory)
         return true;
-    knarr_stat(all->writer->knarr, then->uri, call_keep_entry, &here, &result);
+    knarr_describe(all->writer->knarr, then->uri, call_keep_entry, &here, &result);
     if (strcmp(result.cause, "not_found") == 0)
-        put_back(all, then, KNARR_CREATE);
+        put_back(all, then, NULL);
     else if (is_done(all, &result))
         replace(all, then, &here);
     else

@@ -5,6 +5,7 @@ import datetime
 import glob
 import json
 import os
+import signal
 import subprocess
 import time
 
@@ -336,6 +337,75 @@ def left_out(place):
     same(listed.returncode, 1)
     has(listed.stderr.decode(), "lost its copy of " + ROOT + "d/lost", "d/foreign is only on 'b'")
     same(place.knarr("ls", "e", "--at", before), "blocked\n")
+    has(place.refused("ls", "viking://wrong/e", "--at", before), "knarr: Invalid URI")
+
+
+def lost_before_the_change(place):
+    """No scan sees the loss, and after the change nothing is missing."""
+    place.start()
+    empty = moment(place)
+    lost = "d/removed", "d/replaced", "d/target", "d/moved", "d/sub/file"
+    for path in *lost, "d/good", "d/source":
+        place.knarr("put", "-", path, stdin=path.encode() + LARGE * (path in ("d/source", "d/removed")))
+    before = moment(place)
+    for path in lost:
+        os.remove(place.path("b/default/resources", path))
+    os.rmdir(place.path("b/default/resources/d/sub"))
+    place.write("d/replaced", "later", "--wait")
+    place.knarr("mv", "d/source", "d/target", "--wait")
+    place.knarr("mv", "d/moved", "d/new", "--wait")
+    place.knarr("rm", "-r", "d", "--wait")
+    has(place.refused("restore", "--at", empty), "has no file")
+    for words in ("get", "-r", "d", place.path("got")), ("restore",):
+        done = place.run(*words, "--at", before)
+        same(done.returncode, 1)
+        has(done.stderr.decode(), *("lost this version of /default/resources/" + path for path in lost))
+    same(sorted(files(place)), ["d/good", "d/source"])
+    place.in_sync()
+    place.knarr("verify", "--content")
+
+
+def lost_plain(place):
+    place.configure([keeping(place)])
+    lost_before_the_change(place)
+
+
+def lost_encrypted(place):
+    encrypt(place, keeping(place))
+    lost_before_the_change(place)
+
+
+def lost_log(place):
+    place.configure([keeping(place)])
+    place.start()
+    for path in "d/log", "d/other":
+        place.knarr("put", "-", path, stdin=LARGE)
+    before = moment(place)
+    place.write("d/log", "more", "--append", "--wait")
+    os.remove(place.path("b/default/resources/d/log"))
+    done = place.run("get", "-r", ".", place.path("got"), "--at", before)
+    has(done.stderr.decode(), "lost this version of /default/resources/d/log")
+    same((done.returncode, os.listdir(place.path("got/d"))), (1, ["other"]))
+
+
+def written_meanwhile(place):
+    def is_staged():
+        return subprocess.run(["find", place.path("data/viking"), "-size", "+1M"], capture_output=True).stdout
+
+    place.configure([keeping(place)])
+    place.start()
+    place.knarr("put", "-", "a", stdin=LARGE * 32)
+    before = moment(place)
+    place.write("a", "second", "--wait")
+    until(lambda: not is_staged(), "the first version is gone")
+    client = place.begin("restore", "a", "--at", before, "--overwrite")
+    while client.poll() is None and not is_staged():
+        pass
+    client.send_signal(signal.SIGSTOP)
+    place.write("a", "third")
+    client.send_signal(signal.SIGCONT)
+    client.communicate()
+    assert files(place) == {"a": b"third"}
 
 
 def attack(place):
@@ -391,8 +461,12 @@ stories = [
     ("so does a disk without hard links", on_exfat),
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),
+    ("and a version that a client writes meanwhile", written_meanwhile),
     ("a damaged version is refused, or comes from another backup", damaged_version),
     ("files that do not come back are named", left_out),
+    ("a copy that was lost before its file changed is named", lost_plain),
+    ("so is a lost encrypted copy", lost_encrypted),
+    ("a lost log does not hide its directory", lost_log),
     ("the version before an append is a length", appends),
     ("without a name, the backup that knows most answers", best_backup),
     ("files come back after an attack that keeps their sizes and times", attack),
