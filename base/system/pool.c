@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <utlist.h>
 
 enum { THREADS_MAX = 256, DESCRIPTORS_MAX = 16, NAP_MAX_MS = 3600000 };
@@ -116,6 +117,7 @@ help(void *arg)
     struct helper *helper = arg;
     struct pool *self = helper->pool;
 
+    prctl(PR_SET_NAME, "helper"); /* for top and perf */
     mutex_lock(&self->mutex);
     while (!self->is_stopping) {
         if (helper->is_idle) {

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "tests/check.h"
 
+#include <glob.h>
 #include <semaphore.h>
 
 enum { JOBS = 8 };
@@ -70,6 +71,32 @@ a_cancel_interrupts_calls_and_waits_for_them(void)
     pool_free(&pool);
 }
 
+static size_t
+count_threads(void)
+{
+    glob_t found;
+    size_t count;
+
+    check(glob("/proc/self/task/*", 0, NULL, &found) == 0);
+    count = found.gl_pathc;
+    globfree(&found);
+    return count;
+}
+
+static void
+later_calls_need_no_new_threads(void)
+{
+    size_t threads;
+
+    begin_calls();
+    threads = count_threads();
+    fibers_cancel(&jobs);
+    for (unsigned i = 0; i < 100; i++)
+        check(pool_call(pool, NULL, release, NULL, &has_begun));
+    check(count_threads() <= threads);
+    pool_free(&pool);
+}
+
 static void
 sleep_with_lock(struct fiber *fiber, size_t index, void *lock)
 {
@@ -95,6 +122,7 @@ a_thread_that_waits_continues_the_jobs(void)
 
 static const struct test tests[] = {
     { "calls run side by side", calls_run_side_by_side },
+    { "later calls need no new threads", later_calls_need_no_new_threads },
     { "a cancel interrupts calls and waits for them",
         a_cancel_interrupts_calls_and_waits_for_them },
     { "a thread that waits continues the jobs", a_thread_that_waits_continues_the_jobs },
