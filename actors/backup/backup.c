@@ -189,6 +189,8 @@ open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
             is_on_disk ? path : NULL, report);
         self->index_faults += !self->manifest.index;
     }
+    self->manifest.has_secrets =
+        self->manifest.had_plain && is_encrypting(&self->args.backend.encrypted);
     free(path);
     return outcome;
 }

@@ -14,6 +14,12 @@ copy_has(const struct copy *copy, struct view hash)
     return copy->exists && hash.length > 0 && view_equal(content_hash_view(copy->hash), hash);
 }
 
+bool
+copy_is_plain(const struct copy *copy)
+{
+    return copy_has(copy, content_hash_view(copy->stored.hash));
+}
+
 struct copy
 item_copy(const struct item *self, struct fingerprint stored)
 {

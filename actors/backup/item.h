@@ -34,6 +34,7 @@ void item_fini(struct item *);
 /* The copy that a file with these stored bytes is, if the file is the version of the row. */
 struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
+bool copy_is_plain(const struct copy *);
 
 /* The path of the row for clients. A prior row has another path in the manifest. */
 struct view item_origin(const struct item *);

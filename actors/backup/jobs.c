@@ -239,7 +239,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     const uint64_t due_ms = retries_note(job, outcome, report);
 
     self->manifest.has_secrets |= outcome == DONE && is_encrypting(&self->args.backend.encrypted) &&
-        copy_has(&job->old.copy, content_hash_view(job->old.copy.stored.hash));
+        copy_is_plain(&job->old.copy);
     if (item_is_lacking(&job->old))
         whole_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)

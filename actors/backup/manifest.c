@@ -253,6 +253,7 @@ manifest_begin_sweep(struct manifest *self)
         (!self->has_gap && !self->has_secrets &&
             self->bytes < SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes))
         return false;
+    self->is_erasing |= self->has_secrets;
     self->has_secrets = false;
     self->sweep = (struct sweep){ .first = self->head.number + 1, .after = memory_new(1) };
     return true;
@@ -356,6 +357,9 @@ manifest_wants_save(const struct manifest *self)
 enum outcome
 manifest_save(struct manifest *self, struct report *report)
 {
+    enum outcome outcome;
+
+    catalog_note_number(self->index, "secrets", self->has_secrets || self->is_erasing);
     catalog_note_number(self->index, "checksum", number_of(content_hash_view(self->checksum)));
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);
@@ -363,6 +367,13 @@ manifest_save(struct manifest *self, struct report *report)
     self->saved = self->head.number;
     self->obsolete = self->head.first;
     self->unsaved_bytes = 0;
+    outcome = catalog_checkpoint(self->index, self->saved, report);
+    if (outcome != DONE || !self->is_erasing || self->has_secrets || self->has_gap ||
+        self->sweep.first > 0)
+        return outcome;
+    self->is_erasing = false;
+    catalog_erase_log(self->index);
+    catalog_note_number(self->index, "secrets", false);
     return catalog_checkpoint(self->index, self->saved, report);
 }
 
@@ -482,6 +493,7 @@ replay_items(struct manifest *self, struct view items)
             merged.row = old.row;
         if (is_announced_later(self, &old.row, &merged.row))
             merged.row = old.row;
+        self->had_plain |= copy_is_plain(&old.copy) && !copy_is_plain(&merged.copy);
         packed.length = 0;
         item_pack(&merged, &packed);
         index_put(self, &merged, bytes_view(&packed), 1);
@@ -646,6 +658,7 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
         outcome = catch_up(self, place, &segment, &fits, report);
     if (outcome == DONE && !fits)
         outcome = rebuild(self, place, &segment, report);
+    self->had_plain |= catalog_number(self->index, "secrets") != 0;
     self->has_gap |= self->head.number > 0 && self->head.series == 0;
     if (outcome == DONE && place.kind->directory) {
         outcome = read_file(place, MANIFEST_REDONE, &segment.file, report);

@@ -27,6 +27,8 @@ struct manifest {
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
+    bool
+        had_plain; /* after the opening: the segments or the index may tell about former plain copies */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
@@ -38,6 +40,7 @@ struct manifest {
     bool has_gap;                  /* items are lost, until the end of the next sweep */
     uint64_t checked;              /* the last segment that manifest_check() has read */
     bool has_redone;
+    bool is_erasing; /* from the start of a sweep for secrets, until the index has none */
     struct sweep {
         uint64_t first; /* segment; 0: no sweep */
         uint64_t bytes;

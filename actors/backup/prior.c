@@ -207,8 +207,8 @@ release(struct job *job, struct item *listed)
         return;
     if (!is_passed(self, prior))
         whole_give_up(self);
-    self->whole.had_secrets |= is_encrypting(&self->args.backend.encrypted) &&
-        copy_has(&prior->copy, content_hash_view(prior->copy.stored.hash));
+    self->whole.had_secrets |=
+        is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
     outcome = prior->copy.exists ? remove_content(job, prior, &untold) : DONE;
     if (outcome != RETRY && job_await_index(job))

@@ -414,8 +414,7 @@ open_all(struct catalog *self, struct report *report)
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, NULL);
     outcome = error == SQLITE_OK ? execute(self, settings, report) : describe(self, error, report);
     if (outcome == DONE && self->is_index)
-        outcome =
-            execute(self, "PRAGMA synchronous = NORMAL; PRAGMA secure_delete = FAST;", report);
+        outcome = execute(self, "PRAGMA synchronous = NORMAL;", report);
     if (outcome == DONE)
         outcome = identify(self, report);
     if (outcome == DONE)

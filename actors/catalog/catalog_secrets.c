@@ -51,14 +51,15 @@ catalog_rekey(sqlite3_context *context, int count, sqlite3_value **values)
         sqlite3_result_blob(context, stored.bytes, (int) stored.length, SQLITE_TRANSIENT);
 }
 
-/* The write-ahead file has old pages, with the secrets in their old form. */
-static void
-erase_log(struct catalog *self)
+void
+catalog_erase_log(struct catalog *self)
 {
-    if (!catalog_run_untold(self, catalog_begin(self, COMMIT)))
-        return;
-    sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
-    catalog_run_untold(self, catalog_begin(self, BEGIN));
+    catalog_lock(self);
+    if (catalog_run_untold(self, catalog_begin(self, COMMIT))) {
+        sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+        catalog_run_untold(self, catalog_begin(self, BEGIN));
+    }
+    catalog_unlock(self);
 }
 
 enum outcome
@@ -72,9 +73,7 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
     if (catalog_number(self, KEY_ID) == key_id)
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });
-    catalog_lock(self);
-    erase_log(self);
-    catalog_unlock(self);
+    catalog_erase_log(self);
     outcome = catalog_set_number(self, KEY_ID, key_id, report);
     return outcome == DONE ? catalog_commit(self, report) : outcome;
 }

@@ -168,6 +168,34 @@ def no_plain_hash(place):
     same((shows(b"old"), shows(b"new")), (False, False))
 
 
+def files_with_hashes(place, contents):
+    """The index of a backup also uses the first 8 bytes alone."""
+    starts = [hashlib.sha256(content).digest()[:8] for content in contents]
+    files = {os.path.join(directory, name) for top in ("data", "b1") for directory, _, names in os.walk(place.path(top))
+             for name in names}
+    stored = {path: (content_if_there(path) or b"").replace(bytes(4096), b"") for path in files if os.path.isfile(path)}
+    return sorted(path for path, found in stored.items() if any(start in found for start in starts))
+
+
+def no_plain_hash_of_a_backup(place):
+    contents = [b"%d" % i for i in range(300)]
+    item = backup("b1", place.path("b1"))
+    for content in contents:
+        create(at(place, PRIMARY, content.decode()), content)
+    place.configure([item])
+    place.start()
+    place.in_sync()
+    same(place.stop(), 0)
+    has(" ".join(files_with_hashes(place, contents)), ".knarr-manifest")
+    encryption_story.begin(place, item, knarr={"legacy_plaintext": "allow"})
+    place.knarr("plan", "--apply", "--wait")
+    same(place.stop(), 0)
+    encryption_story.begin(place, item)
+    with contextlib.suppress(AssertionError):
+        until(lambda: not files_with_hashes(place, contents), "the hashes go")
+    same(files_with_hashes(place, contents), [])
+
+
 def taken_over(place):
     for name in "read", "repaired":
         create(at(place, PRIMARY, name), b"pay 100")
@@ -453,6 +481,7 @@ stories = [
     ("every change leaves the SHA-256 of the file", plain_hashes),
     ("also with encryption, and after a new key", encrypted_hashes),
     ("an encrypted workspace shows no hash, not even an older one", no_plain_hash),
+    ("nor do the manifest and the index of a backup that was plain", no_plain_hash_of_a_backup),
     ("existing files get rows and hashes, and can be mended", taken_over),
     ("the scan after a restore does not record damage", scan_after_a_restore),
     ("an encrypted copy of another file is neither served nor used", swapped),
