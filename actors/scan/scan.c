@@ -89,7 +89,7 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
         &(struct message){ .tag = SCANNED,
             .scanned = { self->order.backup, self->order.session, self->order.ticket,
                 view_of(self->after), self->files, self->bytes, is_over,
-                view_of(self->failure.text) } },
+                view_of(self->failure.text), !(self->source.place.kind->traits & IS_NEAR) } },
         &body);
 }
 
@@ -128,13 +128,27 @@ judge_failure(struct scanner *self, enum outcome outcome, const struct report *r
     return FINDING_UNREAD;
 }
 
-static enum finding_kind
-judge_entry(const struct expected *expected, const struct entry *entry)
+/*
+ * A disk may round a time. A bucket keeps the exact time, and otherwise tells the second of the
+ * upload. So in a bucket, a near time may belong to the object of another program.
+ */
+static bool
+has_time(const struct look *self, uint64_t mtime_ns)
 {
-    const struct fingerprint *content = &expected->content;
-    const struct entry wanted = { .size = entry->size,
-        .mtime_ns = content->mtime_ns,
+    const struct entry wanted = { .size = self->entry.size,
+        .mtime_ns = mtime_ns,
         .has_no_mode = true };
+
+    return !entry_difference(&self->entry, &wanted) ||
+        ((self->place.kind->traits & IS_NEAR) && mtime_is_near(self->entry.mtime_ns, mtime_ns));
+}
+
+static enum finding_kind
+judge_entry(const struct look *self)
+{
+    const struct expected *expected = &self->expected;
+    const struct fingerprint *content = &expected->content;
+    const struct entry *entry = &self->entry;
 
     if (expected->kind == EXPECT_NOTHING)
         return FINDING_HELD;
@@ -144,9 +158,7 @@ judge_entry(const struct expected *expected, const struct entry *entry)
         return FINDING_BLOCKED;
     if (entry->is_directory || !fingerprint_is_known(content))
         return NO_DIFFERENCE;
-    if (entry->size > content->size ||
-        (content->mtime_ns && !mtime_is_near(entry->mtime_ns, content->mtime_ns) &&
-            entry_difference(entry, &wanted)))
+    if (entry->size > content->size || (content->mtime_ns && !has_time(self, content->mtime_ns)))
         return FINDING_DIFFERENT;
     if (entry->size < content->size)
         return FINDING_DAMAGED;
@@ -224,8 +236,7 @@ static enum finding_kind
 judge(struct look *self, bool is_listed)
 {
     const struct message_scan *order = &self->scanner->order;
-    enum finding_kind kind =
-        is_listed ? judge_entry(&self->expected, &self->entry) : FINDING_MISSING;
+    enum finding_kind kind = is_listed ? judge_entry(self) : FINDING_MISSING;
     enum finding_kind unread;
 
     if (kind != NO_DIFFERENCE) {
@@ -235,7 +246,7 @@ judge(struct look *self, bool is_listed)
         if (outcome != DONE)
             return judge_failure(self->scanner, outcome, &self->report);
         self->entry = lookup.entry;
-        kind = judge_entry(&self->expected, &self->entry);
+        kind = judge_entry(self);
     }
     unread = order->keys && !self->entry.is_directory && self->entry.size > 0 ? read_header(self)
                                                                               : NO_DIFFERENCE;

@@ -34,8 +34,9 @@ struct scanning {
     uint64_t due_ms, epoch; /* for the next look at the schedule */
 
     struct asked_scan {
-        bool is_open;
+        bool is_open, is_bucket;
         uint64_t files, bytes, keys[KEY_COUNTS];
+        uint64_t plain_versions; /* in an encrypted place */
         struct report unseen;
     } asked;
 };

@@ -248,7 +248,10 @@ count_key(struct journal *self, unsigned place, const char *path, struct view he
         key.root = is_plain ? KEY_NONE : KEY_UNKNOWN;
     root = key.root;
     file_key_erase(&key);
-    scan->asked.keys[root] += scan->running == ASKED_SCAN;
+    if (scan->running == ASKED_SCAN) {
+        scan->asked.keys[root]++;
+        scan->asked.plain_versions += is_version && !is_plain && root == KEY_NONE;
+    }
     return root != KEY_UNKNOWN;
 }
 
@@ -380,6 +383,7 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
     if (scan->running == ASKED_SCAN) {
         scan->asked.files = m->files;
         scan->asked.bytes = m->bytes;
+        scan->asked.is_bucket = m->is_bucket;
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
     scan->failed_ms = text[0] ? clock_ms() : 0;

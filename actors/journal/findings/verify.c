@@ -4,8 +4,10 @@
  * The client repeats its VERIFY until no place is busy and the findings are durable.  A scan skips
  * pending paths.  So a backup gets a moment to catch up, and otherwise counts as not seen.
  */
+#include "actors/backup/backup.h"
 #include "actors/journal/journal_internal.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,6 +78,23 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
             backlog->rows);
 }
 
+/* These versions are no fault: they are right, and may be the only copies of their content. */
+static void
+describe_plain_versions(struct journal *self, unsigned place, struct report *advice)
+{
+    const uint64_t count = scanning_of(self, place)->asked.plain_versions;
+    char *prune;
+
+    if (place == 0 || count == 0)
+        return;
+    prune = memory_print("knarr prune %s --versions-before TIME", place_name(self, place));
+    report_set(advice, REFUSED, CAUSE_NONE,
+        "%" PRIu64 " kept version%s not encrypted (to remove versions: %s)", count,
+        count == 1 ? " is" : "s are",
+        backup_has_worker(&self->conf->backups[place - 1]) ? FREE_AT_WORKER : prune);
+    free(prune);
+}
+
 /* These functions return the number of messages. */
 static uint64_t
 pack_keys(const struct journal *self, const struct asked_scan *asked, struct bytes *packed)
@@ -107,20 +126,24 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     const struct asked_scan *asked = &scanning_of(self, place)->asked;
     const char *skipped = scan_skipped_by(self, place);
     const bool is_over = !self->verifying.is_busy;
-    struct report unseen = { CAUSE_NONE, "" };
+    struct report unseen = { CAUSE_NONE, "" }, advice = unseen;
     char findings[FINDINGS_TEXT_BYTES];
 
     findings_describe(self, place, findings);
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
-    if (place > 0 && self->backups[place - 1].args.bucket &&
-        self->conf->backups[place - 1].keep_days > 0 && !skipped &&
-        self->verifying.depth >= SCAN_KEYS)
-        skipped = "the versions that the bucket keeps, and the keys that they need";
-    message_append(
-        &(struct message){ .tag = VERIFIED,
-            .verified = { view_of(place_name(self, place)), !is_over, asked->files, asked->bytes,
-                view_of(skipped ? skipped : ""), view_of(unseen.text), view_of(findings) } },
+    describe_plain_versions(self, place, &advice);
+    if (asked->is_bucket && !skipped && self->verifying.depth >= SCAN_KEYS) {
+        if (self->conf->keys)
+            skipped = "any versions that the bucket keeps; they may be unencrypted, or need a "
+                      "retired key";
+        else if (place > 0 && self->conf->backups[place - 1].keep_days > 0)
+            skipped = "the versions that the bucket keeps";
+    }
+    message_append(&(struct message){ .tag = VERIFIED,
+                       .verified = { view_of(place_name(self, place)), !is_over, asked->files,
+                           asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
+                           view_of(findings), view_of(advice.text) } },
         packed);
     return 1 + pack_keys(self, asked, packed);
 }

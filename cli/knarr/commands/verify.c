@@ -209,16 +209,19 @@ print_place(struct verify *self, const struct message_verified *m)
         json_view(&self->json, "skipped", m->skipped);
         json_view(&self->json, "not_seen", m->unseen);
         json_view(&self->json, "findings", m->findings);
+        json_view(&self->json, "advice", m->advice);
         json_close(&self->json, '}');
         return;
     }
     if (m->findings.length > 0)
         text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->findings));
+    if (m->advice.length > 0)
+        text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->advice));
     if (m->skipped.length > 0)
         text_line(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
     if (m->unseen.length > 0)
         text_line(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
-    else if (m->findings.length == 0 && (m->files > 0 || m->skipped.length == 0))
+    else if (m->findings.length + m->advice.length == 0 && (m->files > 0 || m->skipped.length == 0))
         text_line(stdout, "%.*s: %" PRIu64 " file%s, no findings", VIEW(m->place), m->files,
             m->files == 1 ? "" : "s");
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Scans and reads make findings.  A finding stays until it is mended, and every client prints it."""
 
+import contextlib
 import glob
 import json
 import os
@@ -13,7 +14,10 @@ import encryption_story
 from http_support import ask, serve
 from monitoring_story import metrics_with
 from repair_story import LARGE, PRIMARY, ROOT, at, await_keepers, begin, edit, put, repair, rot, settle, verify
-from support import backup, content_of, flaky, has, main, needs_no_worker, needs_root, replace, same, tree, until
+from s3_endpoint import Endpoint
+from s3_story import store
+from support import (AT_WORKERS, Place, backup, content_of, flaky, has, main, needs_no_worker, needs_root, replace, same,
+                     tree, until)
 
 
 def check(place, code=1):
@@ -220,6 +224,54 @@ def versions(place):
     has(place.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
 
 
+def plain_versions(place):
+    """A worker also keeps the plain form of the present file."""
+    item = backup("b1", place.path("b1"), keep_days=7)
+    place.configure([item])
+    place.start()
+    for content in b"first", b"second":
+        put(place, "a", content)
+    same(place.stop(), 0)
+    encryption_story.begin(place, item, knarr={"legacy_plaintext": "allow"})
+    place.knarr("plan", "--apply", "--wait")
+    for command in ("key", "audit"), ("verify", "--content"):
+        has(place.knarr(*command), *(("b1: 2 kept versions are not encrypted", "knarr-worker --config") if AT_WORKERS else
+                                     ("b1: 1 kept version is not encrypted", "knarr prune b1 --versions-before")))
+    if not AT_WORKERS:
+        place.knarr("prune", "b1", "--versions-before", "0s", "--yes")
+        has(place.knarr("key", "audit"), "b1: 1 file, no findings")
+
+
+@contextlib.contextmanager
+def bucket(place):
+    os.mkdir(place.path("service"))
+    with contextlib.closing(Place(place.programs, place.path("service"))) as other:
+        service = Endpoint(other)
+        service.ask("PUT", "/" + service.bucket)
+        yield service
+
+
+def versions_in_a_bucket(place):
+    """A bucket may keep versions without keep_days, too."""
+    with bucket(place) as service:
+        encryption_story.begin(place, store(service))
+        put(place, "a", b"song")
+        has(place.knarr("key", "audit"), "store: not scanned: any versions that the bucket keeps; they may be unencrypted")
+
+
+def replaced_at_once(place):
+    with bucket(place) as service:
+        place.configure([store(service)])
+        place.start()
+        for name, foreign in ("other", b"sing"), ("equal", b"song"):
+            put(place, name, b"song")
+            service.ask("PUT", "/%s/openviking/default/resources/%s" % (service.bucket, name), body=foreign)
+        found = {("other", "store"): "different", ("equal", "store"): "different"}
+        same(verify(place), found)
+        same(repair(place), found)
+        same(verify(place, "--content"), {})
+
+
 def longer_with_same_time(place):
     begin(place)
     put(place, "a", b"song")
@@ -329,6 +381,9 @@ stories = [
     ("the scheduled scan goes on after a restart", continued),
     ("a paused backup is not seen, and two clients take turns", paused),
     ("kept versions and their keys are scanned", versions),
+    ("an audit tells of kept versions from before the encryption", plain_versions),
+    ("an audit tells that a bucket may keep such versions", versions_in_a_bucket),
+    ("an object that is replaced in the second of its upload is different", replaced_at_once),
     ("adopt takes a longer file with the same time, and needs no backup", longer_with_same_time),
     ("an unknown file on a backup is a finding until the prune", unknown_file),
     ("a scan ends after a damaged manifest is written again", lost_manifest),
