@@ -70,6 +70,14 @@ local_is_directory(const char *path)
 }
 
 bool
+local_is_link(const char *path)
+{
+    struct stat about;
+
+    return lstat(path, &about) == 0 && S_ISLNK(about.st_mode);
+}
+
+bool
 local_exists(const char *path)
 {
     struct stat about;

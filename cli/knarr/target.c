@@ -202,7 +202,7 @@ target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *ta
     memset(result, 0, sizeof *result);
     if (strcmp(target, "-") == 0)
         return target_print(knarr, entry->uri, 0, UINT64_MAX, need, result);
-    if (is_special(target))
+    if (is_special(target) && !local_is_link(target))
         return write_through(knarr, entry, target, need, result);
     return replace_file(knarr, entry, target, need, whole, result);
 }
@@ -215,6 +215,9 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *tar
     const mode_t mask = umask(0);
 
     umask(mask);
+    memset(result, 0, sizeof *result);
+    if (local_is_link(target) && is_special(target)) /* such as /dev/stdout */
+        return write_through(knarr, entry, target, need, result);
     masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
     return target_copy(knarr, &masked, target, need, NULL, result);
 }

@@ -19,7 +19,7 @@
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_need *, struct knarr_result *);
 
-/* Like target_get, for one of many files: the mode is exact, and `whole` counts the bytes. */
+/* Like target_get, for one of many files: the mode is exact, a link is never followed, and `whole` counts the bytes. */
 enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_need *, struct progress *whole, struct knarr_result *);
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "cli/knarr/copy/plan.h"
+#include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
@@ -18,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum { LOOK_AGAIN_MS = 200 };
 
@@ -176,11 +178,23 @@ read_small(struct item *item, const char *path, struct knarr_file *file)
 }
 
 static void
+put_link(struct folder *self, const struct item *item, const char *path, const char *uri)
+{
+    struct knarr_result result;
+
+    symlink_put(self->plan.knarr, path, uri, self->wish, &result);
+    progress_add(&self->plan.progress, item->size);
+    end_put(self, uri, 0, &result);
+}
+
+static void
 put_file(struct folder *self, struct item *item, const char *path, const char *uri)
 {
     struct knarr_file file = { .uri = uri };
 
-    if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(item, path, &file))
+    if (item->is_link)
+        put_link(self, item, path, uri);
+    else if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(item, path, &file))
         batch_add(self, item, path, file);
     else
         put_alone(self, path, uri, item->has_grown);
@@ -197,6 +211,10 @@ put_directory(struct folder *self, struct item *item, const char *path, const ch
     (void) path;
     if (!item->is_missing)
         return true;
+    if (item->replaces_link) {
+        knarr_remove(self->plan.knarr, uri, false, &wish, &result);
+        copy_note(&self->plan, &result);
+    }
     wish.mode = item->mode;
     knarr_mkdir(self->plan.knarr, uri, &wish, &result);
     if (strcmp(result.cause, "already_exists") == 0 && !item->is_blocked)
@@ -333,9 +351,24 @@ get_batch(struct folder *self)
 }
 
 static void
+get_link(struct folder *self, const struct item *item, const char *path, const char *uri)
+{
+    const struct knarr_entry entry = { .uri = uri, .mtime_ns = item->mtime_ns };
+    struct knarr_result result;
+
+    if (refuses_alias(self, item->is_new, path, uri))
+        return;
+    symlink_get(self->plan.knarr, &entry, path, &result);
+    progress_add(&self->plan.progress, item->size);
+    count_file(self, copy_note(&self->plan, &result));
+}
+
+static void
 get_file(struct folder *self, struct item *item, const char *path, const char *uri)
 {
-    if (item->size <= KNARR_BATCH_FILE_BYTES && !options.at)
+    if (item->is_link)
+        get_link(self, item, path, uri);
+    else if (item->size <= KNARR_BATCH_FILE_BYTES && !options.at)
         batch_add(self, item, path,
             (struct knarr_file){ .uri = uri,
                 .bytes = memory_new((size_t) item->size + 1),
@@ -348,6 +381,16 @@ get_file(struct folder *self, struct item *item, const char *path, const char *u
             path);
 }
 
+/* Afterwards the path is a real directory.  No rename replaces a directory with a link. */
+static bool
+make_directory(const struct item *item, const char *path, mode_t mode)
+{
+    if (item->replaces_link && local_is_link(path) && unlink(path) != 0)
+        return false;
+    return mkdir(path, mode) == 0 ||
+        (errno == EEXIST && !local_is_link(path) && local_is_directory(path));
+}
+
 /* Until the end, the owner may write.  Other users never get more than the final mode allows. */
 static bool
 get_directory(struct folder *self, struct item *item, const char *path, const char *uri)
@@ -356,7 +399,7 @@ get_directory(struct folder *self, struct item *item, const char *path, const ch
 
     if (refuses_alias(self, item->is_new, path, uri))
         return false;
-    if (item->is_missing && mkdir(path, mode) != 0 && (errno != EEXIST || item->is_blocked)) {
+    if (item->is_missing && !make_directory(item, path, mode)) {
         copy_note_errno(&self->plan, path, "made");
         return false;
     }
@@ -375,6 +418,8 @@ get_attributes(struct folder *self, const struct item *item, const char *path, c
     struct timespec times[2];
 
     (void) uri;
+    if (local_is_link(path)) /* the server has listed the name twice */
+        return;
     if (item->is_directory)
         utimensat(AT_FDCWD, path, local_times(item->mtime_ns, times), 0);
     if (item->has_other_mode && !local_set_mode(path, item->mode))

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "cli/knarr/commands/past.h"
+#include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/line/several.h"
 
 #include <errno.h>
@@ -100,6 +101,27 @@ run_import(struct call *call)
     return run_put(call);
 }
 
+/* get follows a path that the user has typed, so such a path never becomes a link. */
+static void
+get_link_or_file(struct call *call, const struct knarr_entry *entry, const char *target,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    const bool is_typed = strcmp(target, call->arguments[1]) == 0;
+    const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
+
+    if (options.recursive && result->outcome != KNARR_DONE)
+        return;
+    if (is_link && is_typed)
+        call_notice("%s is a symbolic link, and arrives as text. For a link, name a directory",
+            entry->uri);
+    if (is_link && !is_typed)
+        symlink_get(call->knarr, entry, target, result);
+    else if (!is_typed && local_is_link(target))
+        target_copy(call->knarr, entry, target, need, NULL, result);
+    else
+        target_get(call->knarr, entry, target, need, result);
+}
+
 static enum exit_code
 get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     const struct knarr_need *need)
@@ -110,10 +132,12 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     struct knarr_result result;
     enum exit_code code;
 
-    if (local_is_directory(file) && local_is_alias(target)) {
+    if (local_is_directory(file) && strchr(name, '/')) {
+        code = call_failed("%s is not fetched: the name has a slash", entry->uri);
+    } else if (local_is_directory(file) && local_is_alias(target)) {
         code = call_failed(LOCAL_ALIAS, entry->uri, target);
     } else {
-        target_get(call->knarr, entry, target, need, &result);
+        get_link_or_file(call, entry, target, need, &result);
         code = receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
     }
     free(target);
@@ -136,6 +160,8 @@ get_found(struct call *call, const struct knarr_entry *found, const struct knarr
         return call_failed("%s is a directory; get it with -r", found->uri);
     if (options.has_several && local_is_alias(file))
         return call_failed(LOCAL_ALIAS, found->uri, file);
+    if (options.has_several && local_is_link(file))
+        return call_failed("%s is not fetched: %s is a symbolic link", found->uri, file);
     if (strcmp(found->uri, "viking://") == 0)
         call_notice("viking:// does not include buckets; get these from " URI_S3);
     return folder_get(call->knarr, found->uri, file, need);

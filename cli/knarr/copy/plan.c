@@ -5,6 +5,7 @@
 #include "base/names/path.h"
 #include "base/names/uri.h"
 #include "cli/knarr/commands/past.h"
+#include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 
@@ -114,7 +115,9 @@ item_of_stat(const struct stat *found)
         .stamp = local_stamp(found),
         .mode = found->st_mode & 0777,
         .is_directory = S_ISDIR(found->st_mode),
-        .is_special = !S_ISDIR(found->st_mode) && !S_ISREG(found->st_mode) };
+        .is_link = S_ISLNK(found->st_mode),
+        .is_special =
+            !S_ISDIR(found->st_mode) && !S_ISREG(found->st_mode) && !S_ISLNK(found->st_mode) };
 }
 
 static bool
@@ -140,10 +143,8 @@ look_remote(struct copy_plan *self, struct item *item, struct knarr_result *resu
     return result->outcome;
 }
 
-/* A download follows the user's links to directories. */
 static void
-add_local(struct copy_plan *self, DIR *stream, const char *name, char *take_path,
-    struct items *into)
+add_local(DIR *stream, const char *name, char *take_path, struct items *into)
 {
     struct item item = { .path = take_path };
     struct stat found;
@@ -154,8 +155,6 @@ add_local(struct copy_plan *self, DIR *stream, const char *name, char *take_path
     } else {
         item.is_failed = item.is_special = true;
     }
-    if (!self->is_upload && item.is_special && fstatat(dirfd(stream), name, &found, 0) == 0)
-        item.is_directory = item.is_fixed = S_ISDIR(found.st_mode);
     items_add(into, item);
 }
 
@@ -175,7 +174,7 @@ list_local(struct copy_plan *self, const struct item *directory, struct items *i
         if (!entry)
             break;
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            add_local(self, stream, entry->d_name, join(directory->path, entry->d_name), into);
+            add_local(stream, entry->d_name, join(directory->path, entry->d_name), into);
     }
     if (!is_whole && self->is_upload) /* in a target, the files are then copied again */
         copy_note_errno(self, path, "read");
@@ -191,6 +190,17 @@ struct remote_list {
     struct items *into;
 };
 
+/* A listing of the past has no attributes.  False: a printed error. */
+static bool
+take_kind(struct copy_plan *self, struct item *item, const struct knarr_entry *entry)
+{
+    struct knarr_result result;
+
+    item->is_link =
+        options.at ? symlink_ask(self->knarr, entry, &result) : symlink_is_marked(entry);
+    return !options.at || copy_note(self, &result);
+}
+
 /* Never creates a file outside the named directory, whatever names the server sends. */
 static bool
 add_remote(void *context, const struct knarr_entry *entry)
@@ -201,14 +211,14 @@ add_remote(void *context, const struct knarr_entry *entry)
 
     if (!*name || strchr(name, '/') || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
         pass_over(list->plan, memory_print("%s", entry->uri), "it has no place here");
-    } else {
+    } else if (take_kind(list->plan, &item, entry)) {
         take_entry(&item, entry);
         item.hash = memory_print("%s", entry->hash);
         item.path = join(list->directory->path, name);
         items_add(list->into, item);
     }
     free(name);
-    return true;
+    return !list->plan->is_over;
 }
 
 static bool
@@ -333,7 +343,9 @@ is_same_content(struct copy_plan *self, const struct item *item, const struct it
     const struct item *local = self->is_upload ? item : there,
                       *remote = self->is_upload ? there : item;
     char *path = copy_path(self, item);
-    const bool is_same = proofs_check(&self->proofs, path, local->stamp, local->size, remote->hash);
+    const bool is_same = item->is_link
+        ? symlink_has_hash(path, remote->hash)
+        : proofs_check(&self->proofs, path, local->stamp, local->size, remote->hash);
 
     free(path);
     return is_same;
@@ -347,13 +359,13 @@ compare(struct copy_plan *self, struct item *item, const struct item *there)
     item->is_blocked = there && item->is_directory != there->is_directory;
     item->is_missing = !there || item->is_blocked ||
         (!item->is_directory &&
-            (there->is_special || item->size != there->size || item->has_other_time ||
-                !is_same_content(self, item, there)));
+            (there->is_special || item->is_link != there->is_link || item->size != there->size ||
+                item->has_other_time || !is_same_content(self, item, there)));
     item->is_new &= !there;
-    item->has_grown = there && !item->is_blocked && there->size < item->size;
-    item->has_other_mode =
-        !item->is_missing && item->mode != there->mode && (item->mode != 0 || !self->is_upload);
-    item->is_fixed = !item->is_missing && there->is_fixed;
+    item->has_grown = there && !item->is_blocked && !there->is_link && there->size < item->size;
+    item->has_other_mode = !item->is_missing && !item->is_link && item->mode != there->mode &&
+        (item->mode != 0 || !self->is_upload);
+    item->replaces_link = there && there->is_link;
 }
 
 static void
@@ -361,7 +373,7 @@ refuse_special(struct copy_plan *self, const struct item *item)
 {
     pass_over(self, copy_path(self, item),
         item->is_failed ? "it is gone, or cannot be reached"
-                        : "it is neither a file nor a directory");
+                        : "it is neither a file nor a directory nor a link");
 }
 
 /* The plan takes the path of an item with work. */

@@ -7,6 +7,7 @@
  * A file with equal size, time and hash is already there, so a second run continues an
  * interrupted copy without any saved state.  The plan lists both trees one directory at a time, and
  * keeps only the directories and the files with work.  A directory comes before its entries.
+ * Below the two tops, no symbolic link is followed.
  *
  * A pattern excludes an entry if the pattern matches the end of the path, in whole names.  A slash
  * at the start binds the pattern to the top, and a slash at the end to directories.  The wildcards
@@ -25,14 +26,16 @@ struct item {
     char *hash;     /* of a file on the server, during the comparison */
     uint32_t mode;  /* permission bits */
     bool is_directory;
-    bool is_special; /* a link, a device, a pipe or a socket */
-    bool is_missing; /* create the directory, or copy the file */
-    bool is_new;     /* the listing of the target lacks the name */
-    bool is_blocked; /* the target has a file instead of the directory, or the reverse */
-    bool has_grown;  /* the target has a shorter file */
+    bool is_link;       /* symbolic; counts as a file */
+    bool replaces_link; /* the target has a link */
+    bool is_special;    /* a device, a pipe or a socket */
+    bool is_missing;    /* create the directory, or copy the file */
+    bool is_new;        /* the listing of the target lacks the name */
+    bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
+    bool has_grown;     /* the target has a shorter file */
     bool has_other_mode;
     bool has_other_time; /* a directory: now, or after the work on its entries */
-    bool is_fixed;       /* a directory that keeps mode and time: an existing top, or a link */
+    bool is_fixed;       /* a directory that keeps mode and time: an existing top */
     bool is_failed;      /* cannot be examined; or a directory that cannot be created */
 };
 

@@ -3,6 +3,7 @@
 #include "base/attributes.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/output/text.h"
 
@@ -80,7 +81,10 @@ entry_sheet(const struct knarr_entry *entry)
     char mode[11], when[TEXT_SIZE_BYTES];
 
     text_line(stdout, "uri       %s", entry->uri);
-    printf("type      %s\n", entry->is_directory ? "directory" : "file");
+    printf("type      %s\n",
+        entry->is_directory            ? "directory"
+            : symlink_is_marked(entry) ? "symbolic link"
+                                       : "file");
     printf("mode      %04o %s\n", entry->mode, mode_text(entry, mode));
     printf("size      %" PRIu64 "\n", entry->size);
     printf("modified  %s\n", text_time(entry->mtime_ns, when));

@@ -7,6 +7,7 @@ import os
 import pty
 import re
 import select
+import shutil
 import signal
 import stat
 import subprocess
@@ -14,7 +15,7 @@ import time
 
 import paths  # noqa: F401
 from repair_story import rot
-from support import LeftOut, PATIENCE_SECONDS, content_of, flaky, has, main, needs_root, same, tree, until
+from support import LeftOut, PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, same, tree, until
 
 URI = "viking://resources/copy"
 MIB = 1 << 20
@@ -289,6 +290,78 @@ def own_places(place):
     has(place.knarr("import", on(place, "b1", "data"), "rescued"), "1 sent")
 
 
+def links_in(top):
+    found = (os.path.join(here, name) for here, directories, files in os.walk(top) for name in directories + files)
+    return {os.path.relpath(path, top): (os.readlink(path), os.lstat(path).st_mtime_ns) for path in found if os.path.islink(path)}
+
+
+def links(place):
+    make(place, {"d/f": b"f"})
+    targets = {"file": "d/f", "d/up": "..", "loop": "loop", "dangling": "/no/where", "odd": "a\n\udcff", "long": "x/" * 2000}
+    for name, target in targets.items():
+        os.symlink(target, place.path("source", name))
+    wanted = links_in(place.path("source"))
+    serve(place, backup("b1", place.path("b1"), keep_days=1))
+    has(place.knarr("import", "source", URI, "--wait"), "7 sent")
+    has(place.knarr("import", "source", URI), "0 sent")
+    same((links_in(on(place, "primary")), links_in(place.path("b1"))), ({}, {}))
+    has(place.knarr("stat", URI + "/loop"), "symbolic link")
+    place.knarr("cp", "-r", URI, "second", "--wait")
+    place.knarr("get", "-r", URI, "past", "--at", "0s")
+    place.stop()
+    shutil.rmtree(place.path("data"))
+    place.knarr("restore", "b1")
+    place.start()
+    for count in (7, 0):
+        has(place.knarr("get", "-r", URI, "got"), f"{count} fetched")
+    same((links_in(place.path("got")), links_in(place.path("past"))), (wanted, wanted))
+    place.knarr("get", "-r", "second/loop", "second/d", "got/d")
+    same([os.readlink(place.path("got/d", name)) for name in ("loop", "d/up")], ["loop", ".."])
+
+
+def links_change(place):
+    make(place, {"f": b"mine"}, "outside")
+    make(place, {"was-file": b"x", "was-directory/f": b"f"})
+    targets = {"directory": "../outside", "file": "../outside/f", "device": "/dev/null", "other": "a"}
+    for name, target in targets.items():
+        os.symlink(target, place.path("source", name))
+    serve(place)
+
+    def copy():
+        for name in os.listdir(place.path("source")):
+            os.utime(place.path("source", name), ns=(0, LONG_AGO_NS), follow_symlinks=False)
+        place.knarr("import", "source", URI)
+        place.knarr("get", "-r", URI, "got")
+        same(links_in(place.path("got")), links_in(place.path("source")))
+
+    copy()
+    for name in [*targets, "was-file"]:
+        os.remove(place.path("source", name))
+    make(place, {"directory/f": b"new", "file": b"../outside/f", "device": b"x" * MIB})
+    os.symlink("x", place.path("source/was-file"))
+    os.symlink("b", place.path("source/other"))
+    copy()
+    same(tree(place.path("got")) == tree(place.path("source")), True)
+    os.symlink("outside", place.path("directory"))
+    has(place.refused("get", "-r", URI + "/directory", URI + "/file", "."), "is a symbolic link")
+    same(tree(place.path("outside")), {b"f": b"mine"})
+    shutil.rmtree(place.path("source/was-directory"))
+    os.symlink("x", place.path("source/was-directory"))
+    has(place.refused("import", "source", URI), "was-directory")
+    same(place.knarr("cat", URI + "/was-directory/f"), "f")
+
+
+def links_on_exfat(place):
+    needs_root()
+    make(place, {"z": b"z"})
+    os.symlink("z", place.path("source/link"))
+    place.disk("exfat", place.path("stick"))
+    serve(place)
+    place.knarr("import", "source", URI)
+    has(place.refused("get", "-r", URI, "stick/got"), "link cannot be made a symbolic link")
+    same(tree(place.path("stick/got")), {b"z": b"z"})
+
+
 def names_on_exfat(place):
     needs_root()
     make(place, {"A": b"1", "a": b"2", "D/f": b"3", "d/f": b"4", "L": b"5" * MIB, "l": b"6" * MIB, "\u00c4": b"7", "\u00e4": b"8"})
@@ -400,6 +473,9 @@ stories = [
     ("import reads an unchanged file only once", reads_once),
     ("a file that changes during the read replaces nothing, but a file may grow", files_in_use),
     ("import leaves out the places of knarr, by any path", own_places),
+    ("links come back as links, also from a copy, a version and a restore", links),
+    ("links become files and directories, and get writes through no link", links_change),
+    ("get names the links that exFAT cannot store", links_on_exfat),
     ("get names the files that exFAT cannot tell apart, and overwrites none", names_on_exfat),
     ("cp, mv and mkdir do what was meant, or fail", other_commands),
     ("sync wait shows its progress, on a terminal only", progress_of_waits),

@@ -1,0 +1,132 @@
+#include "cli/knarr/copy/symlink.h"
+
+#include "base/attributes.h"
+#include "base/clock.h"
+#include "base/content_hash.h"
+#include "base/hex.h"
+#include "base/memory.h"
+#include "cli/knarr/commands/past.h"
+#include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define MARK "symlink"
+
+enum { STORED_MODE = 0644 }; /* with a link's own mode, every user could change the stored file */
+
+bool
+symlink_is_marked(const struct knarr_entry *entry)
+{
+    return !entry->is_directory && attributes_get(entry->attributes, MARK).at;
+}
+
+static bool
+take_mark(void *is_link, const struct knarr_entry *entry)
+{
+    *(bool *) is_link = symlink_is_marked(entry);
+    return true;
+}
+
+bool
+symlink_ask(struct knarr *knarr, const struct knarr_entry *entry, struct knarr_result *result)
+{
+    bool is_link = false;
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (!entry->is_directory && entry->size < PATH_MAX)
+        (options.at ? past_stat : knarr_describe)(knarr, entry->uri, take_mark, &is_link, result);
+    return is_link;
+}
+
+bool
+symlink_has_hash(const char *path, const char *hash)
+{
+    struct content_hash *sum = content_hash_new();
+    uint8_t bytes[CONTENT_HASH_BYTES];
+    char target[PATH_MAX], text[2 * sizeof bytes + 1];
+    const ssize_t length = readlink(path, target, sizeof target);
+
+    content_hash_add(sum, target, length > 0 ? (size_t) length : 0);
+    content_hash_result(sum, bytes);
+    content_hash_free(&sum);
+    hex_write(text, bytes, sizeof bytes);
+    return strcmp(text, hash) == 0;
+}
+
+enum knarr_outcome
+symlink_put(struct knarr *knarr, const char *path, const char *uri, const struct knarr_wish *given,
+    struct knarr_result *result)
+{
+    struct knarr_wish wish = *given;
+    char target[PATH_MAX];
+    struct stat found;
+    const ssize_t length = lstat(path, &found) == 0 ? readlink(path, target, sizeof target) : -1;
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (length < 0)
+        return local_failed(result, path, "read", errno);
+    wish.mode = STORED_MODE;
+    wish.mtime_ns = local_mtime_ns(&found);
+    wish.attributes = MARK ": true\n";
+    return knarr_write(knarr, uri, target, (size_t) length, &wish, result);
+}
+
+/* Content that is too long, or has a NUL, leaves the target empty. */
+static bool
+take_target(void *target, const void *bytes, size_t length, uint64_t size)
+{
+    const bool fits =
+        size < PATH_MAX && strlen(target) + length <= size && !memchr(bytes, '\0', length);
+
+    if (fits)
+        strncat(target, bytes, length);
+    else
+        *(char *) target = '\0';
+    return fits;
+}
+
+/* Returns 0 or an errno. */
+static int
+publish(const char *target, const char *path, uint64_t mtime_ns)
+{
+    char *draft =
+        memory_print("%.*s.link.%" PRIx64, (int) (local_name(path) - path), path, clock_wall_ns());
+    struct timespec times[2];
+    int error = symlink(target, draft) == 0 ? 0 : errno;
+
+    if (!error) {
+        interrupt_remove(draft);
+        utimensat(AT_FDCWD, draft, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+        error = rename(draft, path) == 0 ? 0 : errno;
+        if (error)
+            unlink(draft);
+        interrupt_remove(NULL);
+    }
+    free(draft);
+    return error;
+}
+
+/* The read is fresh, because an older version may have been a file. */
+enum knarr_outcome
+symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *path,
+    struct knarr_result *result)
+{
+    const struct knarr_need need = { .consistency = KNARR_FRESH, .proves = true };
+    char target[PATH_MAX] = "";
+    int error = 0;
+
+    if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &need, result) ==
+        KNARR_DONE)
+        error = publish(target, path, entry->mtime_ns);
+    else if (*result->source && !*target)
+        error = EINVAL;
+    return error ? local_failed(result, path, "made a symbolic link", error) : result->outcome;
+}

@@ -1,0 +1,28 @@
+#ifndef CLI_KNARR_COPY_SYMLINK_H
+#define CLI_KNARR_COPY_SYMLINK_H
+
+/*
+ * symlink - a symbolic link of the user, stored as a small file.
+ *
+ * The content is the link's target, and the attribute `symlink` marks the file.  So the server
+ * treats the link like any other file, and a place never has a link that a program could follow.
+ */
+
+#include "client/knarr.h"
+
+/* The entry must come with its attributes. */
+bool symlink_is_marked(const struct knarr_entry *);
+/* For an entry without attributes: asks the server, also with --at.  Errors are in the result. */
+bool symlink_ask(struct knarr *, const struct knarr_entry *, struct knarr_result *);
+
+/* True if the target of the local link has the hash, which is in hexadecimal. */
+bool symlink_has_hash(const char *path, const char *hash);
+
+/* An error of the local link becomes the result's reason. */
+enum knarr_outcome symlink_put(struct knarr *, const char *path, const char *uri,
+    const struct knarr_wish *, struct knarr_result *);
+/* Replaces a file or a link at `path` in one step, but never a directory. */
+enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, const char *path,
+    struct knarr_result *);
+
+#endif
