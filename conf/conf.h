@@ -114,6 +114,7 @@ struct conf_worker {
 struct conf {
     char *file;       /* as found */
     char *workspace;  /* absolute */
+    bool is_relative; /* the workspace depends on the working directory */
     uint64_t read_ns; /* when the file was read, since the epoch */
     char *default_account, *default_user;
     char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */

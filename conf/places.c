@@ -136,7 +136,6 @@ mounts_free(struct mounts *self)
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
-#define SERVICE_CONF "/etc/openviking/ov.conf"
 #define SERVICE_DIRECTORY "/var/lib/knarr"
 
 static char *

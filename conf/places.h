@@ -40,6 +40,8 @@ enum relation location_compare(const struct location *, const struct location *)
  */
 char *places_absolute(const char *path);
 
+#define SERVICE_CONF "/etc/openviking/ov.conf"
+
 /*
  * The same for a path in the configuration `file`. In the configuration of the system service, "~"
  * and relative paths start at the directory of the service. So clients find the server, whatever

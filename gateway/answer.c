@@ -255,6 +255,9 @@ answer_failure(struct request *request, struct knarr_result *result, const char 
     enum cause cause = CAUSE_INTERNAL;
 
     cause_find(result->cause, &cause);
+    if (cause == CAUSE_NOT_A_DIRECTORY && request->exchange->protocol == &api_protocol &&
+        view_begins(view_of(request->path), "/api/"))
+        cause = CAUSE_INVALID_ARGUMENT; /* as in OpenViking */
     answer_cause(request, cause, result, uri);
 }
 

@@ -67,12 +67,36 @@ copy_file(struct work *self, const char *from, const char *to, uint64_t size,
 
 /* ---- a directory --------------------------------------------------------------------------- */
 
+char *
+copy_target(const char *directory, const char *below)
+{
+    char *names = uri_unescape(view_of(below)),
+         *escaped = uri_escape(view_of(names), ESCAPE_TO_WRITE);
+    char *uri = memory_print("%s%s", directory, escaped);
+
+    free(names);
+    free(escaped);
+    return uri;
+}
+
+char *
+copy_writable(const struct request *request, const char *uri)
+{
+    char *canonical = request_canonical(request, uri), *escaped;
+
+    if (!strchr(canonical, '?') || strchr(uri, '?'))
+        return canonical;
+    escaped = copy_target("", canonical);
+    free(canonical);
+    return escaped;
+}
+
 static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {
     struct work *self = context;
     const struct knarr_wish wish = { .acks = 0, .mode = entry->mode };
-    char *to = memory_print("%s%s", self->into, entry->uri + strlen(self->from));
+    char *to = copy_target(self->into, entry->uri + strlen(self->from));
 
     knarr_result_clear(self->result);
     if (entry->is_directory)
@@ -173,7 +197,7 @@ copy_tree(struct request *request, struct copy *copy, struct knarr_result *resul
     if (!self.source)
         return result->outcome;
     self.from = request_canonical(request, copy->from);
-    self.to = request_canonical(request, copy->to);
+    self.to = copy_writable(request, copy->to);
     copy_all(&self);
     free(self.from);
     free(self.to);

@@ -21,4 +21,9 @@ struct copy {
 
 enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_result *);
 
+/* Joins a URI and a part of a listed URI, with the escapes that a write needs.  free() the result. */
+char *copy_target(const char *directory, const char *below);
+/* Like request_canonical(), but a "%3F" stays. */
+char *copy_writable(const struct request *, const char *uri);
+
 #endif

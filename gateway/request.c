@@ -224,16 +224,6 @@ is_given(const json_t *value)
 }
 
 bool
-request_has_no_tags(struct request *request, const json_t *object)
-{
-    if (object ? !is_given(json_object_get(object, "tags")) : !request_query(request, "tags"))
-        return true;
-    answer_error(request, CAUSE_UNSUPPORTED, NULL,
-        "tags are in OpenViking's index; this server stores files and has no tags");
-    return false;
-}
-
-bool
 request_has_no_acl(struct request *request, const json_t *object)
 {
     if (!is_given(json_object_get(object, "acl")))
@@ -269,4 +259,21 @@ request_may_create(const struct request *request, const char *uri, enum uri_use 
     if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, report) != DONE)
         return REFUSED;
     return uri_permits(use, view_of(uri), view_of(path), report);
+}
+
+bool
+request_is_preset(const struct request *request, const char *uri, const struct knarr_result *result)
+{
+    char *canonical = request_canonical(request, uri), *home = request_canonical(request, "/~");
+    const char *slash = strrchr(canonical, '/');
+    const struct view parent = { canonical, slash ? (size_t) (slash - canonical) : 0 };
+    const char *names = view_is(parent, home) ? "memories peers privacy resources sessions skills"
+        : view_is(parent, "viking://agent")   ? "endpoints payments skills tools"
+                                              : "";
+    const bool is_preset =
+        strcmp(canonical, home) == 0 || (*names && is_named(canonical + parent.length + 1, names));
+
+    free(canonical);
+    free(home);
+    return is_preset && strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0;
 }

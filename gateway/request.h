@@ -84,7 +84,6 @@ bool request_choice(struct request *, const char *name, const char *choices, con
  * `object` is request->json, or an object in the body.  False: the error is answered.
  */
 bool request_has_only(struct request *, const char *names);
-bool request_has_no_tags(struct request *, const json_t *object);
 bool request_has_no_acl(struct request *, const json_t *object);
 /* The first member that is not among the names, or NULL. */
 const char *unknown_member(json_t *object, const char *names);
@@ -99,5 +98,8 @@ char *request_canonical(const struct request *, const char *uri);
 /* The server's checks of a name, for a handler that must know the result before its first change. */
 enum outcome request_may_create(const struct request *, const char *uri, enum uri_use,
     struct report *);
+
+/* True if the result misses a directory that OpenViking creates by itself.  That counts as empty. */
+bool request_is_preset(const struct request *, const char *uri, const struct knarr_result *);
 
 #endif

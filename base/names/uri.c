@@ -489,10 +489,10 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
 /* ---- permissions ------------------------------------------------------------ */
 
 static bool
-has_foreign_escape(struct view uri)
+has_escaped_slash(struct view uri)
 {
     for (size_t i = 0; i < uri.length; i++)
-        if (escape_at(uri, i) >= 0 && !has_own_escape(escape_at(uri, i)))
+        if (escape_at(uri, i) == '/')
             return true;
     return false;
 }
@@ -504,10 +504,10 @@ permits_name(enum uri_use use, struct view uri, struct report *report)
         return DONE;
     if (view_begins(uri, URI_S3))
         use = URI_PUT_BACK; /* a key may have any sign */
-    if (use == URI_FILE && (memchr(uri.at, '?', uri.length) || memchr(uri.at, '#', uri.length)))
-        return invalid(uri, "'?' and '#' cannot be written; use %3F and %23", report);
-    if (use == URI_FILE && has_foreign_escape(uri))
-        return invalid(uri, "percent-encoded bytes cannot be written; use %25 for '%'", report);
+    if (use == URI_FILE && memchr(uri.at, '?', uri.length))
+        return invalid(uri, "'?' cannot be written; use %3F", report);
+    if (use == URI_FILE && has_escaped_slash(uri))
+        return invalid(uri, "%2F cannot be written; use %25 for '%'", report);
     if (uri.at[uri.length - 1] == '/')
         return invalid(uri, "a file's name does not end with '/'", report);
     return DONE;

@@ -48,7 +48,7 @@ enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL, URI_PUT_BACK /* an earlier 
  * write a file in place of a scope or of a user's directory. Below agent, clients can only create
  * skills, endpoints, tools and payments, and files in these directories.
  *
- * As in OpenViking, URI_FILE refuses '?', '#' and percent escapes other than the six above, but
+ * As in OpenViking, URI_FILE refuses '?' and "%2F", but
  * directories may have these signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
  */
 enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
@@ -65,7 +65,7 @@ bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
 enum uri_escaping {
     ESCAPE_PERCENT, /* only a '%' that would begin one of the six escapes */
     ESCAPE_TO_READ, /* also the signs that no request accepts */
-    ESCAPE_TO_WRITE /* also the signs that URI_FILE refuses */
+    ESCAPE_TO_WRITE /* also '?', '#', and each '%' that looks like an escape */
 };
 
 /* Names, with or without slashes, as a part of a URI; and back. The caller frees the result. */

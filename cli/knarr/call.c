@@ -200,6 +200,20 @@ call_is_served(void)
     return is_served;
 }
 
+static void
+explain_relative_workspace(void)
+{
+    struct conf *conf = call_conf(false);
+
+    if (conf && conf->is_relative && strcmp(options.endpoint, conf->endpoint) == 0 &&
+        !is_locked(conf->workspace))
+        call_notice(
+            "the workspace in %s is relative, and means %s in this working directory. If the "
+            "server runs in another directory, go there, or make storage.workspace absolute",
+            conf->file, conf->workspace);
+    conf_free(&conf);
+}
+
 bool
 call_connect(struct call *call)
 {
@@ -223,8 +237,10 @@ call_connect(struct call *call)
         watch_delay(call, &identity);
     if (call->status == EXIT_DONE)
         call->knarr = knarr_open(options.endpoint, &identity, &result);
-    if (call->status == EXIT_DONE && !call->knarr)
+    if (call->status == EXIT_DONE && !call->knarr) {
         call->status = call_refused(&result);
+        explain_relative_workspace();
+    }
     keys_forget(&keys);
     return call->knarr;
 }

@@ -167,6 +167,7 @@ settle_workspace(struct reader *self, const struct spot *storage_spot)
         complain(self, &spot, "%s has bytes that cannot be printed", show_text(absolute, &shown));
     else if (strlen(absolute) >= PATH_BYTES_MAX - NAME_BYTES_MAX)
         complain(self, &spot, "the workspace's path is too long");
+    self->conf->is_relative = !strchr("/~", *given) && strcmp(self->conf->file, SERVICE_CONF) != 0;
     free(given);
     self->conf->workspace = absolute ? absolute : memory_print("/");
 }

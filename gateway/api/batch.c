@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "gateway/answer.h"
 #include "gateway/api/system.h"
+#include "gateway/api/tags.h"
 #include "gateway/pack/manifest.h"
 #include "gateway/patience.h"
 #include "gateway/routes.h"
@@ -27,6 +28,7 @@ enum { OPERATIONS_MAX = 256, FILE_BYTES_MAX = 8 << 20, ALL_BYTES_MAX = 16 << 20 
 enum fate { TO_WRITE, UNCHANGED, IN_CONFLICT };
 
 struct operation {
+    const json_t *json;
     const char *uri;
     char *canonical;
     enum knarr_how how;
@@ -133,6 +135,7 @@ read_operation(struct operation *operation, const json_t *json)
     if (expected && !sha256_is_text(expected))
         return "expected_sha256 needs 64 hexadecimal digits, in lower case";
     operation->expected_sha256 = expected;
+    operation->json = json;
     problem = read_mode(operation, json);
     if (!problem)
         problem = read_content(operation, json);
@@ -194,7 +197,7 @@ read_batch(struct request *request, struct batch *batch, const char *root)
             answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
                 "Invalid request parameters: body.operations.%zu%s%.200s: %s", i,
                 unknown ? "." : "", unknown ? unknown : "", problem);
-        if (problem || !request_has_no_tags(request, json) || !request_has_no_acl(request, json))
+        if (problem || !tags_are_valid(request, json) || !request_has_no_acl(request, json))
             return false;
     }
     return true;
@@ -326,8 +329,8 @@ write_one(struct request *request, struct batch *batch, struct operation *operat
 
     if (operation->fate != TO_WRITE)
         return true;
-    knarr_write(request->knarr, operation->uri, operation->bytes, operation->length, &wish,
-        &result);
+    tags_write(request, operation->json, operation->uri,
+        (struct view){ operation->bytes, operation->length }, wish, &result);
     return settle(request, batch, operation, &result);
 }
 

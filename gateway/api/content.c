@@ -2,25 +2,26 @@
  * /api/v1/content: files as text in JSON, and as bytes.
  */
 
+#include "gateway/api/content.h"
 #include "base/memory.h"
 #include "gateway/answer.h"
 #include "gateway/api/decode.h"
 #include "gateway/api/summary.h"
 #include "gateway/api/system.h"
+#include "gateway/api/tags.h"
 #include "gateway/patience.h"
 #include "gateway/quick.h"
 #include "gateway/routes.h"
+#include "gateway/server/plain.h"
 #include "gateway/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { READ_BYTES_MAX = 16 << 20 };
-
 /* ---- reading ----------------------------------------------------------------------------- */
 
 struct reading {
-    struct bytes text;
+    struct bytes *text;
     uint64_t size;
 };
 
@@ -32,47 +33,49 @@ take_text(void *context, const void *bytes, size_t length, uint64_t size)
     self->size = size;
     if (size > READ_BYTES_MAX)
         return false;
-    bytes_add(&self->text, (struct view){ bytes, length });
+    bytes_add(self->text, (struct view){ bytes, length });
     return true;
 }
 
-/* Lines [offset, offset + limit), with their ends; a negative limit means no limit. */
+struct view
+content_take_lines(struct view *text, int64_t count)
+{
+    const struct view whole = *text;
+
+    for (; count > 0 && text->length > 0; count--) {
+        const char *end = memchr(text->at, '\n', text->length);
+
+        *text = view_after(*text, end ? (size_t) (end + 1 - text->at) : text->length);
+    }
+    return (struct view){ whole.at, whole.length - text->length };
+}
+
+/* Lines [offset, offset + limit).  A negative bound counts from the end.  Limit -1: no limit. */
 static struct view
 lines_of(struct view text, int64_t offset, int64_t limit)
 {
-    const char *at = text.at, *end = text.at + text.length, *first;
+    int64_t count = 0, end;
 
-    for (; offset > 0 && at < end; offset--) {
-        const char *next = memchr(at, '\n', (size_t) (end - at));
-
-        at = next ? next + 1 : end;
-    }
-    first = at;
-    for (; limit > 0 && at < end; limit--) {
-        const char *next = memchr(at, '\n', (size_t) (end - at));
-
-        at = next ? next + 1 : end;
-    }
-    return (struct view){ first, (size_t) ((limit < 0 ? end : at) - first) };
+    if (limit == -1 || __builtin_add_overflow(offset, limit, &end))
+        end = INT64_MAX;
+    for (struct view rest = text; (offset < 0 || end < 0) && rest.length > 0; count++)
+        content_take_lines(&rest, 1);
+    text = content_take_lines(&text, end < 0 ? end + count : end);
+    content_take_lines(&text, offset < 0 ? offset + count : offset);
+    return text;
 }
 
-void
-content_read(struct request *request)
+bool
+content_load(struct request *request, const char *uri, struct bytes *text)
 {
-    int64_t offset = 0, limit = -1;
-    struct reading reading = { { NULL, 0, 0 }, 0 };
+    struct reading reading = { .text = text };
     struct knarr_result result;
-    const char *uri;
 
-    if (!request_text(request, "uri", &uri) || !request_number(request, "offset", &offset) ||
-        !request_number(request, "limit", &limit))
-        return;
+    text->length = 0;
     if (knarr_get(request->knarr, uri, 0, UINT64_MAX, take_text, &reading, NULL, &result) ==
-        KNARR_DONE) {
-        const struct view text = { reading.text.at ? reading.text.at : "", reading.text.length };
-
-        answer_result(request, decode_text(lines_of(text, offset, limit)));
-    } else if (reading.size > READ_BYTES_MAX) {
+        KNARR_DONE)
+        return true;
+    if (reading.size > READ_BYTES_MAX) {
         answer_error(request, CAUSE_TOO_LARGE, json_pack("{s:o}", "resource", text_json(uri)),
             "%s has %" PRIu64 " bytes, and text is read up to %d MiB: get it by "
             "/api/v1/content/download (ov get)",
@@ -81,7 +84,21 @@ content_read(struct request *request)
     } else {
         answer_failure(request, &result, uri);
     }
-    bytes_free(&reading.text);
+    return false;
+}
+
+void
+content_read(struct request *request)
+{
+    int64_t offset = 0, limit = -1;
+    struct bytes text = { NULL, 0, 0 };
+    const char *uri;
+
+    if (request_text(request, "uri", &uri) && request_number(request, "offset", &offset) &&
+        request_number(request, "limit", &limit) && content_load(request, uri, &text))
+        answer_result(request,
+            decode_text(lines_of(text.at ? bytes_view(&text) : view_of(""), offset, limit)));
+    bytes_free(&text);
 }
 
 void
@@ -180,7 +197,7 @@ parent_of(const char *uri)
 }
 
 static void
-answer_written(struct request *request, const char *uri, size_t length,
+answer_written(struct request *request, const char *uri, size_t length, uint64_t seq,
     const struct patience *patience)
 {
     const char *mode = "replace";
@@ -191,8 +208,9 @@ answer_written(struct request *request, const char *uri, size_t length,
         "root_uri", parent_of(uri), "context_type", "resource", "mode", mode, "written_bytes",
         (json_int_t) length, "content_updated", 1, "semantic_status", "skipped", "vector_status",
         "skipped");
-    if (patience->waits)
-        json_object_set_new(result, "queue_status", system_queues(0));
+    json_object_set_new(result, "queue_status", patience->waits ? system_queues(0) : json_null());
+    if (!patience->waits)
+        json_object_set_new(result, "task_id", system_task_id(seq));
     answer_result(request, result);
 }
 
@@ -214,7 +232,17 @@ end_write(struct request *request, const char *uri, struct knarr_result *result)
     knarr_result_clear(result);
     if (patience_read(request, &patience) &&
         (!patience.waits || patience_wait(request, &patience, result->seq, uri)))
-        answer_written(request, uri, content_length(request), &patience);
+        answer_written(request, uri, content_length(request), result->seq, &patience);
+}
+
+/* An existing file may have tags to keep.  Without an answer, a job writes that file. */
+static void
+end_trial(struct request *request, const char *uri, struct knarr_result *result)
+{
+    if (strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0)
+        knarr_result_clear(result);
+    else
+        end_write(request, uri, result);
 }
 
 void
@@ -227,14 +255,18 @@ content_write(struct request *request)
 
     if (!request_has_only(request, WRITE_MEMBERS) || !request_has_no_acl(request, request->json) ||
         !request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
-        !read_mode(request, &wish.how) || !request_has_no_tags(request, request->json) ||
+        !read_mode(request, &wish.how) || !tags_are_valid(request, request->json) ||
         !patience_read(request, &patience))
         return;
     if (request->knarr) {
-        knarr_write(request->knarr, uri, content, content_length(request), &wish, &result);
+        tags_write(request, request->json, uri, (struct view){ content, content_length(request) },
+            wish, &result);
         end_write(request, uri, &result);
-    } else if (!patience.waits) {
+    } else if (!patience.waits && !tags_are_wanted(request)) {
+        const bool is_trial = wish.how != KNARR_CREATE && !plain_is_bare(request, uri);
+
+        wish.how = is_trial ? KNARR_CREATE : wish.how;
         quick_write(request, uri, (struct view){ content, content_length(request) }, &wish,
-            end_write);
+            is_trial ? end_trial : end_write);
     }
 }

@@ -4,6 +4,7 @@
 #include "base/mtime.h"
 #include "gateway/answer.h"
 #include "gateway/api/summary.h"
+#include "gateway/api/tags.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
@@ -114,7 +115,8 @@ entries_add(void *entries, const struct knarr_entry *entry)
 {
     struct entries *self = entries;
 
-    if (self->directories_only && !entry->is_directory)
+    if ((self->directories_only && !entry->is_directory) ||
+        (self->request && !tags_match(self->request, entry->uri)))
         return true;
     if (self->count == room_of(self))
         sort(self);
@@ -173,7 +175,8 @@ entry_form_read(struct request *request, struct entry_form *form)
         form->is_full = true;
         form->has_count = form->has_count || strcmp(field, "count") == 0;
     }
-    return request_has_no_tags(request, request->json);
+    form->has_tags |= tags_are_wanted(request);
+    return true;
 }
 
 static json_t *
@@ -240,7 +243,7 @@ entry_json(struct request *request, const struct entry *entry, size_t base,
     if (form->has_path)
         json_object_set_new(json, "rel_path", text_json(entry->uri + base));
     if (form->has_tags)
-        json_object_set_new(json, "tags", json_array());
+        json_object_set_new(json, "tags", tags_of(request, entry->uri));
     if (form->has_count && entry->is_directory)
         add_count(request, entry->uri, json);
     return json;

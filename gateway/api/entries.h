@@ -21,7 +21,8 @@ struct entry {
 struct entry entry_copy(const struct knarr_entry *); /* free() the URI */
 
 struct entries {
-    size_t base; /* bytes of the URI above the entries */
+    struct request *request; /* whose tags select the entries; or NULL */
+    size_t base;             /* bytes of the URI above the entries */
     bool by_mtime, is_descending;
     bool directories_only;
     size_t offset, limit; /* the requested part of the sorted entries */
@@ -37,12 +38,12 @@ void entries_fini(struct entries *);
 
 /* The form of an entry in the answer. */
 struct entry_form {
-    bool is_original;                /* output=original: numbers for programs; else for agents */
-    bool has_count;                  /* of a directory: the number of entries */
-    bool has_tags;                   /* always an empty list */
-    bool has_path;                   /* tree: rel_path */
-    bool is_full;                    /* all members, whatever `output` says */
-    bool has_abstract, has_overview; /* of directories */
+    bool is_original; /* output=original: numbers for programs; else for agents */
+    bool has_count;   /* of a directory: the number of entries */
+    bool has_tags;
+    bool has_path;                        /* tree: rel_path */
+    bool is_full;                         /* all members, whatever `output` says */
+    bool has_abstract, has_overview;      /* of directories */
     int64_t abstract_most, overview_most; /* length limits, in characters */
 };
 

@@ -5,15 +5,18 @@
 #include "base/memory.h"
 #include "gateway/answer.h"
 #include "gateway/api/entries.h"
+#include "gateway/api/system.h"
+#include "gateway/api/tags.h"
 #include "gateway/copy.h"
 #include "gateway/patience.h"
 #include "gateway/routes.h"
+#include "gateway/server/presence.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
 #include <string.h>
 
-enum { NODES_MAX = 100000, LEVELS_OF_LS = 3, COUNTED_MAX = 10000 };
+enum { NODES_MAX = 100000, LEVELS_OF_LS = 3, COUNTED_MAX = 10000, MERGE_DEPTH_MAX = 32 };
 
 /* ---- ls and tree ------------------------------------------------------------------------- */
 
@@ -77,8 +80,10 @@ list(struct request *request, const char *given, int64_t depth, struct entries *
 
     if (request_flag(request, "show_all_hidden", &is_hidden)) {
         entries->base = length_of_base(uri);
+        entries->request = request;
         if (access_list(request, request->knarr, uri, depth > 0 ? (uint64_t) depth : 0, is_hidden,
-                entries_add, entries, &result) == KNARR_DONE) {
+                entries_add, entries, &result) == KNARR_DONE ||
+            request_is_preset(request, uri, &result)) {
             entries_finish(entries);
             answer_entries(request, entries, form, is_simple);
             knarr_result_clear(&result);
@@ -127,6 +132,15 @@ keep(void *context, const struct knarr_entry *entry)
     return true;
 }
 
+static bool
+find(struct request *request, const char *uri, struct entry *entry, struct knarr_result *result)
+{
+    if (knarr_stat(request->knarr, uri, keep, entry, result) != KNARR_DONE &&
+        request_is_preset(request, uri, result))
+        *entry = (struct entry){ request_canonical(request, uri), true, .mode = 0755 };
+    return entry->uri;
+}
+
 void
 fs_stat(struct request *request)
 {
@@ -137,7 +151,7 @@ fs_stat(struct request *request)
 
     if (!request_text(request, "uri", &uri))
         return;
-    if (knarr_stat(request->knarr, uri, keep, &entry, &result) == KNARR_DONE) {
+    if (find(request, uri, &entry, &result)) {
         answer_result(request, entry_json(request, &entry, 0, &form));
         knarr_result_clear(&result);
     } else {
@@ -146,7 +160,6 @@ fs_stat(struct request *request)
     free(entry.uri);
 }
 
-/* Only OpenViking's index has tags. */
 void
 fs_attrs(struct request *request)
 {
@@ -156,10 +169,10 @@ fs_attrs(struct request *request)
 
     if (!request_text(request, "uri", &uri))
         return;
-    if (knarr_stat(request->knarr, uri, keep, &entry, &result) == KNARR_DONE) {
+    if (find(request, uri, &entry, &result)) {
         answer_result(request,
-            json_pack("{s:o, s:s, s:{s:[]}}", "uri", text_json(entry.uri), "context_type",
-                "resource", "attrs", "tags"));
+            json_pack("{s:o, s:s, s:{s:o}}", "uri", text_json(entry.uri), "context_type",
+                "resource", "attrs", "tags", tags_of(request, uri)));
         knarr_result_clear(&result);
     } else {
         answer_failure(request, &result, uri);
@@ -253,11 +266,11 @@ count_below(struct request *request, const char *uri)
 }
 
 static void
-refuse_directory(struct request *request, const char *uri)
+refuse_directory(struct request *request, const char *act, const char *uri)
 {
-    answer_error_code(request, 412, "FAILED_PRECONDITION",
+    answer_error(request, CAUSE_INVALID_ARGUMENT,
         json_pack("{s:o, s:s}", "resource", text_json(uri), "expected_flag", "recursive"),
-        "Cannot remove directory without --recursive: %s", uri);
+        "Cannot %s directory without --recursive: %s", act, uri);
 }
 
 void
@@ -275,8 +288,8 @@ fs_rm(struct request *request)
         return;
     counted = count_below(request, uri);
     if (knarr_remove(request->knarr, uri, is_recursive, NULL, &result) != KNARR_DONE) {
-        if (!is_recursive && is_cause(&result, CAUSE_IS_A_DIRECTORY)) {
-            refuse_directory(request, uri);
+        if (!is_recursive && is_cause(&result, CAUSE_DIRECTORY_NOT_EMPTY)) {
+            refuse_directory(request, "remove", uri);
             knarr_result_clear(&result);
         } else {
             answer_failure(request, &result, uri);
@@ -287,63 +300,43 @@ fs_rm(struct request *request)
     knarr_result_clear(&result);
     if (!patience.waits || patience_wait(request, &patience, seq, uri))
         answer_result(request,
-            json_pack("{s:o, s:I}", "uri", text_json(uri), "estimated_deleted_count", counted));
+            json_pack("{s:o, s:I, s:o}", "uri", text_json(uri), "estimated_deleted_count", counted,
+                "task_id", system_task_id(seq)));
+}
+
+/* ---- cp and mv --------------------------------------------------------------------------- */
+
+/*
+ * A file replaces a file.  A directory onto a directory is a merge: each entry goes by itself, and
+ * the other entries of the target stay.  After an error, each file is in the source or the target.
+ */
+struct transfer {
+    struct request *request;
+    char *from, *to; /* canonical, on the heap */
+    bool moves;
+    unsigned depth; /* of the merge */
+    uint64_t files;
+    bool has_failed; /* the error is answered */
+};
+
+static bool
+refuse(struct transfer *self, const char *why)
+{
+    answer_error(self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s: %s, %s", why, self->from,
+        self->to);
+    self->has_failed = true;
+    return false;
 }
 
 static bool
-read_both(struct request *request, const char **from, const char **to)
+note(struct transfer *self, struct knarr_result *result, const char *uri)
 {
-    return request_text(request, "from_uri", from) && request_text(request, "to_uri", to);
-}
-
-/* The server lets a directory become an unused scope.  That would bring files for other users. */
-static bool
-is_all_users(const struct request *request, const char *uri)
-{
-    char *canonical = request_canonical(request, uri);
-    const bool is_so = strcmp(canonical, "viking://user") == 0;
-
-    free(canonical);
-    return is_so;
-}
-
-void
-fs_mv(struct request *request)
-{
-    struct knarr_result result;
-    const char *from, *to;
-
-    if (!read_both(request, &from, &to))
-        return;
-    if (is_all_users(request, to)) {
-        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s is a directory", to);
-        return;
+    if (result->outcome != KNARR_DONE) {
+        self->has_failed = true;
+        answer_failure(self->request, result, uri);
     }
-    if (knarr_move(request->knarr, from, to, NULL, &result) != KNARR_DONE) {
-        if (is_cause(&result, CAUSE_ALREADY_EXISTS)) { /* a directory; a file would be replaced */
-            answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s is a directory", to);
-            knarr_result_clear(&result);
-        } else {
-            answer_failure(request, &result, from);
-        }
-        return;
-    }
-    knarr_result_clear(&result);
-    answer_result(request, json_pack("{s:o, s:o}", "from", text_json(from), "to", text_json(to)));
-}
-
-/* ---- cp ---------------------------------------------------------------------------------- */
-
-/* KNARR_DONE: the URI exists.  Otherwise the caller gets the result with the reason. */
-static enum knarr_outcome
-look(struct request *request, const char *uri, bool *is_directory, struct knarr_result *result)
-{
-    struct entry entry = { 0 };
-
-    knarr_stat(request->knarr, uri, keep, &entry, result);
-    *is_directory = entry.is_directory;
-    free(entry.uri);
-    return result->outcome;
+    knarr_result_clear(result);
+    return !self->has_failed;
 }
 
 static bool
@@ -355,60 +348,128 @@ is_below(const char *uri, const char *directory)
         (uri[length] == '/' || !uri[length] || text_ends_with_slash(directory)); /* "viking://" */
 }
 
-/* A copy needs an existing parent and a new target.  False: the error is answered. */
-static bool
-may_copy(struct request *request, const char *from, const char *to, bool is_recursive)
-{
-    const char *slash = strrchr(to, '/');
-    char *parent = memory_copy(to, slash ? (size_t) (slash - to) : 0);
-    struct knarr_result result = { 0 };
-    bool is_directory, is_fine = false;
+static knarr_found merge_entry;
 
-    if (look(request, from, &is_directory, &result) != KNARR_DONE)
-        answer_failure(request, &result, from);
-    else if (is_directory && !is_recursive)
-        answer_error_code(request, 412, "FAILED_PRECONDITION",
-            json_pack("{s:o, s:s}", "resource", text_json(from), "expected_flag", "recursive"),
-            "Cannot copy directory without --recursive: %s", from);
-    else if (is_below(to, from))
-        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s is inside of %s", to, from);
-    else if (!strstr(parent, "://") || look(request, parent, &is_directory, &result) == KNARR_DONE)
-        is_fine = true;
-    else
-        answer_failure(request, &result, parent);
-    if (is_fine && look(request, to, &is_directory, &result) == KNARR_DONE) {
-        refuse_existing(request, &result, to);
-        is_fine = false;
-    }
-    knarr_result_clear(&result);
+static bool
+transfer_run(struct transfer *self, bool is_directory)
+{
+    struct knarr *knarr = self->request->knarr;
+    struct knarr_result result;
+    const enum presence target = presence_of(knarr, self->to, &result);
+    struct copy copy = { self->from, self->to, .replaces = target == IS_FILE };
+
+    if (target == IS_UNKNOWN)
+        return note(self, &result, self->to);
+    if (target != IS_ABSENT && is_directory != (target == IS_DIRECTORY))
+        return refuse(self, "a file and a directory cannot replace each other");
+    if (self->depth > MERGE_DEPTH_MAX)
+        return refuse(self, "the directories are too deep for a merge");
+    if (self->moves) /* before a merge, too: the server refuses to move a scope */
+        knarr_move(knarr, self->from, self->to, NULL, &result);
+    else if (target != IS_DIRECTORY)
+        copy_tree(self->request, &copy, &result);
+    self->files = copy.files;
+    if (target != IS_DIRECTORY || (self->moves && !is_cause(&result, CAUSE_ALREADY_EXISTS)))
+        return note(self, &result, self->from);
+    access_list(self->request, knarr, self->from, 1, true, merge_entry, self, &result);
+    if (result.outcome == KNARR_DONE && !self->has_failed && self->moves)
+        knarr_remove_empty(knarr, self->from, NULL, &result);
+    return note(self, &result, self->from);
+}
+
+static void
+transfer_fini(struct transfer *self)
+{
+    free(self->from);
+    free(self->to);
+}
+
+static bool
+merge_entry(void *context, const struct knarr_entry *entry)
+{
+    struct transfer *above = context;
+    struct transfer self = { above->request, memory_print("%s", entry->uri),
+        copy_target(above->to, strrchr(entry->uri, '/')), above->moves, .depth = above->depth + 1 };
+
+    above->has_failed = !transfer_run(&self, entry->is_directory);
+    above->files += self.files;
+    transfer_fini(&self);
+    return !above->has_failed;
+}
+
+static bool
+look(struct transfer *self, const char *uri, bool *is_directory)
+{
+    struct entry entry = { 0 };
+    struct knarr_result result;
+    const bool exists = find(self->request, uri, &entry, &result);
+
+    *is_directory = entry.is_directory;
+    free(entry.uri);
+    return exists || note(self, &result, uri);
+}
+
+/* A directory in the place of viking://user or s3:// would bring files for other users. */
+static bool
+transfer_init(struct transfer *self, const char **from, const char **to, bool *is_directory)
+{
+
+    if (!request_text(self->request, "from_uri", from) ||
+        !request_text(self->request, "to_uri", to))
+        return false;
+    self->from = request_canonical(self->request, *from);
+    self->to = request_canonical(self->request, *to);
+    if (!look(self, self->from, is_directory))
+        return false;
+    if (is_below(self->to, self->from) || is_below(self->from, self->to))
+        return refuse(self, "the target is inside of the source, or the reverse");
+    if (strcmp(self->to, "viking://user") == 0 || text_ends_with_slash(self->to))
+        return refuse(self, "the target is a directory of the server");
+    free(self->to);
+    self->to = copy_writable(self->request, *to);
+    return true;
+}
+
+void
+fs_mv(struct request *request)
+{
+    struct transfer self = { request, .moves = true };
+    const char *from, *to;
+    bool is_directory;
+
+    if (transfer_init(&self, &from, &to, &is_directory) && transfer_run(&self, is_directory))
+        answer_result(request,
+            json_pack("{s:o, s:o}", "from", text_json(from), "to", text_json(to)));
+    transfer_fini(&self);
+}
+
+static bool
+has_parent(struct transfer *self)
+{
+    const char *slash = strrchr(self->to, '/');
+    char *parent = memory_copy(self->to, slash ? (size_t) (slash - self->to) : 0);
+    const bool exists = !strstr(parent, "://") || look(self, parent, &(bool){ false });
+
     free(parent);
-    return is_fine;
+    return exists;
 }
 
 void
 fs_cp(struct request *request)
 {
-    struct copy copy = { 0 };
-    bool is_recursive = false;
-    struct knarr_result result;
-    char *from, *to;
+    struct transfer self = { request, .moves = false };
+    bool is_recursive = false, is_directory;
+    const char *from, *to;
 
-    if (!read_both(request, &copy.from, &copy.to) ||
-        !request_flag(request, "recursive", &is_recursive))
-        return;
-    from = request_canonical(request, copy.from);
-    to = request_canonical(request, copy.to);
-    if (may_copy(request, from, to, is_recursive)) {
-        if (copy_tree(request, &copy, &result) == KNARR_DONE) {
+    if (request_flag(request, "recursive", &is_recursive) &&
+        transfer_init(&self, &from, &to, &is_directory)) {
+        if (is_directory && !is_recursive)
+            refuse_directory(request, "copy", self.from);
+        else if (has_parent(&self) && transfer_run(&self, is_directory))
             answer_result(request,
-                json_pack("{s:o, s:o, s:b, s:s, s:s, s:I}", "from", text_json(copy.from), "to",
-                    text_json(copy.to), "recursive", is_recursive, "operation", "copy", "phase",
-                    "completed", "files_created", (json_int_t) copy.files));
-            knarr_result_clear(&result);
-        } else {
-            answer_failure(request, &result, from);
-        }
+                json_pack("{s:o, s:o, s:b, s:s, s:s, s:I}", "from", text_json(from), "to",
+                    text_json(to), "recursive", is_recursive, "operation", "copy", "phase",
+                    "completed", "files_created", (json_int_t) self.files));
     }
-    free(from);
-    free(to);
+    transfer_fini(&self);
 }

@@ -4,20 +4,24 @@
 
 #include "base/memory.h"
 #include "gateway/answer.h"
+#include "gateway/api/content.h"
 #include "gateway/api/entries.h"
+#include "gateway/api/tags.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
 #include <string.h>
 
-enum { MATCHES_MAX = 100000 };
+enum { MATCHES_MAX = 100000, LINE_OBJECT_BYTES = 100 };
 
 /* ---- glob -------------------------------------------------------------------------------- */
 
 struct globbing {
-    struct entry *at;
-    size_t count, limit;
+    struct request *request;
+    struct entry_form form;
+    json_t *matches;
+    size_t limit;
     bool wants_hidden; /* a part of the pattern begins with a dot */
 };
 
@@ -27,36 +31,51 @@ add_match(void *context, const struct knarr_entry *entry)
     struct globbing *self = context;
     const bool is_hidden = !entry->is_directory && strrchr(entry->uri, '/')[1] == '.';
 
-    if (is_hidden && !self->wants_hidden)
+    struct entry found;
+
+    if ((is_hidden && !self->wants_hidden) || !tags_match(self->request, entry->uri))
         return true;
-    if (self->count == self->limit)
-        return false;
-    if ((self->count & (self->count - 1)) == 0)
-        self->at = memory_resize(self->at, (self->count ? 2 * self->count : 1) * sizeof *self->at);
-    self->at[self->count++] = entry_copy(entry);
-    return true;
+    found = entry_copy(entry);
+    if (entry->is_directory && !self->form.is_full) {
+        free(found.uri);
+        found.uri = memory_print("%s/", entry->uri);
+    }
+    json_array_append_new(self->matches,
+        self->form.is_full ? entry_json(self->request, &found, 0, &self->form)
+                           : text_json(found.uri));
+    free(found.uri);
+    return json_array_size(self->matches) != self->limit &&
+        json_array_size(self->matches) < MATCHES_MAX;
 }
 
-/* With `extra_fields`, a match is an object, otherwise a URI. */
-static json_t *
-matches_of(struct request *request, const struct globbing *found)
+/* With `extra_fields` or tags, a match is a full entry, otherwise a URI. */
+static struct entry_form
+form_of(struct request *request)
 {
     const json_t *fields = json_object_get(request->json, "extra_fields");
-    struct entry_form form = { .is_original = true, .is_full = true };
-    json_t *matches = json_array(), *field;
-    size_t i;
+    struct entry_form form = { .is_original = true, .has_tags = tags_are_wanted(request) };
 
-    json_array_foreach(fields, i, field)
-    {
-        const char *name = json_string_value(field);
+    form.is_full = form.has_tags || json_is_array(fields);
+    for (size_t i = 0; i < json_array_size(fields); i++) {
+        const char *name = json_string_value(json_array_get(fields, i));
 
         form.has_count = form.has_count || (name && strcmp(name, "count") == 0);
     }
-    for (i = 0; i < found->count; i++)
-        json_array_append_new(matches,
-            json_array_size(fields) > 0 ? entry_json(request, &found->at[i], 0, &form)
-                                        : text_json(found->at[i].uri));
-    return matches;
+    return form;
+}
+
+/* "./a//b/" means "a/b".  The caller frees the result. */
+static char *
+plain_pattern(const char *given)
+{
+    char *plain = memory_new(strlen(given) + 1), *end = plain;
+
+    for (size_t length; *given; given += length + (given[length] == '/')) {
+        length = strcspn(given, "/");
+        if (length > 1 || (length == 1 && *given != '.'))
+            end = mempcpy(stpcpy(end, end > plain ? "/" : ""), given, length);
+    }
+    return plain;
 }
 
 static bool
@@ -74,34 +93,45 @@ void
 search_glob(struct request *request)
 {
     const char *uri = "viking://", *pattern;
-    struct globbing found = { 0 };
+    struct globbing found = { request, .form = form_of(request) };
+    char *plain;
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
-        !read_limit(request, &found.limit) || !request_has_no_tags(request, request->json))
+        !read_limit(request, &found.limit) || !tags_are_valid(request, request->json))
         return;
-    found.wants_hidden = *pattern == '.' || strstr(pattern, "/.");
+    plain = plain_pattern(pattern);
+    found.matches = json_array();
+    found.wants_hidden = *plain == '.' || strstr(plain, "/.");
     access_confine(request, request->knarr);
-    if (knarr_glob(request->knarr, uri, pattern, add_match, &found, &result) == KNARR_DONE) {
+    if (knarr_glob(request->knarr, uri, *plain ? plain : pattern, add_match, &found, &result) ==
+            KNARR_DONE ||
+        request_is_preset(request, uri, &result)) {
         answer_result(request,
-            json_pack("{s:o, s:I}", "matches", matches_of(request, &found), "count",
-                (json_int_t) found.count));
+            json_pack("{s:O, s:I}", "matches", found.matches, "count",
+                (json_int_t) json_array_size(found.matches)));
         knarr_result_clear(&result);
     } else {
         answer_failure(request, &result, uri);
     }
-    for (size_t i = 0; i < found.count; i++)
-        free(found.at[i].uri);
-    free(found.at);
+    json_decref(found.matches);
+    free(plain);
 }
 
 /* ---- grep -------------------------------------------------------------------------------- */
 
 struct grepping {
+    struct request *request;
     json_t *matches;
     size_t limit;
     char *excluded, *last; /* URIs: to skip; of the last match */
     json_int_t files;
+    int64_t before, after; /* lines of context */
+    struct bytes text;     /* of the last match's file, for the context */
+    struct view rest;      /* of the text, from `rest_line` on */
+    int64_t rest_line;
+    size_t context_bytes; /* in the whole answer */
+    bool has_failed;      /* the error is answered */
 };
 
 static bool
@@ -113,22 +143,70 @@ is_excluded(const struct grepping *self, const char *uri)
         (uri[length] == '/' || !uri[length]);
 }
 
+/* Takes up to `count` lines from `text`, whose first line has the number `line`. */
+static json_t *
+take_context(struct grepping *self, struct view *text, int64_t line, int64_t count)
+{
+    json_t *lines = json_array();
+
+    for (; count > 0 && text->length > 0 && self->context_bytes <= READ_BYTES_MAX; count--) {
+        struct view content = content_take_lines(text, 1);
+
+        self->context_bytes += content.length + LINE_OBJECT_BYTES;
+        while (content.length > 0 && memchr("\r\n", content.at[content.length - 1], 2))
+            content.length--;
+        json_array_append_new(lines,
+            json_pack("{s:I, s:o}", "line", (json_int_t) line++, "content", text_json_of(content)));
+    }
+    return lines;
+}
+
+static void
+add_context(struct grepping *self, json_t *match, int64_t line)
+{
+    const int64_t first = line > self->before ? line - self->before : 1;
+    struct view text;
+
+    content_take_lines(&self->rest, first - self->rest_line);
+    self->rest_line = first;
+    text = self->rest;
+    if (self->before > 0)
+        json_object_set_new(match, "before_context",
+            take_context(self, &text, first, line - first));
+    content_take_lines(&text, 1);
+    if (self->after > 0)
+        json_object_set_new(match, "after_context",
+            take_context(self, &text, line + 1, self->after));
+    if (self->context_bytes <= READ_BYTES_MAX)
+        return;
+    self->has_failed = true;
+    answer_error(self->request, CAUSE_TOO_LARGE, NULL,
+        "too many lines of context; lower before_context, after_context or node_limit");
+}
+
 static bool
 add_line(void *context, const char *uri, uint64_t line, const char *text)
 {
     struct grepping *self = context;
+    json_t *match;
 
-    if (is_excluded(self, uri))
-        return true;
+    if (self->limit == 0 || is_excluded(self, uri) || !tags_match(self->request, uri))
+        return self->limit > 0;
     if (!self->last || strcmp(self->last, uri) != 0) {
         free(self->last);
         self->last = memory_print("%s", uri);
         self->files++;
+        self->has_failed =
+            (self->before || self->after) && !content_load(self->request, uri, &self->text);
+        self->rest = bytes_view(&self->text);
+        self->rest_line = 1;
     }
-    json_array_append_new(self->matches,
-        json_pack("{s:I, s:o, s:o}", "line", (json_int_t) line, "uri", text_json(uri), "content",
-            text_json(text)));
-    return json_array_size(self->matches) < self->limit;
+    match = json_pack("{s:I, s:o, s:o, s:o*}", "line", (json_int_t) line, "uri", text_json(uri),
+        "content", text_json(text), "tags",
+        tags_are_wanted(self->request) ? tags_of(self->request, uri) : NULL);
+    add_context(self, match, (int64_t) line);
+    json_array_append_new(self->matches, match);
+    return !self->has_failed && json_array_size(self->matches) < self->limit;
 }
 
 static void
@@ -142,25 +220,20 @@ answer_lines(struct request *request, struct grepping *found)
 }
 
 static bool
-wants_no_context(struct request *request)
+read_context(struct request *request, const char *name, int64_t *lines)
 {
-    int64_t before = 0, after = 0;
-
-    if (!request_number(request, "before_context", &before) ||
-        !request_number(request, "after_context", &after))
+    if (!request_number(request, name, lines))
         return false;
-    if (before == 0 && after == 0)
-        return true;
-    answer_error(request, CAUSE_UNSUPPORTED, NULL,
-        "grep returns only the matching lines. Leave out before_context and after_context");
-    return false;
+    if (*lines < 0)
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s must be 0 or more", name);
+    return *lines >= 0;
 }
 
 void
 search_grep(struct request *request)
 {
     const char *uri, *pattern, *excluded = NULL;
-    struct grepping found = { 0 };
+    struct grepping found = { .request = request };
     struct knarr_result result;
     bool ignores_case = false;
     int64_t levels = 10;
@@ -169,15 +242,20 @@ search_grep(struct request *request)
         !request_option(request, "exclude_uri", &excluded) ||
         !request_flag(request, "case_insensitive", &ignores_case) ||
         !request_number(request, "level_limit", &levels) || !read_limit(request, &found.limit) ||
-        !request_has_no_tags(request, request->json) || !wants_no_context(request))
+        !tags_are_valid(request, request->json) ||
+        !read_context(request, "before_context", &found.before) ||
+        !read_context(request, "after_context", &found.after))
         return;
     found.matches = json_array();
     found.excluded = excluded ? request_canonical(request, excluded) : NULL;
     access_confine(request, request->knarr);
     /* The server's limit would also count the matches that add_line() skips. */
-    if (knarr_grep(request->knarr, uri, pattern, ignores_case, excluded ? MATCHES_MAX : found.limit,
-            levels > 0 ? (uint64_t) levels : 0, add_line, &found, &result) == KNARR_DONE) {
-        answer_lines(request, &found);
+    if (knarr_grep(request->knarr, uri, pattern, ignores_case,
+            excluded || tags_are_wanted(request) ? MATCHES_MAX : found.limit,
+            levels > 0 ? (uint64_t) levels : 0, add_line, &found, &result) == KNARR_DONE ||
+        request_is_preset(request, uri, &result)) {
+        if (!found.has_failed)
+            answer_lines(request, &found);
         knarr_result_clear(&result);
     } else {
         answer_failure(request, &result, uri);
@@ -185,4 +263,5 @@ search_grep(struct request *request)
     json_decref(found.matches);
     free(found.excluded);
     free(found.last);
+    bytes_free(&found.text);
 }

@@ -10,6 +10,7 @@
 #include "gateway/routes.h"
 #include "gateway/text.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 /* ---- health ------------------------------------------------------------------------------ */
@@ -66,6 +67,20 @@ ready(struct request *request)
 }
 
 void
+debug_health(struct request *request)
+{
+    answer_result(request,
+        json_pack("{s:b, s:o}", "healthy", 1, "account_id", text_json(request->identity.account)));
+}
+
+/* The row's text is the result. */
+void
+constant(struct request *request)
+{
+    answer_result(request, json_loads(request->text, 0, NULL));
+}
+
+void
 system_status(struct request *request)
 {
     answer_result(request,
@@ -95,6 +110,14 @@ system_wait(struct request *request)
 
 /* ---- tasks ------------------------------------------------------------------------------- */
 
+#define TASK_PREFIX "change-"
+
+json_t *
+system_task_id(uint64_t seq)
+{
+    return json_sprintf(TASK_PREFIX "%" PRIu64, seq);
+}
+
 void
 tasks_list(struct request *request)
 {
@@ -102,11 +125,16 @@ tasks_list(struct request *request)
 }
 
 void
-tasks_none(struct request *request)
+tasks_one(struct request *request)
 {
-    answer_error(request, CAUSE_NOT_FOUND,
-        json_pack("{s:o, s:s}", "resource", text_json(request->rest), "type", "task"),
-        "Task not found: %s", request->rest);
+    if (view_begins(view_of(request->rest), TASK_PREFIX))
+        answer_result(request,
+            json_pack("{s:o, s:s, s:{}, s:n}", "task_id", text_json(request->rest), "status",
+                "completed", "result", "error"));
+    else
+        answer_error(request, CAUSE_NOT_FOUND,
+            json_pack("{s:o, s:s}", "resource", text_json(request->rest), "type", "task"),
+            "Task not found: %s", request->rest);
 }
 
 /* ---- requests that this server does not support ------------------------------------------ */
@@ -114,5 +142,7 @@ tasks_none(struct request *request)
 void
 unsupported(struct request *request)
 {
-    answer_error(request, CAUSE_UNSUPPORTED, NULL, "%s", request->text);
+    answer_error(request, CAUSE_UNSUPPORTED, NULL,
+        "%s. To run OpenViking itself on knarr, use `knarr init --openviking OV.CONF`",
+        request->text);
 }

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -98,6 +99,19 @@ plain_attributes(int fd)
     if (got < 0 && errno != ENODATA && errno != ENOTSUP)
         return NULL;
     return memory_copy(text, got < 0 ? 0 : (size_t) got);
+}
+
+bool
+plain_is_bare(struct request *request, const char *uri)
+{
+    const int fd = plain_open(request, uri, &(struct stat){ 0 });
+    char *attributes = fd < 0 ? NULL : plain_attributes(fd);
+    const bool is_bare = attributes && !*attributes;
+
+    if (fd >= 0)
+        disk->close(fd);
+    free(attributes);
+    return is_bare;
 }
 
 /* A link in the path does no harm: the caller has opened the same inode beneath the root. */

@@ -26,6 +26,8 @@ int plain_open(struct request *, const char *uri, struct stat *);
 
 /* The attributes of an open file, on the heap.  NULL: ask the server. */
 char *plain_attributes(int fd);
+/* True if the file is known to have no attributes. */
+bool plain_is_bare(struct request *, const char *uri);
 
 /*
  * True if the URI still names the file of an earlier plain_open(), without a change.  Waits for the

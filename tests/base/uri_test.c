@@ -217,7 +217,7 @@ some_places_are_not_for_clients_to_change(void)
         { "viking://agent/skills", DIRECTORY_YES | REMOVAL_YES },
         { "viking://agent/payments/p.md", ALL },
         { "viking://resources/what?", DIRECTORY_YES | REMOVAL_YES },
-        { "viking://resources/a#b", DIRECTORY_YES | REMOVAL_YES },
+        { "viking://resources/a#b%20c", ALL },
         { "viking://resources/a%2fb", DIRECTORY_YES | REMOVAL_YES },
         { "viking://resources/C%23%3F%2520", ALL },
         { "viking://resources/100%", ALL },

@@ -185,7 +185,7 @@ def names(place):
     same(tree(place.path("got")), tree(place.path("source")))
 
     same(place.knarr("read", URI + "/C%23.md"), "C#.md")
-    has(place.refused("write", URI + "/C#.md", "--content", "x"), "%23")
+    has(place.refused("write", URI + "/C?.md", "--content", "x"), "%3F")
     place.knarr("put", "source/a\\b", "viking://resources/alone/")
     os.mkdir(place.path("alone"))
     place.knarr("get", "viking://resources/alone/a%5Cb", "alone")

@@ -64,7 +64,7 @@ def system(place):
     same(ov.result("task", "list"), [])
     ov.refused("NOT_FOUND", "task", "status", "x")
     ov.refused("NOT_FOUND", "task", "cancel", "x")
-    ov.refused("NOT_FOUND", "admin", "list-accounts")
+    ov.refused("UNIMPLEMENTED", "admin", "list-accounts")
 
 
 def content(place):
@@ -76,7 +76,7 @@ def content(place):
     same(ov.run("read", A), "one\ntwo\nthree\n")
     ov.run("write", R + "/new.md", "--content", "new", "--mode", "create")
     ov.refused("ALREADY_EXISTS", "write", R + "/new.md", "--content", "x", "--mode", "create")
-    ov.refused("UNIMPLEMENTED", "write", A, "--content", "x", "--tags", "a=b")
+    ov.run("write", A, "--content", "x", "--tags", "a=b")
     with open(place.path("from"), "w") as file:
         file.write("zwölf Boxkämpfer\n" * 200000)
     ov.run("write", R + "/large.txt", "--from-file", place.path("from"))
@@ -105,7 +105,7 @@ def directories(place):
     same(ov.result("ls", "-s", R + "/docs", *page), [R + "/docs/c.txt", R + "/docs/b.txt"])
     same(ov.result("ls", "-r", "-s", R), [R + "/docs", R + "/docs/deep", *(R + "/docs/" + n for n in ("A.txt", "b.txt", "c.txt"))])
     has(ov.run("ls", "-f", "name,size,mode,mtime,locked,count,id,tags", R), "docs/", "drwxr-xr-x", " 5 ")
-    ov.refused("UNIMPLEMENTED", "ls", "--tags", "a=b", R)
+    same(ov.result("ls", "--tags", "a=b", R), [])
     has(ov.run("tree", R), "docs/", "  deep/", "  A.txt")
     same((ov.result("stat", R + "/docs")["count"], ov.result("stat", R + "/docs/A.txt")["size"]), (5, 5))
     same(ov.result("attrs", "get", R + "/docs/A.txt")["attrs"], {"tags": []})
@@ -118,13 +118,13 @@ def moving(place):
     ov.run("mv", A, R + "/docs/b.txt")
     ov.refused("NOT_FOUND", "read", A)
     ov.run("cp", R + "/docs/b.txt", A)
-    ov.refused("CONFLICT", "cp", R + "/docs/b.txt", A)
-    ov.refused("FAILED_PRECONDITION", "cp", R + "/docs", R + "/copy")
+    ov.run("cp", R + "/docs/b.txt", A)
+    ov.refused("INVALID_ARGUMENT", "cp", R + "/docs", R + "/copy")
     ov.refused("INVALID_ARGUMENT", "cp", "-r", R + "/docs", R + "/docs/copy")
     ov.refused("NOT_FOUND", "cp", "-r", R + "/docs", R + "/none/copy")
     ov.run("cp", "-r", R + "/docs", R + "/copy")
     same(ov.result("ls", "-r", "-s", "-a", R + "/copy"), [R + "/copy/a.txt", R + "/copy/b.txt"])
-    ov.refused("FAILED_PRECONDITION", "rm", R + "/docs")
+    ov.refused("INVALID_ARGUMENT", "rm", R + "/docs")
     has(ov.run("rm", "-r", R + "/docs", "--wait", "--timeout", "60"), "(3 items)")
     same(os.path.exists(place.path("b1/default/resources/docs")), False)
     has(ov.run("rm", R + "/docs"), "(0 items)")

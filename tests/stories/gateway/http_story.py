@@ -119,7 +119,8 @@ def no_job(place):
 
     serve(place)
     names = map(str, itertools.count())
-    for act in (lambda: write(place, A, "a"), lambda: same(dav(place, "PUT", "a.txt", b"b").status, 204),
+    for act in (lambda: write(place, A, "a"), lambda: write(place, A + os.urandom(8).hex(), "new"),
+                lambda: same(dav(place, "PUT", "a.txt", b"b").status, 204),
                 lambda: same(dav(place, "PUT", next(names), b"c").status, 201)):
         until(lambda: is_quick(act), "writes without a job")
     same((read(place, A), read(place, "viking://resources/0")), ("b", "c"))
@@ -292,13 +293,13 @@ def never_ignored(place):
         return ask(place, "POST", "/api/v1/" + route, body)
 
     for status, member in (400, {"expected_sha256": "0"}), (400, {"if_absent": True}), (400, {"mode": 1}), (501, acl), \
-                          (501, {"tags": ["a=b"]}), (501, {"tags": "a=b"}):
+                          (400, {"tags": [1]}), (400, {"tags": "a=b"}):
         for answer in post("content/write", {**file, **member}), batch(place, {**file, **member}):
             same(answer.status, status, member)
             has(answer.json()["error"]["message"], *member)
     same([batch(place, file, dry_run=True).status, batch(place, file, file).status, post("fs/mkdir", {"uri": A, **acl}).status,
-          post("pack/backup", {"uri": A}).status, post("search/grep", {"uri": A, "pattern": "x", "after_context": 1}).status],
-         [400, 400, 501, 400, 501])
+          post("pack/backup", {"uri": A}).status, post("search/grep", {"uri": A, "pattern": "x", "after_context": -1}).status],
+         [400, 400, 501, 400, 400])
     same(on_primary(place), {})
     harmless = {"telemetry": False, "processing_mode": "vectors_only", "edit_source": "manual", "timeout": None}
     write(place, A, "x", tags=None, acl=None, tag_mode="replace", **harmless)
@@ -319,7 +320,7 @@ def searches(place):
         same(ask(place, "POST", "/api/v1/search/glob", {"pattern": pattern}).result()["matches"], expected)
     for route in ("glob", "grep"):
         body = {"uri": "viking://resources", "pattern": "a"}
-        ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": ["a=b"]}).error(501, "UNIMPLEMENTED")
+        same(ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": ["a=b"]}).result()["matches"], [])
         ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": []}).result()
 
 

@@ -1,0 +1,17 @@
+#ifndef GATEWAY_API_CONTENT_H
+#define GATEWAY_API_CONTENT_H
+
+/*
+ * content - a file as lines of text.
+ */
+
+#include "gateway/answer.h"
+
+enum { READ_BYTES_MAX = 16 << 20 };
+
+/* Replaces `text` with the file.  False: the error is answered. */
+bool content_load(struct request *, const char *uri, struct bytes *text);
+/* Removes up to `count` lines from the start of `text`, and returns these lines with their ends. */
+struct view content_take_lines(struct view *text, int64_t count);
+
+#endif

@@ -1,0 +1,22 @@
+#ifndef GATEWAY_API_TAGS_H
+#define GATEWAY_API_TAGS_H
+
+/*
+ * tags - OpenViking's tags of a file: each tag "key=value" is an attribute `tag`, in lower case.
+ */
+
+#include "gateway/request.h"
+
+/* Checks `tags` and `tag_mode` in an object of the body.  False: the error is answered. */
+bool tags_are_valid(struct request *, const json_t *object);
+/* Like knarr_write().  The file keeps its tags, unless these two members say otherwise. */
+void tags_write(struct request *, const json_t *object, const char *uri, struct view content,
+    struct knarr_wish, struct knarr_result *);
+
+json_t *tags_of(struct request *, const char *uri); /* a new list */
+/* True if the request has `tags` or `include_tags`. */
+bool tags_are_wanted(struct request *);
+/* True if the file has all `tags` of the request. */
+bool tags_match(struct request *, const char *uri);
+
+#endif
