@@ -489,10 +489,10 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
 /* ---- permissions ------------------------------------------------------------ */
 
 static bool
-has_escaped_slash(struct view uri)
+has_misleading_escape(struct view uri)
 {
     for (size_t i = 0; i < uri.length; i++)
-        if (escape_at(uri, i) == '/')
+        if (escape_at(uri, i) == '/' || escape_at(uri, i) == '.' || escape_at(uri, i) == '\0')
             return true;
     return false;
 }
@@ -506,8 +506,8 @@ permits_name(enum uri_use use, struct view uri, struct report *report)
         use = URI_PUT_BACK; /* a key may have any sign */
     if (use == URI_FILE && memchr(uri.at, '?', uri.length))
         return invalid(uri, "'?' cannot be written; use %3F", report);
-    if (use == URI_FILE && has_escaped_slash(uri))
-        return invalid(uri, "%2F cannot be written; use %25 for '%'", report);
+    if (use == URI_FILE && has_misleading_escape(uri))
+        return invalid(uri, "%2F, %2E and %00 cannot be written; use %25 for '%'", report);
     if (uri.at[uri.length - 1] == '/')
         return invalid(uri, "a file's name does not end with '/'", report);
     return DONE;

@@ -48,7 +48,7 @@ enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL, URI_PUT_BACK /* an earlier 
  * write a file in place of a scope or of a user's directory. Below agent, clients can only create
  * skills, endpoints, tools and payments, and files in these directories.
  *
- * As in OpenViking, URI_FILE refuses '?' and "%2F", but
+ * As in OpenViking, URI_FILE refuses '?', "%2F", "%2E" and "%00", but
  * directories may have these signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
  */
 enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
