@@ -357,7 +357,8 @@ encoded_names_are_other_names(void)
         message.write.size = 4;
         client_send_with(client, message, "mine", 4);
         answer = &client_receive(client)->answer;
-        if (strchr(other_names[u], '%')) /* other programs would read an encoded name */
+        /* Other programs would decode the name to the internal name. A space does no harm. */
+        if (strchr(other_names[u], '%') && !strstr(other_names[u], "%20"))
             check(answer->cause == CAUSE_INVALID_PATH);
         else
             check(answer->outcome == DONE && client_reads(client, other_names[u], "mine"));
