@@ -287,6 +287,16 @@ note_backup(struct conf_changes *changes, const struct conf_backend *backup, boo
         is_new ? none : text, is_new ? text : none, false);
 }
 
+static char *
+folders_text(const struct conf *conf)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < conf->folder_count; i++)
+        add_item(&text, conf->folders[i].text);
+    return bytes_text(&text);
+}
+
 void
 conf_compare(const struct conf *was, const struct conf *is, struct conf_changes *changes)
 {
@@ -313,6 +323,8 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
             note_backup(changes, &is->backups[i], true);
     }
     compare_own_settings(changes, was, is);
+    note(changes, memory_print("storage.agfs.knarr.folders"), folders_text(was), folders_text(is),
+        false);
 }
 
 bool

@@ -71,6 +71,7 @@ destroy(struct conf *conf)
     backend_fini(&conf->primary);
     free(conf->file);
     free(conf->workspace);
+    free_folders(conf);
     free(conf->default_account);
     free(conf->default_user);
     free(conf->endpoint);

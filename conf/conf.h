@@ -111,6 +111,15 @@ struct conf_worker {
     uint64_t bandwidth_mbit; /* limit for each direction; 0: unlimited */
 };
 
+/* An entry of storage.agfs.knarr.folders. */
+struct conf_folder {
+    char *path;         /* absolute */
+    char *uri, *target; /* `target` is the URI's path in the places */
+    bool deletes;
+    char **excludes; /* ends with NULL; or NULL */
+    char *text;      /* all settings, for comparisons */
+};
+
 struct conf {
     char *file;       /* as found */
     char *workspace;  /* absolute */
@@ -141,6 +150,8 @@ struct conf {
     struct policies *redirects; /* files that go to backups instead of the primary; or NULL */
     struct conf_targets *redirect_targets; /* for each rule */
     size_t redirect_count;
+    struct conf_folder *folders;
+    size_t folder_count;
 
     enum sync_type sync_type;
     uint64_t write_ack_count;      /* UINT64_MAX: all eligible backups */

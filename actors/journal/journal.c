@@ -165,6 +165,7 @@ journal_close(void *arg)
     migrate_close(self);
     limits_close(self);
     remedies_close(self);
+    folders_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
@@ -224,6 +225,7 @@ static const struct handler handlers[] = {
     { RECALL, on_recall },
     { MEND, on_mend },
     { LIMIT, on_set_limit },
+    { FOLDER, on_folder_news },
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },

@@ -193,7 +193,8 @@ struct journal {
     struct verifying verifying;
     uint64_t scans;
     bool has_new_findings; /* since the last commit */
-    bool awaits_commit;    /* a checkpoint is due, and no row settles before its end */
+    struct watched_folder *folders;
+    bool awaits_commit; /* a checkpoint is due, and no row settles before its end */
     struct reload reload;
     struct rollback rollback;
     struct offload offload;

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
+#include "transport/folder.h"
 #include "transport/limit.h"
 
 #include <string.h>
@@ -590,6 +591,21 @@ on_limit(void *arg, struct envelope *envelope)
             .limit = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
         },
         NULL);
+}
+
+void
+on_folder(void *arg, struct envelope *envelope)
+{
+    struct message_folder m = envelope_message(envelope)->folder;
+    struct request *r = request_new(arg, envelope, m.id);
+
+    if (m.trouble.length > FOLDER_TROUBLE_BYTES)
+        m.trouble.length = FOLDER_TROUBLE_BYTES;
+    if (r && request_paths(r, m.uri, view_of("")))
+        send_journal(r->router,
+            &(struct message){ .tag = FOLDER,
+                .folder = { r->number, view_of(r->path), m.action, m.trouble } },
+            NULL);
 }
 
 void

@@ -338,6 +338,7 @@ static const struct handler handlers[] = {
     { FINDINGS, on_findings },
     { PRUNE, on_prune },
     { LIMIT, on_limit },
+    { FOLDER, on_folder },
     { VERIFY, on_verify },
     { WAIT_SYNC, on_wait_sync },
     { ARRANGE, on_arrange },

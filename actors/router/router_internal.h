@@ -375,6 +375,7 @@ void on_retry_sync(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_limit(void *, struct envelope *);
+void on_folder(void *, struct envelope *);
 void on_verify(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);

@@ -9,14 +9,12 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
-    GATEWAY_SOCKET = 3,
     SOON_MS = 1000,        /* after a shorter life, the next gateway will probably fail, too */
     DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
     DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
@@ -73,38 +71,15 @@ listen_as(struct http *self, const struct conf *conf)
 
 /* ---- the process --------------------------------------------------------------------------- */
 
-/* The server blocks signals, but the gateway needs them. */
-static int
-spawn(struct http *self, const char *program, char *const arguments[])
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t how;
-    sigset_t none;
-    int error;
-
-    sigemptyset(&none);
-    posix_spawnattr_init(&how);
-    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK);
-    posix_spawnattr_setsigmask(&how, &none);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, self->listener, GATEWAY_SOCKET);
-    posix_spawn_file_actions_addclosefrom_np(&files, GATEWAY_SOCKET + 1);
-    error = posix_spawn(&self->gateway, program, &files, &how, arguments, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&how);
-    return error;
-}
-
 static void
 start(struct http *self, const struct conf *conf)
 {
     char *program = program_beside("knarr-gateway"),
-         *socket = memory_print("--socket=%d", GATEWAY_SOCKET);
+         *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
     char *server = memory_print("--server=%d", (int) getpid());
     char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server,
         self->is_s3 ? "--s3" : NULL, NULL };
-    const int error = spawn(self, program, arguments);
+    const int error = program_spawn(&self->gateway, program, arguments, self->listener);
 
     if (error != 0) {
         char *reason = memory_print("%s: %s", program, strerror(error));

@@ -123,6 +123,7 @@ reap(struct server *s)
 
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
         http_reap(s->http, ended, status);
+        watchers_reap(s, ended, status);
     }
 }
 
@@ -171,7 +172,8 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_receive(s, http_keep(s->http, s->conf), &envelope, report);
+        outcome =
+            server_receive(s, watchers_keep(s, http_keep(s->http, s->conf)), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope_message(envelope));
         else if (envelope)
@@ -297,6 +299,7 @@ stop(struct server *s)
     uint64_t by_ms = clock_ms() + STOP_MS;
     bool has_served = s->router != NULL;
 
+    watchers_stop(s);
     http_leave(s->http);
     http_stop(s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);

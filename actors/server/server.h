@@ -33,6 +33,7 @@ struct server {
     struct actor *renewer;      /* renews the lease; or NULL */
 
     struct http http[GATEWAYS];
+    struct watcher_child *watchers;
 
     struct inbox *inbox;
     int signals;
@@ -69,6 +70,12 @@ size_t server_connections_max(const struct conf *);
 uint64_t server_descriptors_needed(const struct conf *);
 /* REFUSED: the limit of file descriptors is too low. */
 enum outcome server_check_descriptors(const struct conf *, struct report *);
+
+/* watchers.c */
+/* Starts and ends watchers as the configuration says. Returns `wait_ms`, or a shorter time. */
+int watchers_keep(struct server *, int wait_ms);
+void watchers_reap(struct server *, pid_t ended, int status);
+void watchers_stop(struct server *);
 
 /* rescue.c: passes a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, const struct message *);

@@ -2,7 +2,10 @@
 
 #include "base/memory.h"
 
+#include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
+#include <spawn.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -15,4 +18,28 @@ program_beside(const char *name)
     own[length > 0 ? length : 0] = '\0';
     slash = strrchr(own, '/');
     return memory_print("%.*s/%s", slash ? (int) (slash - own) : 0, own, name);
+}
+
+/* The server blocks signals, but the child needs them. */
+int
+program_spawn(pid_t *child, const char *program, char *const arguments[], int socket)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    sigset_t none;
+    int error;
+
+    sigemptyset(&none);
+    posix_spawnattr_init(&how);
+    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&how, &none);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    if (socket >= 0)
+        posix_spawn_file_actions_adddup2(&files, socket, PROGRAM_SOCKET);
+    posix_spawn_file_actions_addclosefrom_np(&files, PROGRAM_SOCKET + (socket >= 0));
+    error = posix_spawn(child, program, &files, &how, arguments, environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&how);
+    return error;
 }

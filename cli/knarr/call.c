@@ -37,13 +37,24 @@ call_usage(const struct call *call, const char *format, ...)
     return EXIT_USAGE;
 }
 
+static _Thread_local struct report *diverted;
+
+void
+call_divert(struct report *report)
+{
+    diverted = report;
+}
+
 enum exit_code
 call_failed(const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    print_line(format, args);
+    if (diverted)
+        vsnprintf(diverted->text, sizeof diverted->text, format, args);
+    else
+        print_line(format, args);
     va_end(args);
     return EXIT_FAILED;
 }

@@ -72,6 +72,9 @@ enum exit_code call_usage(const struct call *, const char *format, ...)
 /* Prints "knarr: " and the sentence on stderr; for errors that do not come from the server. */
 enum exit_code call_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* From now on, call_failed() in this thread writes to the report instead. NULL: prints again. */
+void call_divert(struct report *);
+
 /* Like call_failed, for news that is no error. */
 void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

@@ -24,7 +24,7 @@ struct options {
     int append, recursive, all, is_long, parents, ignore_case;
     char *uri, *on;
     const char *at, *from, *versions_before;
-    int check;
+    int check, watch, deletes, parent;
     char *max_lag;
 };
 

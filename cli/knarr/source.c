@@ -169,7 +169,7 @@ more(void *context, void *into, size_t room)
         progress_add(&self->progress, (uint64_t) got);
     if (self->sum && (got == 0 || (uint64_t) self->offset == self->size))
         self->is_torn = is_torn(self);
-    return self->is_torn ? -1 : got;
+    return self->is_torn || (self->is_cancelled && *self->is_cancelled) ? -1 : got;
 }
 
 void *

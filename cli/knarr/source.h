@@ -16,6 +16,7 @@
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
+#include <stdatomic.h>
 #include <xxhash.h>
 
 struct source {
@@ -30,7 +31,8 @@ struct source {
     off_t start, offset; /* of the first byte and the next byte */
     XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */
     bool is_torn;
-    struct progress *whole; /* the progress of many files, set by the caller; or NULL */
+    const atomic_bool *is_cancelled; /* by another thread; or NULL */
+    struct progress *whole;          /* the progress of many files, set by the caller; or NULL */
     struct progress progress;
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };

@@ -58,6 +58,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
+    { ROW_READ("folders", read_folders) },
     { ROW_WORD("durability", conf, durability, durability_words), .needs_restart = true },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },

@@ -26,6 +26,8 @@ void read_backups(struct reader *, json_t *, const struct spot *);
 void read_items(struct reader *, json_t *, const struct spot *);
 void read_item(struct reader *, json_t *, const struct spot *, void *unused);
 void read_own_settings(struct reader *, json_t *, const struct spot *);
+void read_folders(struct reader *, json_t *, const struct spot *, void *conf);
+void free_folders(struct conf *);
 
 void read_server(struct reader *, json_t *, const struct spot *);
 void read_s3_api(struct reader *, json_t *, const struct spot *);

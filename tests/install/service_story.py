@@ -101,6 +101,21 @@ def disk_comes_later(machine):
     same(machine.say("cat", "/home/ann/usb/default/resources/fourth"), "fourth")
 
 
+def watches_a_folder(machine):
+    """A private folder, with the lines of OPERATIONS.md."""
+    machine.shell("install -d -m 700 -o ann /home/ann/docs; echo one >/home/ann/docs/a")
+    configure(machine, folders=[{"path": "/home/ann/docs", "uri": "viking://resources/docs"}])
+    machine.say("systemctl", "reload", "knarr")
+    until(lambda: "Permission denied" in machine.say("knarr", "sync", "status"), "a finding")
+    extra = "/etc/systemd/system/knarr.service.d"
+    machine.shell(f"mkdir -p {extra}; printf '%s\\n' '[Service]' CapabilityBoundingSet=CAP_DAC_READ_SEARCH "
+                  f"AmbientCapabilities=CAP_DAC_READ_SEARCH >{extra}/read.conf; systemctl daemon-reload; systemctl restart knarr")
+    until(lambda: machine.run("knarr", "read", "docs/a").stdout == "one\n", "the first copy")
+    machine.shell("echo two >/home/ann/docs/a")
+    until(lambda: machine.run("knarr", "read", "docs/a").stdout == "two\n", "the change")
+    machine.shell(f"rm {extra}/read.conf; systemctl daemon-reload")
+
+
 def serves_by_tcp(machine):
     configure(machine, endpoint="tcp://127.0.0.1:1934")
     has(machine.say("systemctl", "reload", "knarr", code=1), "")
@@ -174,6 +189,7 @@ SENTENCES = [
     ("who is not in the group reads the command that helps", names_the_group),
     ("a backup that knarr may not write to says the command that helps", names_the_owner),
     ("a disk that is mounted later is a backup", disk_comes_later),
+    ("the service watches a folder", watches_a_folder),
     ("the service listens on tcp", serves_by_tcp),
     ("a join starts the service of an invited worker", invites_a_worker),
     ("the guide's minimal configuration works as it is", guides_example_works),

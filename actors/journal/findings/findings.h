@@ -8,6 +8,7 @@
  *     scans.c      orders the scan of each place, and takes its reports
  *     remedies.c   mends findings, or adopts the files of other programs
  *     verify.c     a client's run of scans and remedies
+ *     folders.c    the troubles of watched folders
  *
  * A finding goes after a mend, after a client's change of the file, or after a scan that could have
  * seen the fault and did not.  A finding at "/" concerns the whole place, and no scan ends it.
@@ -101,5 +102,11 @@ void remedies_close(struct journal *);
 
 /* verify.c */
 void on_verify_places(void *, struct envelope *);
+
+/* folders.c */
+void on_folder_news(void *, struct envelope *);
+/* Appends to the text. Returns the number of folders that are not well. */
+uint64_t folders_describe(struct journal *, char text[FINDINGS_TEXT_BYTES]);
+void folders_close(struct journal *);
 
 #endif

@@ -34,6 +34,18 @@ const struct poptOption folder_options[] = {
     POPT_TABLEEND,
 };
 
+char *const *
+folder_excludes(void)
+{
+    return excludes;
+}
+
+bool
+folder_is_dry_run(void)
+{
+    return is_dry_run;
+}
+
 bool
 folder_has_options(void)
 {
@@ -138,6 +150,7 @@ put_alone(struct folder *self, const char *path, const char *uri, bool has_grown
     wish.mode = source.mode;
     wish.mtime_ns = source.mtime_ns;
     source.whole = &self->plan.progress;
+    source.is_cancelled = self->plan.is_cancelled;
     (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &wish, &result);
     source_close(&source);
     end_put(self, uri, source.stamp, &result);
@@ -489,20 +502,26 @@ visit(struct folder *self, bool is_backward,
 
 /* Backward at the end, because the mode of a directory may close the way to its entries. */
 static void
+copy_items(struct folder *self)
+{
+    self->batch = memory_new(sizeof *self->batch);
+    visit(self, false, begin_item);
+    batch_run(self);
+    visit(self, true, finish_item);
+    free(self->batch);
+}
+
+static void
 copy_all(struct folder *self)
 {
     struct copy_plan *plan = &self->plan;
 
-    self->batch = memory_new(sizeof *self->batch);
     progress_begin_files(&plan->progress, plan->files - plan->files_there, plan->bytes_missing);
-    visit(self, false, begin_item);
-    batch_run(self);
-    visit(self, true, finish_item);
+    copy_items(self);
     progress_end(&plan->progress);
     proofs_save(&plan->proofs);
     if (plan->is_upload && plan->files_there > 0 && !plan->is_over)
         await_earlier_files(self);
-    free(self->batch);
 }
 
 /* "50,000 files: 12 sent, 49,988 were there".  With --json, standard output has only JSON. */
@@ -552,6 +571,15 @@ folder_put(struct knarr *knarr, const char *directory, const char *uri,
         .direction = &upload,
         .wish = wish,
     });
+}
+
+void
+folder_send(struct copy_plan *plan, const struct knarr_wish *wish)
+{
+    struct folder self = { .plan = *plan, .direction = &upload, .wish = wish };
+
+    copy_items(&self);
+    *plan = self.plan;
 }
 
 enum exit_code

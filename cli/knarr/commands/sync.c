@@ -11,6 +11,7 @@
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/watch/watcher.h"
 #include "client/lag.h"
 #include "client/pages.h"
 #include "transport/limit.h"
@@ -419,6 +420,8 @@ const struct command sync_commands[] = {
     { "sync resume", "NAME", "End the pause of a backup.", pause_options, 1, 1, run_resume },
     { "sync limit", "NAME [RATE|off]", "Set or print the rate of a backup, in bytes a second: 10M.",
         limit_options, 1, 2, run_limit },
+    { "sync confirm", "URI", "Confirm that a watched folder has lost files on purpose.",
+        pause_options, 1, 1, watch_confirm },
     { "system backend sync-status", "URI", "The same as sync status.", json_option, 1, 1,
         run_status },
     { "system backend sync-retry", "URI", "The same as sync retry.", retry_options, 1, 1,

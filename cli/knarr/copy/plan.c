@@ -107,6 +107,12 @@ by_path(const void *a, const void *b)
     return strcmp(((const struct item *) a)->path, ((const struct item *) b)->path);
 }
 
+static const struct item *
+items_find(const struct items *self, const struct item *item)
+{
+    return self->count ? bsearch(item, self->at, self->count, sizeof *item, by_path) : NULL;
+}
+
 static struct item
 item_of_stat(const struct stat *found)
 {
@@ -343,8 +349,9 @@ is_same_content(struct copy_plan *self, const struct item *item, const struct it
     const struct item *local = self->is_upload ? item : there,
                       *remote = self->is_upload ? there : item;
     char *path = copy_path(self, item);
-    const bool is_same = item->is_link
-        ? symlink_has_hash(path, remote->hash)
+    const bool is_same = item->is_link ? symlink_has_hash(path, remote->hash)
+        : self->is_glancing
+        ? proofs_have(&self->proofs, local->stamp, remote->hash)
         : proofs_check(&self->proofs, path, local->stamp, local->size, remote->hash);
 
     free(path);
@@ -380,8 +387,7 @@ refuse_special(struct copy_plan *self, const struct item *item)
 static void
 consider(struct copy_plan *self, struct item *item, const struct items *target)
 {
-    struct item *there =
-        target->count ? bsearch(item, target->at, target->count, sizeof *item, by_path) : NULL;
+    const struct item *there = items_find(target, item);
 
     if (is_excluded(self, item) || leaves_out(self, item))
         return;
@@ -488,4 +494,115 @@ copy_plan_fini(struct copy_plan *self)
 {
     items_fini(&self->items);
     proofs_fini(&self->proofs);
+}
+
+/* ---- for a watcher --------------------------------------------------------------------------- */
+
+static void
+empty(struct copy_plan *self)
+{
+    items_fini(&self->items);
+    self->items = (struct items){ NULL, 0, 0 };
+    self->bytes_missing = 0;
+    self->code = EXIT_DONE;
+}
+
+void
+copy_plan_clear(struct copy_plan *self)
+{
+    empty(self);
+    items_add(&self->items, (struct item){ .path = memory_copy("", 0), .is_fixed = true });
+}
+
+void
+copy_plan_tops(struct copy_plan *self)
+{
+    empty(self);
+    compare_tops(self);
+}
+
+bool
+copy_look_here(struct copy_plan *self, struct item *item)
+{
+    char *path = copy_path(self, item), *below = item->path;
+    struct stat found;
+    const bool exists = lstat(path, &found) == 0;
+
+    if (exists)
+        *item = item_of_stat(&found);
+    else if (errno != ENOENT && errno != ENOTDIR)
+        copy_note_errno(self, path, "read");
+    item->path = below;
+    free(path);
+    return exists;
+}
+
+static bool
+take_details(void *context, const struct knarr_entry *entry)
+{
+    struct item *item = context;
+
+    item->is_link = symlink_is_marked(entry);
+    item->hash = memory_print("%s", entry->hash);
+    return take_entry(item, entry);
+}
+
+bool
+copy_look_there(struct copy_plan *self, struct item *item)
+{
+    char *uri = copy_uri(self, item);
+    struct knarr_result result;
+
+    knarr_describe(self->knarr, uri, take_details, item, &result);
+    if (strcmp(result.cause, "not_found") == 0 || strcmp(result.cause, "not_a_directory") == 0)
+        result.outcome = KNARR_DONE;
+    free(uri);
+    return copy_note(self, &result) && item->hash;
+}
+
+bool
+copy_ignores(struct copy_plan *self, const struct item *item)
+{
+    return (item->is_special && !item->is_failed) || is_excluded(self, item) ||
+        leaves_out(self, item);
+}
+
+void
+copy_plan_item(struct copy_plan *self, struct item *item)
+{
+    struct item there = { .path = item->path }, work;
+
+    compare(self, item, copy_look_there(self, &there) ? &there : NULL);
+    free(there.hash);
+    work = *item;
+    work.path = memory_print("%s", item->path);
+    work.has_other_time = false; /* would cost a change for each directory */
+    self->bytes_missing += item->size;
+    items_add(&self->items, work);
+}
+
+bool
+copy_glance(struct copy_plan *self, const struct item *directory, copy_differs *differs,
+    void *context)
+{
+    struct items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
+    const bool is_whole =
+        list_sorted(self, true, directory, &source) && list_sorted(self, false, directory, &target);
+    const bool is_hollow = is_whole && source.count == 0 && target.count > 0;
+
+    self->is_glancing = true;
+    for (size_t i = 0; i < source.count && is_whole; i++) {
+        struct item *item = &source.at[i];
+
+        compare(self, item, items_find(&target, item));
+        if (item->is_directory || item->is_missing || item->has_other_mode)
+            differs(context, item, false);
+    }
+    self->is_glancing = false;
+    for (size_t i = 0; i < target.count && is_whole; i++)
+        if (!items_find(&source, &target.at[i]) && !is_excluded(self, &target.at[i]))
+            differs(context, &target.at[i], true);
+    items_fini(&source);
+    items_fini(&target);
+    return is_hollow;
 }

@@ -18,6 +18,8 @@
 #include "cli/knarr/copy/proofs.h"
 #include "cli/knarr/output/progress.h"
 
+#include <stdatomic.h>
+
 struct item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
@@ -49,19 +51,40 @@ struct copy_plan {
     struct knarr *knarr;
     const char *directory, *uri; /* the two tops */
     bool is_upload;
-    char *const *excludes; /* ends with NULL; or NULL */
+    const atomic_bool *is_cancelled; /* ends an upload; or NULL */
+    char *const *excludes;           /* ends with NULL; or NULL */
 
     struct items items;
     struct proofs proofs;
     uint64_t files, files_there, bytes_missing; /* without excluded files */
     struct progress progress;
     enum exit_code code;
-    bool is_over; /* the server is gone, or a top cannot be used */
+    bool is_glancing; /* a file without a proof is not read, and counts as different */
+    bool is_over;     /* the server is gone, or a top cannot be used */
 };
 
 /* Prints every problem, and sets `code`. */
 void copy_plan_make(struct copy_plan *);
 void copy_plan_fini(struct copy_plan *);
+
+/* ---- for a watcher, which uploads with many small plans ---- */
+
+/* Leaves only the top in the plan, and clears the errors. */
+void copy_plan_clear(struct copy_plan *);
+/* Checks the two tops, and creates a new plan with the top. */
+void copy_plan_tops(struct copy_plan *);
+/* Fills in an item from its path. False: nothing is there; or an error, in `code`. */
+bool copy_look_here(struct copy_plan *, struct item *);
+bool copy_look_there(struct copy_plan *, struct item *); /* the caller frees `hash` */
+bool copy_ignores(struct copy_plan *, const struct item *);
+/* Compares a local item without its entries, and adds the work. */
+void copy_plan_item(struct copy_plan *, struct item *);
+/*
+ * Names the entries of a directory that need a closer look, and all subdirectories. `is_extra`: only
+ * the server has the entry. Reads no file. True: the directory is empty here, but not on the server.
+ */
+typedef void copy_differs(void *context, const struct item *, bool is_extra);
+bool copy_glance(struct copy_plan *, const struct item *directory, copy_differs *, void *context);
 
 /* The local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct item *);

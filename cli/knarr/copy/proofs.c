@@ -69,6 +69,16 @@ proofs_save(struct proofs *self)
 }
 
 void
+proofs_merge(struct proofs *self)
+{
+    if (self->present.length == 0)
+        return;
+    bytes_add(&self->earlier, bytes_view(&self->present));
+    qsort(self->earlier.at, self->earlier.length / sizeof(uint64_t), sizeof(uint64_t), by_value);
+    bytes_free(&self->present);
+}
+
+void
 proofs_fini(struct proofs *self)
 {
     bytes_free(&self->earlier);
@@ -92,14 +102,26 @@ proofs_add(struct proofs *self, uint64_t stamp, const char *hash)
 }
 
 bool
-proofs_check(struct proofs *self, const char *path, uint64_t stamp, uint64_t size, const char *hash)
+proofs_have(struct proofs *self, uint64_t stamp, const char *hash)
 {
     const uint64_t proof = proof_of(stamp, hash);
     const size_t count = self->earlier.length / sizeof proof;
-    bool is_equal = count > 0 && bsearch(&proof, self->earlier.at, count, sizeof proof, by_value);
+
+    if (count == 0 || !bsearch(&proof, self->earlier.at, count, sizeof proof, by_value))
+        return false;
+    proofs_add(self, stamp, hash);
+    return true;
+}
+
+bool
+proofs_check(struct proofs *self, const char *path, uint64_t stamp, uint64_t size, const char *hash)
+{
+    bool is_equal = false;
     struct source source;
 
-    if (!is_equal && source_open(&source, path)) {
+    if (proofs_have(self, stamp, hash))
+        return true;
+    if (source_open(&source, path)) {
         self->has_read = true;
         is_equal = source_starts_with(&source, size, hash);
         stamp = source.stamp == stamp ? stamp : 0;

@@ -23,10 +23,13 @@ struct proofs {
 
 void proofs_init(struct proofs *, const char *top);
 void proofs_save(struct proofs *);
+/* Between two runs in one process: the present proofs join the earlier proofs. */
+void proofs_merge(struct proofs *);
 void proofs_fini(struct proofs *);
 
 /* Hashes are in hexadecimal. The stamp 0 and the hash "" prove nothing. */
 void proofs_add(struct proofs *, uint64_t stamp, const char *hash);
+bool proofs_have(struct proofs *, uint64_t stamp, const char *hash);
 /* True if the local file has the hash. Reads the file if there is no proof. */
 bool proofs_check(struct proofs *, const char *path, uint64_t stamp, uint64_t size,
     const char *hash);

@@ -32,7 +32,7 @@ read_table(struct usage *self, const struct poptOption *row)
 
         if ((row->argInfo & POPT_ARG_MASK) == POPT_ARG_INCLUDE_TABLE)
             read_table(self, row->arg);
-        if (!row->longName)
+        if (!row->longName || row->argInfo & POPT_ARGFLAG_DOC_HIDDEN)
             continue;
         option = add_option(self, "--", row->longName);
         option->letter = row->shortName;

@@ -1,0 +1,166 @@
+/*
+ * folders - the troubles of watched folders (cli/knarr/watch/watcher.h).
+ *
+ * A folder is well only while its watcher says so. The catalog remembers the folders that ov.conf
+ * does not name, and the folders with held removals, so no restart ends a finding.
+ */
+
+#include "actors/journal/journal_internal.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/uri.h"
+#include "transport/folder.h"
+
+#include <stdio.h>
+#include <utlist.h>
+
+#define PREFIX "folder:"
+
+enum { FOLDERS_MAX = 1024 };
+enum folder_standing { FORGOTTEN, EXPECTED, HOLDING };
+
+struct watched_folder {
+    struct watched_folder *next;
+    char *key; /* PREFIX and the path */
+    char trouble[FOLDER_TROUBLE_BYTES];
+    uint64_t alive_until_ms;
+    bool is_confirmed;
+};
+
+static const char *
+path_of(const struct watched_folder *folder)
+{
+    return folder->key + strlen(PREFIX);
+}
+
+/* Adds an unknown folder. NULL: there are too many. */
+static struct watched_folder *
+find(struct journal *self, struct view path)
+{
+    struct watched_folder *folder = self->folders;
+    size_t count = 0;
+
+    for (; folder && !view_is(path, path_of(folder)); folder = folder->next)
+        count++;
+    if (folder || count == FOLDERS_MAX)
+        return folder;
+    folder = memory_new(sizeof *folder);
+    folder->key = memory_print(PREFIX "%.*s", VIEW(path));
+    LL_APPEND(self->folders, folder);
+    return folder;
+}
+
+static bool
+is_configured(const struct journal *self, const struct watched_folder *folder)
+{
+    for (size_t i = 0; i < self->conf->folder_count; i++)
+        if (strcmp(self->conf->folders[i].target, path_of(folder)) == 0)
+            return true;
+    return false;
+}
+
+static struct message_known_folder
+take_news(struct journal *self, struct watched_folder *folder, const struct message_folder *m)
+{
+    const uint64_t was = catalog_number(self->catalog, folder->key);
+    const struct message_known_folder known = { clock_ms() < folder->alive_until_ms,
+        folder->alive_until_ms == 0, was == HOLDING, folder->is_confirmed };
+    enum folder_standing standing =
+        m->action >= FOLDER_ENDS || is_configured(self, folder) ? FORGOTTEN : EXPECTED;
+
+    folder->is_confirmed = m->action == FOLDER_CONFIRM && known.is_alive && *folder->trouble;
+    if (m->action == FOLDER_CONFIRM && known.is_alive)
+        return known;
+    if (m->action == FOLDER_HOLDS ||
+        (known.is_held && (m->action == FOLDER_BEGINS || m->action == FOLDER_ENDS)))
+        standing = HOLDING;
+    folder->alive_until_ms = m->action < FOLDER_ENDS ? clock_ms() + FOLDER_SILENCE_MS : 0;
+    snprintf(folder->trouble, sizeof folder->trouble, "%.*s", VIEW(m->trouble));
+    if (standing != was) {
+        catalog_note_number(self->catalog, folder->key, standing);
+        self->has_new_findings = true;
+        journal_touch(self);
+    }
+    return known;
+}
+
+void
+on_folder_news(void *arg, struct envelope *envelope)
+{
+    const struct message_folder *m = &envelope_message(envelope)->folder;
+    struct journal *self = arg;
+    struct watched_folder *folder = find(self, m->uri);
+    struct message_surveyed page = { .request = m->id,
+        .outcome = REFUSED,
+        .cause = CAUSE_INVALID_ARGUMENT };
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    if (!folder || m->action > FOLDER_CONFIRM) {
+        page.reason = view_of("FOLDER: action is 0 to 4, and a server knows at most 1024 folders");
+    } else if (m->action == FOLDER_CONFIRM && !is_configured(self, folder) &&
+        catalog_number(self->catalog, folder->key) == FORGOTTEN) {
+        page.reason = view_of("no watched folder has this URI; see knarr sync status");
+    } else {
+        page = (struct message_surveyed){ .request = m->id, .count = 1 };
+        message_append(
+            &(struct message){ .tag = KNOWN_FOLDER, .known_folder = take_news(self, folder, m) },
+            &packed);
+    }
+    body_take(&body, &packed);
+    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+}
+
+static void
+expect(void *self, const char *path)
+{
+    find(self, view_of(path));
+}
+
+static const char *
+trouble_of(struct journal *self, const struct watched_folder *folder)
+{
+    if (clock_ms() < folder->alive_until_ms)
+        return folder->trouble;
+    if (is_configured(self, folder))
+        return "the watcher has ended or hangs (see the server's log)";
+    if (catalog_number(self->catalog, folder->key) == FORGOTTEN)
+        return "";
+    return "the watcher has ended or hangs (start knarr import --watch again; to forget the "
+           "folder: knarr sync confirm URI)";
+}
+
+uint64_t
+folders_describe(struct journal *self, char text[FINDINGS_TEXT_BYTES])
+{
+    uint64_t faults = 0;
+
+    catalog_numbers(self->catalog, PREFIX, expect, self);
+    for (size_t i = 0; i < self->conf->folder_count; i++)
+        expect(self, self->conf->folders[i].target);
+    for (const struct watched_folder *folder = self->folders; folder; folder = folder->next) {
+        const char *trouble = trouble_of(self, folder);
+        const size_t used = strlen(text);
+        char uri[URI_BYTES_MAX + 1] = "viking://";
+
+        if (!*trouble)
+            continue;
+        faults++;
+        path_to_uri(view_of(path_of(folder)), uri);
+        snprintf(text + used, FINDINGS_TEXT_BYTES - used, "%sfolder %.400s: %s", used ? ", " : "",
+            uri, trouble);
+    }
+    return faults;
+}
+
+void
+folders_close(struct journal *self)
+{
+    while (self->folders) {
+        struct watched_folder *folder = self->folders;
+
+        self->folders = folder->next;
+        free(folder->key);
+        free(folder);
+    }
+}

@@ -1,0 +1,230 @@
+/*
+ * events - turns the events of inotify(7) into jobs, and repeats renames on the server.
+ *
+ * A directory gets its watch before its listing. So an entry is in the listing or causes an event,
+ * however fast a tree grows.
+ */
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+#include "base/names/path.h"
+#include "cli/knarr/watch/watcher.h"
+
+#include <errno.h>
+#include <sys/inotify.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 }; /* the rest of a file that stays open */
+
+struct mark {
+    UT_hash_handle hh;
+    int watch;
+    char *path;
+};
+
+static void
+unmark(struct watcher *self, struct mark *mark)
+{
+    inotify_rm_watch(self->inotify, mark->watch);
+    HASH_DEL(self->marks, mark);
+    free(mark->path);
+    free(mark);
+}
+
+void
+events_close(struct watcher *self)
+{
+    while (self->marks)
+        unmark(self, self->marks);
+    if (self->inotify >= 0)
+        close(self->inotify);
+    self->inotify = -1;
+}
+
+void
+events_open(struct watcher *self)
+{
+    self->is_blind = false;
+    if (self->inotify < 0)
+        self->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+}
+
+void
+events_mark(struct watcher *self, const struct item *directory)
+{
+    char *path = copy_path(&self->plan, directory);
+    const int watch = inotify_add_watch(self->inotify, path,
+        IN_CREATE | IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE | IN_DELETE | IN_ONLYDIR |
+            IN_DONT_FOLLOW | IN_EXCL_UNLINK);
+    struct mark *mark;
+
+    self->is_blind |= watch < 0 && errno != ENOENT && errno != ENOTDIR && errno != EACCES;
+    free(path);
+    if (watch < 0)
+        return;
+    HASH_FIND_INT(self->marks, &watch, mark);
+    if (!mark) {
+        mark = memory_new(sizeof *mark);
+        mark->watch = watch;
+        HASH_ADD_INT(self->marks, watch, mark);
+    }
+    free(mark->path);
+    mark->path = memory_print("%s", directory->path);
+}
+
+/* `to` NULL: the directory has left. */
+static void
+move_marks(struct watcher *self, const char *from, const char *to)
+{
+    for (struct mark *mark = self->marks, *next; mark; mark = next) {
+        char *old = mark->path;
+
+        next = mark->hh.next;
+        if (!watch_is_within(old, from))
+            continue;
+        if (to) {
+            mark->path = memory_print("%s%s", to, old + strlen(from));
+            free(old);
+        } else {
+            unmark(self, mark);
+        }
+    }
+}
+
+/* NULL: the directory is not watched any more. */
+static char *
+path_of(const struct watcher *self, const struct inotify_event *event)
+{
+    struct mark *mark;
+
+    HASH_FIND_INT(self->marks, &event->wd, mark);
+    return mark ? memory_print("%s%s%s", mark->path, *mark->path ? "/" : "", event->name) : NULL;
+}
+
+static const struct inotify_event *
+next_event(const struct inotify_event *event)
+{
+    return (const void *) (event->name + event->len);
+}
+
+/*
+ * An editor renames a file and writes the name again, so that name must stay on the server. And an
+ * unfinished copy of a draft must not replace the last good version.
+ */
+static bool
+may_move_file(struct copy_plan *plan, char *from, char *to)
+{
+    struct item here = { .path = to }, source = { .path = from }, target = { .path = to };
+    const bool may = !copy_look_here(plan, &source) && copy_look_here(plan, &here) &&
+        copy_look_there(plan, &source) && !source.is_directory &&
+        ((source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns)) ||
+            !copy_look_there(plan, &target));
+
+    free(source.hash);
+    free(target.hash);
+    return may;
+}
+
+/* The move only saves an upload. Both names are compared afterwards. */
+static void
+follow_rename(struct watcher *self, char *from, const struct inotify_event *event, const void *end)
+{
+    struct item source = { .path = from, .is_directory = event->mask & IN_ISDIR }, target = source;
+    const struct inotify_event *other = next_event(event);
+    bool stays;
+
+    while (other != end && other->cookie != event->cookie)
+        other = next_event(other);
+    target.path = other != end ? path_of(self, other) : NULL;
+    stays = target.path && !copy_ignores(&self->plan, &target);
+    work_cancel(self, from);
+    if (source.is_directory)
+        move_marks(self, from, stays ? target.path : NULL);
+    if (stays && !self->plan.is_over &&
+        (source.is_directory || may_move_file(&self->plan, from, target.path))) {
+        char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
+        struct knarr_result result;
+
+        work_cancel(self, target.path);
+        knarr_move(self->plan.knarr, old, new, &watch_wish, &result);
+        copy_note(&self->plan, &result);
+        free(old);
+        free(new);
+    }
+    free(target.path);
+}
+
+/* The end of the writes is a better moment, but a log or a database is never closed. */
+static void
+note_write(struct watcher *self, char *path)
+{
+    struct job *job = job_find(self->paths[URGENT], path);
+    struct item item = { .path = path };
+
+    if (job && job->is_early)
+        job_drop(&self->paths[URGENT], job);
+    job = job_add(&self->later, path);
+    if (job->due_ms > 0)
+        return;
+    copy_look_here(&self->plan, &item);
+    job->due_ms = clock_ms() + OPEN_MS + item.size / OPEN_BYTES_PER_MS;
+}
+
+static void
+take_named(struct watcher *self, char *path, const struct inotify_event *event, const void *end)
+{
+    struct job *job = job_find(self->later, path);
+
+    if (strcmp(event->name, INTERNAL_PREFIX "-place") == 0)
+        self->identity = 0; /* a watched directory has become a backup */
+    if (event->mask & IN_MODIFY) {
+        note_write(self, path);
+        return;
+    }
+    if (job && !job->reason)
+        job_drop(&self->later, job);
+    if (event->mask & IN_MOVED_FROM)
+        follow_rename(self, path, event, end);
+    job = job_add(&self->paths[URGENT], path);
+    job->is_early = (event->mask & (IN_CREATE | IN_ISDIR)) == IN_CREATE;
+    job->is_deep |= !(event->mask & IN_ATTRIB);
+}
+
+static void
+take(struct watcher *self, const struct inotify_event *event, const void *end)
+{
+    char *path = event->len > 0 ? path_of(self, event) : NULL;
+    struct mark *mark;
+
+    HASH_FIND_INT(self->marks, &event->wd, mark);
+    if (event->mask & IN_Q_OVERFLOW)
+        self->compare_ms = 0;
+    if (mark && (event->mask & IN_UNMOUNT || (event->mask & IN_IGNORED && !*mark->path)))
+        self->identity = 0;
+    if (mark && event->mask & IN_IGNORED)
+        unmark(self, mark);
+    if (path)
+        take_named(self, path, event, end);
+    free(path);
+}
+
+/* Reads the whole queue, to have both halves of a rename. */
+void
+events_read(struct watcher *self)
+{
+    int waiting = 0;
+    void *events, *end;
+    ssize_t got;
+
+    if (HASH_COUNT(self->paths[URGENT]) >= JOBS_MAX ||
+        ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+        return;
+    events = memory_new((size_t) waiting);
+    got = read(self->inotify, events, (size_t) waiting);
+    end = (char *) events + (got > 0 ? got : 0);
+    for (const struct inotify_event *event = events; event != end; event = next_event(event))
+        take(self, event, end);
+    free(events);
+}

@@ -1,0 +1,185 @@
+/*
+ * guard - decides whether the server follows the removals in a folder.
+ *
+ *     lost ──a pause in the removals──▶ little: doomed ──with --delete──▶ removed
+ *                                  └──▶ much: held ──knarr sync confirm──▶ doomed
+ *                                               └────the files return────▶ well
+ *
+ * The pause lets the guard see the whole of a slow rm -rf. Earlier removals count too, so longer
+ * pauses cannot empty the copy piece by piece.
+ */
+
+#include "base/clock.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/watch/watcher.h"
+
+#include <dirent.h>
+
+enum { PAUSE_MS = 5000, WAIT_MOST_MS = 600000, MEMORY_MS = 3600000 };
+enum { MUCH_FILES = 1000, QUARTER_FROM_FILES = 10, HALF_FROM_FILES = 3 };
+
+void
+guard_note(struct watcher *self, const char *path, bool was_directory)
+{
+    struct job *known = job_find(self->lost, path);
+
+    if (known)
+        known->was_directory = was_directory;
+    if (known || job_find(self->doomed, path))
+        return;
+    if (clock_ms() - self->last_loss_ms > MEMORY_MS)
+        self->shrunk = 0;
+    self->last_loss_ms = clock_ms();
+    if (!self->lost)
+        self->first_loss_ms = self->last_loss_ms;
+    if (HASH_COUNT(self->lost) < JOBS_MAX)
+        job_add(&self->lost, path)->was_directory = was_directory;
+    else
+        self->is_held = self->has_dropped = true;
+}
+
+/* An error proves no absence. */
+static bool
+is_absent(struct watcher *self, struct job *job)
+{
+    struct item item = { .path = job->path };
+
+    self->plan.code = EXIT_DONE;
+    if (copy_look_here(&self->plan, &item))
+        return item.is_directory != job->was_directory;
+    return self->plan.code == EXIT_DONE;
+}
+
+struct count {
+    uint64_t files, most;
+    bool has_failed;
+};
+
+static bool
+count_file(void *context, const struct knarr_entry *entry)
+{
+    struct count *count = context;
+
+    count->files += !entry->is_directory;
+    return count->files < count->most;
+}
+
+static void
+count_stored(struct watcher *self, char *path, bool is_directory, struct count *count)
+{
+    char *uri = copy_uri(&self->plan, &(struct item){ .path = path });
+    struct knarr_result result;
+
+    if (is_directory)
+        knarr_list(self->plan.knarr, uri, 0, true, count_file, count, &result);
+    else
+        knarr_stat(self->plan.knarr, uri, count_file, count, &result);
+    count->has_failed |= !copy_note(&self->plan, &result) &&
+        strcmp(result.cause, "not_found") != 0 && strcmp(result.cause, "not_a_directory") != 0;
+    free(uri);
+}
+
+static bool
+is_much(uint64_t lost, uint64_t all)
+{
+    return lost >= MUCH_FILES || lost >= all || (lost >= HALF_FROM_FILES && 2 * lost > all) ||
+        (lost >= QUARTER_FROM_FILES && 4 * lost > all);
+}
+
+/* The counts do not show this if the server has many other files. */
+static bool
+is_empty(const char *path)
+{
+    DIR *stream = opendir(path);
+    const struct dirent *entry = stream ? readdir(stream) : NULL;
+    bool has_entry;
+
+    while (entry && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
+        entry = readdir(stream);
+    has_entry = entry;
+    if (stream)
+        closedir(stream);
+    return !has_entry;
+}
+
+/* Only the jobs that are counted here may be removed. A lost directory counts for its entries. */
+static void
+weigh(struct watcher *self)
+{
+    struct count lost = { .most = MUCH_FILES }, stored = { .files = self->shrunk };
+    char top[] = "";
+    uint64_t sum;
+
+    for (struct job *job = self->lost, *next; job && lost.files < lost.most && !lost.has_failed;
+         job = next) {
+        next = job->hh.next;
+        if (watch_reaches(self, job->path) && is_absent(self, job))
+            count_stored(self, job->path, job->was_directory, &lost);
+        else
+            job_drop(&self->lost, job);
+    }
+    sum = self->shrunk + lost.files;
+    stored.most = 4 * sum;
+    count_stored(self, top, true, &stored);
+    if (self->plan.is_over)
+        return;
+    self->is_held = lost.has_failed || stored.has_failed ||
+        (lost.files > 0 && (is_much(sum, stored.files) || is_empty(self->top)));
+    if (self->is_held)
+        return;
+    guard_release(self);
+    self->shrunk = sum;
+}
+
+/* A directory that has returned may still lack entries, so listings come first. */
+void
+guard_judge(struct watcher *self)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (self->is_comparing || self->compare_ms == 0 || self->paths[URGENT] ||
+        self->listings[URGENT] || self->doomed)
+        return;
+    self->is_held |= self->lost && self->mounts < self->most_mounts;
+    if (self->is_held) {
+        while (self->lost && !is_absent(self, self->lost) && self->plan.code == EXIT_DONE)
+            job_drop(&self->lost, self->lost);
+        self->is_held = self->lost || self->has_dropped;
+    } else if (self->lost &&
+        (now_ms - self->last_loss_ms >= PAUSE_MS || now_ms - self->first_loss_ms >= WAIT_MOST_MS)) {
+        weigh(self);
+    }
+}
+
+void
+guard_release(struct watcher *self)
+{
+    for (; self->lost; job_drop(&self->lost, self->lost))
+        if (options.deletes)
+            job_add(&self->doomed, self->lost->path)->was_directory = self->lost->was_directory;
+    self->is_held = false;
+    self->shrunk = 0;
+}
+
+void
+guard_step(struct watcher *self)
+{
+    const uint64_t until_ms = clock_ms() + SLICE_MS;
+
+    for (; self->doomed && !self->plan.is_over && clock_ms() < until_ms;
+         job_drop(&self->doomed, self->doomed)) {
+        struct job *job = self->doomed;
+        struct knarr_result result;
+        char *uri;
+
+        if (!watch_reaches(self, job->path) || !is_absent(self, job))
+            continue;
+        uri = copy_uri(&self->plan, &(struct item){ .path = job->path });
+        knarr_remove(self->plan.knarr, uri, job->was_directory, &watch_wish, &result);
+        if (copy_note(&self->plan, &result)) /* the name may be free for another kind now */
+            job_add(&self->paths[URGENT], job->path)->is_deep = true;
+        else
+            work_note(self, job->path, self->error.text);
+        free(uri);
+    }
+}

@@ -1,0 +1,356 @@
+#include "cli/knarr/watch/watcher.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/system/thread.h"
+#include "cli/knarr/commands/folder.h"
+#include "cli/knarr/options.h"
+#include "client/pages.h"
+#include "transport/folder.h"
+
+#include <errno.h>
+#include <linux/magic.h>
+#include <mntent.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum {
+    SETTLE_MS = 50,        /* after an event, so that the steps of one save arrive together */
+    COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
+    BLIND_COMPARE_MS = 60000,
+    RECONNECT_MS = 500,
+    STOP_S = 3,
+};
+
+static volatile sig_atomic_t is_stopping;
+
+/* ---- the top --------------------------------------------------------------------------------- */
+
+/* Counts the mounts above and below the top. */
+static void
+count_mounts(struct watcher *self)
+{
+    self->mounts = 0;
+    rewind(self->mount_table);
+    for (const struct mntent *mount = getmntent(self->mount_table); mount;
+         mount = getmntent(self->mount_table))
+        self->mounts += watch_is_within(mount->mnt_dir, self->top) ||
+            watch_is_within(self->top, mount->mnt_dir);
+    if (self->mounts > self->most_mounts)
+        self->most_mounts = self->mounts;
+}
+
+static uint64_t
+identity_of(const struct watcher *self)
+{
+    struct stat found;
+
+    return stat(self->named, &found) == 0
+        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + self->mounts
+        : 0;
+}
+
+/* Begins again if the top is another directory now, or has other mounts. False: no usable top. */
+static bool
+follow_top(struct watcher *self)
+{
+    struct copy_plan *plan = &self->plan;
+
+    if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
+        count_mounts(self);
+    if (self->identity != 0 && self->identity == identity_of(self))
+        return true;
+    work_close(self);
+    events_close(self);
+    self->identity = self->compare_ms = 0;
+    self->is_comparing = self->has_compared = false;
+    if (realpath(self->named, self->top)) {
+        count_mounts(self);
+        copy_plan_tops(plan);
+        folder_send(plan, &watch_wish);
+    } else {
+        copy_note_errno(plan, self->named, "read");
+    }
+    self->unusable = self->error;
+    if (plan->code != EXIT_DONE)
+        return false;
+    self->unusable.text[0] = '\0';
+    self->identity = identity_of(self);
+    if (!plan->proofs.path)
+        proofs_init(&plan->proofs, self->top);
+    return true;
+}
+
+/* The writes of other machines cause no events. */
+static bool
+is_shared(const char *path)
+{
+    struct statfs system;
+    const uint32_t type = statfs(path, &system) == 0 ? (uint32_t) system.f_type : 0;
+
+    return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
+}
+
+static bool
+has_patient_work(const struct watcher *self)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && lane->rank == PATIENT)
+            return true;
+    return self->paths[PATIENT] || self->listings[PATIENT] || self->large[PATIENT];
+}
+
+static void
+keep_comparing(struct watcher *self)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (self->is_comparing && !has_patient_work(self)) {
+        proofs_save(&self->plan.proofs);
+        bytes_free(&self->plan.proofs.earlier);
+        proofs_merge(&self->plan.proofs);
+        self->is_comparing = false;
+        self->has_compared = true;
+        self->report_ms = 0;
+    }
+    if (self->is_comparing)
+        return;
+    if ((self->is_blind || self->has_dropped) && self->compare_ms > now_ms + BLIND_COMPARE_MS)
+        self->compare_ms = now_ms + BLIND_COMPARE_MS;
+    if (now_ms < self->compare_ms)
+        return;
+    self->has_compared &= self->compare_ms > 0 && !self->is_blind && !self->has_dropped;
+    self->compare_ms = now_ms + (is_shared(self->top) ? BLIND_COMPARE_MS : COMPARE_MS);
+    self->is_comparing = true;
+    self->has_dropped = false;
+    proofs_merge(&self->plan.proofs);
+    events_open(self);
+    job_add(&self->listings[PATIENT], "");
+}
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+static enum reading
+take_known(void *known, const struct message *message, struct texts *texts)
+{
+    (void) texts;
+    if (message->tag != KNOWN_FOLDER)
+        return READ_GARBLED;
+    *(struct message_known_folder *) known = message->known_folder;
+    return READ_ON;
+}
+
+static bool
+tell(struct knarr *knarr, const char *uri, enum folder_action action, const char *trouble,
+    struct message_known_folder *known)
+{
+    struct pages pages = { .session = knarr,
+        .request = { .tag = FOLDER, .folder = { 0, view_of(uri), action, view_of(trouble) } },
+        .each = take_known,
+        .context = known };
+    struct knarr_result result;
+
+    *known = (struct message_known_folder){ .is_alive = false };
+    pages_read(&pages, &result);
+    return call_end(&result) == EXIT_DONE;
+}
+
+/* "" if the folder is well. The caller frees the text. */
+static char *
+describe(const struct watcher *self)
+{
+    const char *loss = self->mounts < self->most_mounts ? "has lost a mounted disk"
+        : self->is_hollow                               ? "is empty"
+        : self->is_held ? "has lost many files, or all files of a directory"
+                        : NULL;
+    const struct job *first = NULL;
+    size_t failed = 0;
+
+    for (const struct job *job = self->later; job; job = job->hh.next)
+        if (job->failures > (job->is_excused ? 1 : 0) && failed++ == 0)
+            first = job;
+    if (*self->unusable.text)
+        return memory_print("%s", self->unusable.text);
+    if (loss)
+        return memory_print(
+            "%s %s%s%.100s; nothing is removed (bring the files back, or: knarr sync confirm %s)",
+            self->named, loss, self->lost ? ", such as " : "", self->lost ? self->lost->path : "",
+            self->plan.uri);
+    if (first)
+        return memory_print("%zu %s not sent: %s (mend the cause, or exclude the path)", failed,
+            failed == 1 ? "path is" : "paths are", first->reason);
+    if (self->is_blind)
+        return memory_print("%s is compared only once a minute (raise fs.inotify.max_user_watches "
+                            "or max_user_instances with sysctl)",
+            self->named);
+    return memory_print("%s", self->has_compared ? "" : "the comparison is under way");
+}
+
+static void
+report(struct watcher *self)
+{
+    char *trouble = describe(self);
+    struct message_known_folder known;
+    const char *news;
+
+    self->plan.is_over = !tell(self->plan.knarr, self->plan.uri,
+        self->is_held ? FOLDER_HOLDS : FOLDER_RUNS, trouble, &known);
+    self->report_ms = clock_ms() + (self->plan.is_over ? RECONNECT_MS : FOLDER_REPORT_MS);
+    news = self->plan.is_over ? self->error.text : *trouble ? trouble : "watching";
+    if (!self->told || strcmp(news, self->told) != 0)
+        call_notice("%s: %s", self->plan.uri, news);
+    free(self->told);
+    self->told = memory_print("%s", news);
+    free(trouble);
+    if (known.is_new) /* the server may come from a restore */
+        self->compare_ms = 0;
+    if (known.is_confirmed && self->identity != 0) {
+        if (self->is_held)
+            guard_release(self);
+        self->is_hollow = false;
+        self->most_mounts = self->mounts;
+        self->report_ms = 0;
+    }
+}
+
+enum exit_code
+watch_confirm(struct call *call)
+{
+    struct message_known_folder known;
+
+    if (!call_connect(call))
+        return call->status;
+    if (!tell(call->knarr, call->arguments[0], FOLDER_CONFIRM, "", &known))
+        return EXIT_FAILED;
+    puts(!known.is_alive    ? "No watcher runs. The folder is forgotten, unless ov.conf names the "
+                              "folder. The files stay."
+            : known.is_held ? "Confirmed. With --delete, the watcher now removes the lost files."
+                            : "Confirmed. No removal was held back.");
+    return EXIT_DONE;
+}
+
+/* ---- the loop -------------------------------------------------------------------------------- */
+
+static void
+take_due_jobs(struct watcher *self)
+{
+    for (struct job *job = self->later, *next; job; job = next) {
+        next = job->hh.next;
+        if (job->due_ms > clock_ms())
+            continue;
+        job_add(&self->paths[job->reason ? PATIENT : URGENT], job->path)->is_deep |=
+            job->reason != NULL;
+        if (!job->reason)
+            job_drop(&self->later, job);
+    }
+    if (self->is_hollow)
+        job_add(&self->listings[PATIENT], "");
+}
+
+static void
+rest(struct watcher *self)
+{
+    struct pollfd waits[] = { { self->inotify, POLLIN, 0 },
+        { wakeup_fd(self->wakeup), POLLIN, 0 } };
+    const nfds_t count = self->plan.is_over || self->identity == 0 ? 0 : 2;
+    const uint64_t now_ms = clock_ms();
+
+    if (now_ms < self->report_ms && !is_stopping &&
+        poll(waits, count, (int) (self->report_ms - now_ms)) > 0 && waits[0].revents)
+        poll(NULL, 0, SETTLE_MS);
+}
+
+/* False: nothing is left to do now. */
+static bool
+step(struct watcher *self)
+{
+    if (!follow_top(self))
+        return false;
+    events_read(self);
+    if (self->identity == 0)
+        return true;
+    work_step(self);
+    keep_comparing(self);
+    guard_judge(self);
+    guard_step(self);
+    return self->doomed || work_is_ready(self);
+}
+
+/* The alarm ends a wait for a dead server. */
+static void
+on_stop(int number)
+{
+    (void) number;
+    is_stopping = true;
+    alarm(STOP_S);
+}
+
+static void
+run(struct watcher *self)
+{
+    signal(SIGINT, on_stop);
+    signal(SIGTERM, on_stop);
+    call_divert(&self->error);
+    while (!is_stopping) {
+        if (clock_ms() >= self->report_ms) {
+            report(self);
+            take_due_jobs(self);
+        }
+        if (self->plan.is_over || !step(self))
+            rest(self);
+    }
+    call_divert(NULL);
+}
+
+static void
+finish(struct watcher *self)
+{
+    struct proofs *proofs = &self->plan.proofs;
+    struct message_known_folder known;
+
+    tell(self->plan.knarr, self->plan.uri, FOLDER_ENDS, "", &known);
+    work_close(self);
+    if (proofs->present.length > 0) {
+        bytes_add(&proofs->present, bytes_view(&proofs->earlier));
+        proofs_save(proofs);
+    }
+    events_close(self);
+    jobs_clear(&self->lost);
+    copy_plan_fini(&self->plan);
+    wakeup_free(&self->wakeup);
+    fclose(self->mount_table);
+    free(self->told);
+}
+
+enum exit_code
+watch_run(struct call *call, const char *uri)
+{
+    struct watcher self = { .named = call->arguments[0], .inotify = -1 };
+    struct message_known_folder known;
+
+    if (options.wait || options.acks || options.json || options.receipt || folder_is_dry_run())
+        return call_usage(call, "--watch takes only --delete and --exclude");
+    if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
+        return EXIT_FAILED;
+    if (!call_connect(call))
+        return call->status;
+    if (!tell(call->knarr, uri, FOLDER_BEGINS, "the watcher starts", &known))
+        return EXIT_FAILED;
+    self.is_held = known.is_held;
+    self.plan = (struct copy_plan){ .knarr = call->knarr,
+        .directory = self.top,
+        .uri = uri,
+        .is_upload = true,
+        .excludes = folder_excludes() };
+    self.mount_table = fopen("/proc/self/mounts", "re");
+    self.wakeup = self.mount_table ? wakeup_new() : NULL;
+    if (!self.wakeup)
+        return call_failed("/proc/self/mounts cannot be watched: %s", strerror(errno));
+    run(&self);
+    finish(&self);
+    return EXIT_DONE;
+}

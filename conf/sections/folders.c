@@ -1,0 +1,87 @@
+/*
+ * storage.agfs.knarr.folders: local directories that the server keeps a copy of.
+ */
+
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "base/names/uri.h"
+#include "conf/places.h"
+#include "conf/sections/sections.h"
+
+#include <string.h>
+
+static void
+read_excludes(struct reader *self, json_t *json, const struct spot *spot, void *folder)
+{
+    ((struct conf_folder *) folder)->excludes = read_text_list(self, json, spot);
+}
+
+static const struct key folder_keys[] = {
+    { ROW_TEXT("path", conf_folder, path, "") },
+    { ROW_TEXT("uri", conf_folder, uri, "") },
+    { ROW_FLAG("delete", conf_folder, deletes, false) },
+    { ROW_READ("exclude", read_excludes) },
+};
+static const struct object folder_object = OBJECT("a folder", folder_keys);
+
+static void
+settle_target(struct reader *self, const struct spot *spot, struct conf_folder *folder)
+{
+    const struct conf *conf = self->conf;
+    const struct view uri = view_of(folder->uri);
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct report report;
+
+    if (!view_begins(uri, "viking://") || uri.at[uri.length - 1] == '/')
+        complain(self, spot,
+            "name a directory without a final slash, such as 'viking://resources/docs'");
+    else if (uri_to_path(uri, view_of(conf->default_account), view_of(conf->default_user), path,
+                 &report) != DONE)
+        complain(self, spot, "%s", report.text);
+    else
+        folder->target = memory_print("%s", path);
+    for (size_t i = 0; i < conf->folder_count && folder->target; i++)
+        if (conf->folders[i].target &&
+            path_overlaps(view_of(path), view_of(conf->folders[i].target)))
+            complain(self, spot, "overlaps with folders[%zu]; give each folder its own directory",
+                i);
+}
+
+static void
+read_folder(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    struct conf_folder folder = { .text = json_dumps(json, JSON_SORT_KEYS | JSON_ENCODE_ANY) };
+    struct conf *conf = target;
+    char *given;
+
+    set_defaults(&folder_object, &folder);
+    read_object(self, json, spot, &folder_object, &folder);
+    given = folder.path;
+    folder.path = *given ? places_given(conf->file, given) : NULL;
+    free(given);
+    if (!folder.path)
+        complain(self, &(struct spot){ spot, "path", 0 },
+            "name a local directory, such as '/srv/docs'");
+    settle_target(self, &(struct spot){ spot, "uri", 0 }, &folder);
+    conf->folders = memory_resize(conf->folders, (conf->folder_count + 1) * sizeof folder);
+    conf->folders[conf->folder_count++] = folder;
+}
+
+void
+read_folders(struct reader *self, json_t *json, const struct spot *spot, void *conf)
+{
+    read_list(self, json, spot, read_folder, conf);
+}
+
+void
+free_folders(struct conf *conf)
+{
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        free(conf->folders[i].path);
+        free(conf->folders[i].uri);
+        free(conf->folders[i].target);
+        free(conf->folders[i].text);
+        text_list_free(conf->folders[i].excludes);
+    }
+    free(conf->folders);
+}
