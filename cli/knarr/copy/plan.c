@@ -554,7 +554,7 @@ copy_look_there(struct copy_plan *self, struct item *item)
     struct knarr_result result;
 
     knarr_describe(self->knarr, uri, take_details, item, &result);
-    if (strcmp(result.cause, "not_found") == 0 || strcmp(result.cause, "not_a_directory") == 0)
+    if (result.outcome == KNARR_REFUSED) /* also an impossible name, which an upload reports */
         result.outcome = KNARR_DONE;
     free(uri);
     return copy_note(self, &result) && item->hash;

@@ -117,6 +117,11 @@ def commands_in(text):
 
 def mistake_in(place, name, *words):
     """A sentence may name a command without its arguments."""
+    if "--watch" in words:  # never ends, but names its state
+        watcher = place.begin(*words)
+        said = watcher.stderr.readline().decode()
+        watcher.terminate()
+        return None if watcher.wait() == 0 or "missing argument" in said else said
     done = place.run(*words, name=name)
     said = done.stderr.decode()
     if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|unexpected", said)):

@@ -120,6 +120,18 @@ def paused_backup(place):
     until(lambda: "folder" not in check(place), "the folder is well")
 
 
+def refused_names(place):
+    names = ("a/.redirect.json", "a/\udcff", "a/.knarr-x")
+    make(place, dict.fromkeys((*names, "a/fine"), b"x"))
+    serve(place)
+    watch(place)
+    finding(place, "not sent")
+    arrives(place, "a/fine", b"x")
+    for name in names:
+        os.remove(place.path("source", name))
+    well(place)
+
+
 def own_places(place):
     make(place, {"a": b"a"})
     os.mkdir(place.path("later"))
@@ -331,6 +343,7 @@ stories = [
     ("new, changed and renamed files arrive", changes),
     ("a large file delays no other file, and no rename", large_file),
     ("in sync mode, a paused backup does not stop the watcher", paused_backup),
+    ("a name that the server refuses is a finding until the file goes", refused_names),
     ("knarr's own places in the folder are left out, also a new place", own_places),
     ("the folders of ov.conf follow reloads and restarts", configured),
     ("an empty source removes nothing, and the finding outlives the watcher", empty_at_start),
