@@ -34,7 +34,7 @@ send_request(struct batch *self, const struct knarr_file *file)
         message.read.id = self->span.last;
         message.read.uri = view_of(file->uri);
         message.read.length = file->length;
-        return session_send(self->session, &message, NULL, &self->report);
+        return session_send_message(self->session, &message, NULL, &self->report);
     }
     self->wish.mode = file->mode;
     self->wish.mtime_ns = file->mtime_ns;
@@ -42,7 +42,7 @@ send_request(struct batch *self, const struct knarr_file *file)
     self->wish.version = 0;
     message = write_message(self->span.last, file->uri, file->length, &self->wish);
     body_copy(&body, (struct view){ file->bytes, file->length });
-    return session_send(self->session, &message, &body, &self->report);
+    return session_send_message(self->session, &message, &body, &self->report);
 }
 
 static enum outcome
@@ -99,7 +99,7 @@ await_answer(struct batch *self, size_t i)
     while (outcome == DONE && !self->is_answered[i]) {
         struct envelope *envelope = NULL;
 
-        outcome = session_receive(self->session, self->span, &envelope, &self->report);
+        outcome = session_receive_message(self->session, self->span, &envelope, &self->report);
         if (outcome == DONE)
             outcome = on_message(self, envelope);
         envelope_close(&envelope);

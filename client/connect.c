@@ -152,11 +152,11 @@ greet(struct knarr *self, struct report *report)
         },
     };
     struct envelope *envelope = NULL;
-    enum outcome outcome = session_send(self, &message, NULL, report);
+    enum outcome outcome = session_send_message(self, &message, NULL, report);
 
     /* WELCOME has no number. The answer to a refused greeting has number 0. */
     if (outcome == DONE)
-        outcome = session_receive(self, (struct span){ 0, 1 }, &envelope, report);
+        outcome = session_receive_message(self, (struct span){ 0, 1 }, &envelope, report);
     if (outcome == DONE)
         outcome = on_welcome(self, envelope_message(envelope), report);
     envelope_close(&envelope);

@@ -80,7 +80,7 @@ send_ask(struct get *self)
         };
     self->next += ask->length;
     self->count++;
-    return session_send(self->session, &message, NULL, &self->ending.report);
+    return session_send_message(self->session, &message, NULL, &self->ending.report);
 }
 
 /* The first READ travels alone, because the size and the version are still unknown. */
@@ -182,7 +182,7 @@ step(struct get *self)
         outcome = send_ask(self);
     span = (struct span){ ask_at(self, 0)->id, ask_at(self, self->count - 1)->id };
     if (outcome == DONE)
-        outcome = session_receive(self->session, span, &envelope, report);
+        outcome = session_receive_message(self->session, span, &envelope, report);
     if (outcome == DONE && envelope_message(envelope)->tag == CONTENT)
         outcome = on_content(self, &envelope);
     else if (outcome == DONE)

@@ -77,9 +77,10 @@ next_page(struct pages *pages, struct ending *ending, bool *is_over)
     if (outcome != DONE)
         return outcome;
     *id = session_id(session);
-    outcome = session_send(session, &pages->request, NULL, &ending->report);
+    outcome = session_send_message(session, &pages->request, NULL, &ending->report);
     if (outcome == DONE)
-        outcome = session_receive(session, (struct span){ *id, *id }, &envelope, &ending->report);
+        outcome =
+            session_receive_message(session, (struct span){ *id, *id }, &envelope, &ending->report);
     if (outcome != DONE)
         return outcome;
     *is_over = true;

@@ -143,7 +143,7 @@ send_chunk(struct put *self)
     self->has_begun = true;
     self->sent += length;
     self->credit -= length;
-    return session_send(self->session, &message, &chunk, report);
+    return session_send_message(self->session, &message, &chunk, report);
 }
 
 static enum outcome
@@ -184,8 +184,9 @@ listen(struct put *self)
     struct report *report = &self->ending.report;
     struct envelope *envelope = NULL;
     bool may_send = !self->is_complete && self->credit > 0;
-    enum outcome outcome = may_send ? session_peek(self->session, span, &envelope, report)
-                                    : session_receive(self->session, span, &envelope, report);
+    enum outcome outcome = may_send
+        ? session_peek(self->session, span, &envelope, report)
+        : session_receive_message(self->session, span, &envelope, report);
 
     return outcome == DONE && envelope ? on_message(self, &envelope) : outcome;
 }
@@ -198,7 +199,7 @@ cancel(struct put *self)
     struct report nobody_asks;
 
     if (self->session->socket && self->has_begun)
-        session_send(self->session, &message, NULL, &nobody_asks);
+        session_send_message(self->session, &message, NULL, &nobody_asks);
 }
 
 static enum outcome

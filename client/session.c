@@ -242,7 +242,7 @@ send_again(struct knarr *self, const struct message *message, const struct body 
 }
 
 enum outcome
-session_send(struct knarr *self, const struct message *message, struct body *take_body,
+session_send_message(struct knarr *self, const struct message *message, struct body *take_body,
     struct report *report)
 {
     const bool is_alone = is_request(message) && self->under_way == 0;
@@ -398,7 +398,7 @@ session_peek(struct knarr *self, struct span span, struct envelope **envelope,
 }
 
 enum outcome
-session_receive(struct knarr *self, struct span span, struct envelope **envelope,
+session_receive_message(struct knarr *self, struct span span, struct envelope **envelope,
     struct report *report)
 {
     return session_receive_after(self, span, message_await(self->socket, envelope), envelope,

@@ -8,8 +8,8 @@
  *              GREET WELCOME    │
  *                               └─ send, receive, send, ...
  *
- * Every wait for an answer is in session_receive. After two seconds without a sign of life,
- * session_receive sends a PING. Busy servers also answer PINGs, so a request may take any time.
+ * Every wait for an answer is in session_receive_message. After two seconds without a sign of life,
+ * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any time.
  * Only expected answers count as signs of life.
  *
  * Before a clean stop, the server reports the last received request. If the open request is newer,
@@ -60,14 +60,15 @@ void session_close(struct knarr *);
 /* A new number for the next request. */
 uint64_t session_id(struct knarr *);
 
-enum outcome session_send(struct knarr *, const struct message *, struct body *take_body,
+enum outcome session_send_message(struct knarr *, const struct message *, struct body *take_body,
     struct report *);
 
-/* Like session_send, but never waits or connects. False: nothing was sent. */
+/* Like session_send_message, but never waits or connects. False: nothing was sent. */
 bool session_try(struct knarr *, const struct message *, const struct body *);
 
 /* Wait for the next message for a request in the span. */
-enum outcome session_receive(struct knarr *, struct span, struct envelope **, struct report *);
+enum outcome session_receive_message(struct knarr *, struct span, struct envelope **,
+    struct report *);
 
 /* The same after a message_receive by the caller: `got` and `*envelope` are its results. */
 enum outcome session_receive_after(struct knarr *, struct span, int got, struct envelope **,
@@ -78,7 +79,7 @@ enum outcome session_receive_after(struct knarr *, struct span, int got, struct 
  */
 bool session_is_answer(const struct message *, uint64_t id);
 
-/* Like session_receive without waiting: DONE and NULL without a message. */
+/* Like session_receive_message without waiting: DONE and NULL without a message. */
 enum outcome session_peek(struct knarr *, struct span, struct envelope **, struct report *);
 
 /* Close the session after a protocol error of the server. `what` describes the error. */

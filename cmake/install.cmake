@@ -73,7 +73,7 @@ install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(FILES README.md LICENSE docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/PROTOCOL.md docs/examples/minimal.conf
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/monitoring DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES docs/RECIPES.md docs/DAY.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md
+install(FILES docs/RECIPES.md docs/DAY.md docs/OPENVIKING.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md
   packaging/copyright packaging/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)

@@ -13,7 +13,7 @@ function(program name alias parts)
   endif()
 endfunction()
 
-program(knarrd openviking-server knarr_server knarr_actors PkgConfig::POPT)
+program(knarrd openviking-server knarr_server knarr_actors knarr_client PkgConfig::POPT)
 program(knarr-worker "" knarr_worker knarr_actors PkgConfig::POPT)
 program(knarr openviking knarr_commands knarr_client knarr_conf PkgConfig::POPT)
 target_sources(knarr_server PRIVATE cli/knarr/output/json.c cli/knarr/output/restored.c

@@ -78,6 +78,7 @@ destroy(struct conf *conf)
     free(conf->curve_dir);
     free(conf->worker_endpoint);
     free(conf->worker_curve_dir);
+    free(conf->openviking_workspace);
     free(conf->worker.server);
     free(conf->worker.key);
     free(conf->worker.server_key);

@@ -132,6 +132,7 @@ struct conf {
     struct conf_worker worker;                /* only in the configuration of a worker */
     struct conf_http http;
     struct conf_s3 s3;
+    char *openviking_workspace; /* of an OpenViking on top of this server; or NULL */
 
     /* encrypt files on the primary, and on backups without an `encryption` setting */
     bool encrypts;

@@ -29,6 +29,7 @@
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/init.h"
+#include "cli/knarrd/openviking/state.h"
 #include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan.h"
 #include "conf/text/guess.h"
@@ -84,6 +85,7 @@ load(const char *named, struct conf **conf)
 static int
 do_serve(struct run *run)
 {
+    state_keep(run->conf);
     return finish(serve(&run->conf, run->options->config, &run->report), &run->report);
 }
 

@@ -56,6 +56,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("curve_dir", conf, curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
+    { ROW_TEXT("openviking_workspace", conf, openviking_workspace, NULL), .needs_restart = true },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
     { ROW_READ("folders", read_folders) },

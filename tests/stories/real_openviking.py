@@ -8,26 +8,40 @@ import functools
 import http.server
 import json
 import os
+import re
 import subprocess
 import threading
 import time
 import types
+import zlib
 
 from http_support import ask
 from services import free_ports
 from support import PATIENCE_SECONDS, content_of, until
 
+DIMENSION = 64
+
+
+def keywords(text):
+    return sorted(set(re.findall(r"\bzq[a-z]+", str(text))))
+
+
+def embedding(text):
+    places = {zlib.crc32(word.encode()) % DIMENSION for word in keywords(text)} or {0}
+    return [(i in places) / len(places) ** 0.5 for i in range(DIMENSION)]
+
 
 class Models(http.server.BaseHTTPRequestHandler):
-    """Constant embeddings and summaries, in the format of OpenAI's API."""
+    """Embeddings and summaries of the words that begin with "zq", in the format of OpenAI's API."""
 
     def do_POST(self):
         asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        count = len(asked["input"]) if isinstance(asked.get("input"), list) else 1
+        texts = asked["input"] if isinstance(asked.get("input"), list) else [asked.get("input")]
+        summary = " ".join(["A summary.", *keywords(asked.get("messages"))])
         body = json.dumps({
             "model": "none", "usage": {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2},
-            "data": [{"index": i, "embedding": [0.5] * 8} for i in range(count)],
-            "choices": [{"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": "A summary."}}],
+            "data": [{"index": i, "embedding": embedding(text)} for i, text in enumerate(texts)],
+            "choices": [{"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": summary}}],
         }).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
@@ -46,7 +60,7 @@ def models():
     threading.Thread(target=server.serve_forever, daemon=True).start()
     model = {"provider": "openai", "api_base": "http://127.0.0.1:%d/v1" % server.server_port, "api_key": "none",
              "model": "none"}
-    return {"vlm": model, "embedding": {"dense": {**model, "dimension": 8}}}
+    return {"vlm": model, "embedding": {"dense": {**model, "dimension": DIMENSION}}}
 
 
 def is_ready(server):

@@ -280,7 +280,7 @@ static const struct poptOption no_options[] = { POPT_TABLEEND };
 const struct command server_commands[] = {
     { "init",
         "[--dir DIR] [--disk DIR] [--bucket S3PATH] [--s3-endpoint URL] [--region REGION] "
-        "[--access-key ID] [--port PORT] [--for-restore]",
+        "[--access-key ID] [--port PORT] [--for-restore] [--openviking FILE] [--undo]",
         "Write a first configuration; without options, ask for a directory and backups.",
         no_options, 0, -1, become_server },
     { "health", "", "Ask the server whether it is there.", json_option, 0, 0, run_health },

@@ -5,6 +5,7 @@
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
+#include "cli/knarrd/openviking/move.h"
 #include "conf/places.h"
 
 #include <ctype.h>
@@ -28,6 +29,8 @@ enum { ATTEMPTS_MAX = 10 };                                  /* for each questio
 
 struct setup {
     struct draft draft;
+    char *openviking; /* the value of --openviking, or NULL */
+    int undoes;
     char *config; /* the value of --config, or NULL */
     char *file;   /* the absolute path of the new configuration */
     bool asks;    /* the answers come from the terminal */
@@ -326,13 +329,19 @@ static const char *
 usage_mistake(const struct setup *self)
 {
     const struct draft *draft = &self->draft;
-    const char *texts[] = { self->config, draft->directory, draft->disk, draft->bucket };
+    const char *texts[] = { self->config, self->openviking, draft->directory, draft->disk,
+        draft->bucket };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (texts[i] && !*texts[i])
             return "the value of an option is empty";
     if (!draft->bucket && (draft->endpoint || draft->region || draft->access_key))
         return "--s3-endpoint, --region and --access-key need --bucket";
+    if (self->undoes && !self->openviking)
+        return "--undo needs --openviking";
+    if (self->openviking &&
+        (self->config || draft->disk || draft->bucket || draft->port >= 0 || draft->is_for_restore))
+        return "--openviking takes the settings from its file, and allows only --dir and --undo";
     if (draft->port > UINT16_MAX)
         return "--port is at most 65535";
     if (self->asks && !isatty(STDIN_FILENO))
@@ -345,7 +354,8 @@ run(struct setup *self, const char *surplus)
 {
     enum outcome outcome;
 
-    self->asks = !self->draft.directory && !self->draft.disk && !self->draft.bucket;
+    self->asks =
+        !self->openviking && !self->draft.directory && !self->draft.disk && !self->draft.bucket;
     if (surplus) {
         fprintf(stderr, "knarr init: unexpected argument '%s'; see knarr init --help\n", surplus);
         return EXIT_USAGE;
@@ -354,6 +364,9 @@ run(struct setup *self, const char *surplus)
         fprintf(stderr, "knarr init: %s\n", usage_mistake(self));
         return EXIT_USAGE;
     }
+    if (self->openviking)
+        return move_openviking(self->openviking, self->draft.directory, self->undoes) ? EXIT_DONE
+                                                                                      : EXIT_FAILED;
     if (self->draft.port < 0)
         self->draft.port = free_port();
     outcome = choose_file(self);
@@ -390,6 +403,9 @@ init(int argc, const char **argv)
             "PORT" },
         { "for-restore", 0, POPT_ARG_NONE, &draft->is_for_restore, 0,
             "the backups have files: the primary and its configuration are lost", NULL },
+        { "openviking", 0, POPT_ARG_STRING, &self.openviking, 0,
+            "put the OpenViking with this ov.conf on knarr", "FILE" },
+        { "undo", 0, POPT_ARG_NONE, &self.undoes, 0, "give OpenViking its files back", NULL },
         { "config", 'c', POPT_ARG_STRING, &self.config, 0,
             "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_FILE, "FILE" },
         { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
@@ -409,6 +425,7 @@ init(int argc, const char **argv)
     poptFreeContext(context);
     draft_fini(draft);
     free(self.config);
+    free(self.openviking);
     free(self.file);
     return status;
 }

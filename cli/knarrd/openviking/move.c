@@ -1,0 +1,233 @@
+#include "cli/knarrd/openviking/move.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "cli/knarrd/openviking/state.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { WAIT_MS = 5000, STALLS_MAX = 6 };
+
+const char *
+move_text(struct move *self, const char *format, ...)
+{
+    va_list values;
+    json_t *kept;
+    char *text;
+
+    va_start(values, format);
+    if (vasprintf(&text, format, values) < 0)
+        memory_exhausted();
+    va_end(values);
+    kept = json_string_nocheck(text);
+    json_array_append_new(self->texts, kept);
+    free(text);
+    return json_string_value(kept);
+}
+
+bool
+move_errno(struct move *self, const char *verb, const char *path)
+{
+    report_errno(&self->report, errno, "cannot %s %s", verb, path);
+    return false;
+}
+
+bool
+move_read(const char *file, struct bytes *into)
+{
+    FILE *stream = fopen(file, "re");
+    bool is_read;
+
+    while (stream && !feof(stream) && !ferror(stream))
+        into->length += fread(bytes_more(into, BUFSIZ), 1, BUFSIZ, stream);
+    is_read = stream && !ferror(stream);
+    if (stream)
+        fclose(stream);
+    bytes_text(into);
+    return is_read;
+}
+
+static bool
+is_movable(struct move *self)
+{
+    const struct conf *conf = self->openviking;
+    struct stat about;
+
+    if (strcmp(conf->primary.kind, "local") != 0)
+        return MOVE_FAIL(self, "only an installation with the backend 'local' can move");
+    if (stat(conf->primary.place, &about) != 0)
+        return MOVE_FAIL(self,
+            "%s is missing. Run the command in the directory in which OpenViking starts",
+            conf->primary.place);
+    if (access(move_text(self, "%s/.knarr/catalog.db", conf->workspace), F_OK) == 0)
+        return MOVE_FAIL(self,
+            "knarr has served %s in OpenViking's place. Run `knarr export`, and then rename the "
+            "directory .knarr",
+            conf->workspace);
+    if (conf->encrypts && !conf->keys)
+        return MOVE_FAIL(self, "the root key is missing; see `encryption` in %s", self->file);
+    if (conf->encrypts &&
+        json_is_true(json_object_get(json_object_get(self->json, "gateway"), "enabled")))
+        return MOVE_FAIL(self, "knarr cannot take over the encryption of OpenViking's `gateway`");
+    return true;
+}
+
+static bool
+is_owner(struct move *self)
+{
+    const char *workspace = self->openviking->workspace;
+    struct stat about;
+
+    return stat(workspace, &about) != 0 || about.st_uid == geteuid() ||
+        (about.st_uid == 0 && access(workspace, W_OK) == 0) ||
+        MOVE_FAIL(self, "%s belongs to user %u. Run the command as OpenViking's user", workspace,
+            (unsigned) about.st_uid);
+}
+
+static bool
+count_troubled(void *count, const struct knarr_lag *lag)
+{
+    *(unsigned *) count += lag->pending > 0 && (*lag->reason || strcmp(lag->state, "paused") == 0);
+    return true;
+}
+
+/* A slow backup may take any time. A failing backup must not keep OpenViking stopped. */
+static bool
+wait_for_backups(struct move *self)
+{
+    struct knarr_result result;
+    struct report untold;
+
+    puts("Waiting for the backups.");
+    for (unsigned stalls = 0; stalls < STALLS_MAX;) {
+        unsigned troubled = 0;
+
+        knarr_sync_wait(self->knarr, 0, NULL, NULL, WAIT_MS, &result);
+        if (result_is_done(&result, &self->report))
+            return true;
+        troubled += result.outcome == KNARR_REFUSED;
+        knarr_status(self->knarr, NULL, NULL, count_troubled, NULL, &troubled, &result);
+        stalls = result_is_done(&result, &untold) && troubled == 0 ? 0 : stalls + 1;
+    }
+    return MOVE_FAIL(self, "a backup does not take the files; see knarr --config %s sync status",
+        self->knarr_file);
+}
+
+/* A bucket with a state may have been in use, and so stays. Any other bucket is half a copy. */
+static bool
+clear_bucket(struct move *self)
+{
+    const char *aside =
+        move_text(self, "s3://" MOVE_BUCKET "-%llu", (unsigned long long) clock_wall_ns());
+    struct knarr_result result;
+
+    if (state_is_absent(self->knarr))
+        knarr_remove(self->knarr, "s3://" MOVE_BUCKET, true, &without_acks, &result);
+    else if (knarr_move(self->knarr, "s3://" MOVE_BUCKET, aside, &without_acks, &result) ==
+        KNARR_DONE)
+        printf("The files of an earlier move are now in %s.\n", aside);
+    return result_is_done(&result, &self->report) || self->report.cause == CAUSE_NOT_FOUND;
+}
+
+static bool
+go_forward(struct move *self)
+{
+    const char *workspace = self->openviking->workspace;
+
+    if (!servers_stop_openviking(self) || !state_mark(workspace, false, &self->report) ||
+        !clear_bucket(self) || !files_to_knarr(self) ||
+        !state_save(self->knarr, workspace, &self->report) || !wait_for_backups(self) ||
+        !state_mark(workspace, true, &self->report) || !settings_switch(self))
+        return false;
+    printf("OpenViking now stores its files in knarr. The old files stay in %s.\n"
+           "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n"
+           "After each boot, start knarr before OpenViking (OPENVIKING.md has a systemd unit):\n"
+           "    knarrd --config %s\n",
+        self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
+        self->file, self->old_file, self->knarr_file, self->knarr_file);
+    if (self->own->backup_count == 0)
+        printf("There is no backup yet: add backups in %s.\n", self->knarr_file);
+    return true;
+}
+
+static bool
+recover(struct move *self)
+{
+    const char *workspace = self->openviking->workspace;
+
+    if (state_is_marked(workspace))
+        return true;
+    puts("Bringing back OpenViking's search index, tags, queue and snapshots.");
+    return servers_stop_openviking(self) && state_restore(self->knarr, workspace, &self->report);
+}
+
+static bool
+go_back(struct move *self)
+{
+    const char *workspace = self->openviking->workspace;
+    const char *place = move_text(self, "%s/viking", workspace);
+    const char *stage = move_text(self, "%s.from-knarr", place);
+    const char *aside = move_text(self, "%s.old-%llu", place, (unsigned long long) clock_wall_ns());
+
+    if (!servers_stop_openviking(self) || !files_from_knarr(self, stage))
+        return false;
+    if (rename(place, aside) == 0)
+        printf("The files from before the move are now in %s.\n", aside);
+    if (rename(stage, place) != 0 || syncfs(self->lock) != 0)
+        return move_errno(self, "replace", place);
+    if (!settings_switch_back(self))
+        return false;
+    printf("OpenViking stores its files in %s again, and you can stop knarr.\n"
+           "OpenViking's own backups lack the changes since the move: see OPENVIKING.md.\n",
+        place);
+    return state_mark(workspace, false, &self->report);
+}
+
+static bool
+run(struct move *self, const char *directory, bool goes_back)
+{
+    if (!settings_read(self) || !is_owner(self))
+        return false;
+    if (settings_are_moved(self))
+        return settings_for_knarr(self, NULL) && servers_start_knarr(self) && recover(self) &&
+            (!goes_back || go_back(self));
+    if (goes_back)
+        return MOVE_FAIL(self, "%s does not use knarr, so there is nothing to undo", self->file);
+    return is_movable(self) && settings_for_knarr(self, directory) && servers_start_knarr(self) &&
+        go_forward(self);
+}
+
+static bool
+told(const struct move *self, bool is_done)
+{
+    if (!is_done)
+        fprintf(stderr, "knarr init: %s\n", self->report.text);
+    return is_done;
+}
+
+bool
+move_openviking(const char *file, const char *directory, bool goes_back)
+{
+    struct move self = { .file = file, .lock = -1, .texts = json_array() };
+    bool is_done;
+
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    log_setup(LEVEL_ERROR, false);
+    is_done = told(&self, run(&self, directory, goes_back));
+    if (self.lock >= 0)
+        close(self.lock);
+    if (is_done || self.launch.is_stopped)
+        is_done = told(&self, servers_resume_openviking(&self)) && is_done;
+    knarr_close(&self.knarr);
+    conf_free(&self.openviking);
+    conf_free(&self.own);
+    bytes_free(&self.launch.arguments);
+    bytes_free(&self.launch.environment);
+    json_decref(self.json);
+    json_decref(self.texts);
+    return is_done;
+}

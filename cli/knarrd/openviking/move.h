@@ -1,0 +1,71 @@
+#ifndef CLI_KNARRD_OPENVIKING_MOVE_H
+#define CLI_KNARRD_OPENVIKING_MOVE_H
+
+/*
+ * move - init --openviking: puts an installation of OpenViking on knarr's S3 API, and back.
+ *
+ *     start knarr ─▶ stop OpenViking ─▶ copy, verify ─▶ replace ov.conf ─▶ start OpenViking
+ *
+ * The move only reads the old files and the old backups. The rename of ov.conf is the commit, so
+ * after any interruption the same command may run again. After the commit, the command only starts
+ * knarr, and brings back the state of a lost workspace (state.h).
+ *
+ * A function that returns false has written the report.
+ */
+
+#include "base/bytes.h"
+#include "client/knarr.h"
+#include "conf/conf.h"
+
+#include <jansson.h>
+
+#define MOVE_BUCKET "openviking"
+#define MOVE_ACCESS_KEY "openviking-on-knarr"
+
+/* How a stopped server starts again. */
+struct launch {
+    bool is_stopped;
+    const char *unit, *scope; /* of systemd, and "--user" or "--system"; or NULL */
+    const char *program, *directory, *log;
+    struct bytes arguments, environment; /* each text ends with a NUL */
+};
+
+struct move {
+    const char *file, *old_file, *knarr_file; /* the configurations */
+    json_t *json;                             /* of `file`, with variables unexpanded */
+    struct conf *openviking, *own;
+    struct knarr *knarr;
+    struct launch launch;
+    int lock; /* of OpenViking's workspace, or -1 */
+    json_t *texts;
+    struct report report;
+};
+
+#define MOVE_FAIL(move, ...) \
+    (report_set(&(move)->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), false)
+
+/* `directory` is knarr's workspace, or NULL. Prints the steps and the error. */
+bool move_openviking(const char *file, const char *directory, bool goes_back);
+
+/* The text lives as long as the move. */
+const char *move_text(struct move *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool move_errno(struct move *, const char *verb, const char *path); /* false */
+bool move_read(const char *file, struct bytes *);                   /* sets errno, not the report */
+
+/* settings.c */
+bool settings_read(struct move *);
+bool settings_are_moved(const struct move *);
+bool settings_for_knarr(struct move *, const char *directory);
+bool settings_switch(struct move *);
+bool settings_switch_back(struct move *);
+
+/* files.c */
+bool files_to_knarr(struct move *);
+bool files_from_knarr(struct move *, const char *directory);
+
+/* servers.c */
+bool servers_start_knarr(struct move *);
+bool servers_stop_openviking(struct move *); /* and take its lock */
+bool servers_resume_openviking(struct move *);
+
+#endif

@@ -1,0 +1,253 @@
+/*
+ * Starts knarr; stops OpenViking, and starts OpenViking again in the same way.
+ *
+ * OpenViking holds a flock() on a file in its workspace. The lock leads to the process, and keeps
+ * a new OpenViking out during the copy. $PATH is never used to find a server, because knarr also
+ * installs a program with the name openviking-server.
+ */
+
+#include "cli/knarrd/openviking/move.h"
+
+#include "base/system/listener.h"
+#include "base/system/program.h"
+
+#include <argz.h>
+#include <envz.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { LOOK_US = 100000, LOOKS_MAX = 3000 };
+
+static char **
+words_of(const struct bytes *texts)
+{
+    char **words = memory_new((argz_count(texts->at, texts->length) + 1) * sizeof *words);
+
+    argz_extract(texts->at, texts->length, words);
+    return words;
+}
+
+/* A launch with a log leaves the terminal. */
+static bool
+spawn(struct move *self, const struct launch *how, const void *arguments, char **environment,
+    pid_t *child)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t session;
+
+    posix_spawnattr_init(&session);
+    posix_spawn_file_actions_init(&files);
+    if (how->log) {
+        posix_spawnattr_setflags(&session, POSIX_SPAWN_SETSID);
+        posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, how->log,
+            O_WRONLY | O_CREAT | O_APPEND, 0600);
+        posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+        posix_spawn_file_actions_addchdir_np(&files, how->directory);
+    }
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    errno = posix_spawnp(child, how->program, &files, &session, arguments, environment);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&session);
+    return errno == 0 || move_errno(self, "start", how->program);
+}
+
+static bool
+systemctl(struct move *self, const char *verb)
+{
+    const char *words[] = { "systemctl", self->launch.scope, verb, self->launch.unit, NULL };
+    pid_t child;
+    int status;
+
+    return (spawn(self, &(struct launch){ .program = *words }, words, environ, &child) &&
+               waitpid(child, &status, 0) > 0 && status == 0) ||
+        MOVE_FAIL(self,
+            "run `systemctl %s %s %s` with the necessary rights, and repeat this command", words[1],
+            verb, words[3]);
+}
+
+static bool
+listens(const char *host, uint64_t port)
+{
+    const int fd = listener_dial(host, (unsigned) port);
+
+    return fd >= 0 && close(fd) == 0;
+}
+
+/* `child` may be 0. */
+static bool
+comes_up(const char *host, uint64_t port, pid_t child)
+{
+    for (int i = 0; i < LOOKS_MAX && !(child && waitpid(child, NULL, WNOHANG) != 0); i++) {
+        if (listens(host, port))
+            return true;
+        usleep(LOOK_US);
+    }
+    return false;
+}
+
+bool
+servers_start_knarr(struct move *self)
+{
+    const struct conf_s3 *s3 = &self->own->s3;
+    char *program = program_beside("knarrd");
+    const struct launch how = { .program = move_text(self, "%s", program),
+        .directory = ".",
+        .log = move_text(self, "%s.log", self->knarr_file) };
+    const char *words[] = { how.program, "--config", self->knarr_file, NULL };
+    struct knarr_result result;
+    pid_t child;
+
+    free(program);
+    if (!listens(s3->host, s3->port)) {
+        if (!spawn(self, &how, words, environ, &child))
+            return false;
+        if (!comes_up(s3->host, s3->port, child))
+            return MOVE_FAIL(self,
+                "knarr does not start; the reason is in %s. After a lost disk, first run: knarr "
+                "restore --config %s",
+                how.log, self->knarr_file);
+        printf("Started knarr as process %d, with the log %s.\n", (int) child, how.log);
+    }
+    self->knarr = knarr_open(self->own->endpoint, NULL, &result);
+    return self->knarr ||
+        MOVE_FAIL(self, "%s. Does another program listen at %s?", result.reason, s3->listen);
+}
+
+/* ---- OpenViking ---------------------------------------------------------------------------- */
+
+static const char *
+link_of(struct move *self, pid_t process, const char *name)
+{
+    char target[PATH_MAX] = "";
+
+    return readlink(move_text(self, "/proc/%d/%s", process, name), target, sizeof target - 1) > 0
+        ? move_text(self, "%s", target)
+        : "";
+}
+
+/* Another process that has opened the file, or 0. */
+static pid_t
+holder_of(const char *file)
+{
+    pid_t holder = 0;
+    glob_t links = { 0 };
+
+    glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &links);
+    for (size_t i = 0; i < links.gl_pathc && !holder; i++) {
+        const pid_t process = (pid_t) strtol(links.gl_pathv[i] + strlen("/proc/"), NULL, 10);
+        char target[PATH_MAX] = "";
+
+        if (process != getpid() && readlink(links.gl_pathv[i], target, sizeof target - 1) > 0 &&
+            strcmp(target, file) == 0)
+            holder = process;
+    }
+    globfree(&links);
+    return holder;
+}
+
+/* Terminals run in services, too. So only the main process of a service counts. */
+static void
+note_unit(struct move *self, pid_t process)
+{
+    struct launch *how = &self->launch;
+    const char *leader = envz_get(how->environment.at, how->environment.length, "SYSTEMD_EXEC_PID");
+    struct bytes groups = { 0 };
+
+    if (leader && strtol(leader, NULL, 10) == process &&
+        move_read(move_text(self, "/proc/%d/cgroup", process), &groups)) {
+        const char *name = basename(groups.at);
+
+        how->unit = move_text(self, "%.*s", (int) strcspn(name, "\n"), name);
+        how->scope = strstr(groups.at, "/user@") ? "--user" : "--system";
+    }
+    bytes_free(&groups);
+}
+
+static bool
+stop_process(struct move *self, pid_t process)
+{
+    static const char name[] = "openviking-server";
+    struct launch *how = &self->launch;
+    struct stat log;
+
+    if (!move_read(move_text(self, "/proc/%d/cmdline", process), &how->arguments) ||
+        !move_read(move_text(self, "/proc/%d/environ", process), &how->environment) ||
+        !memmem(how->arguments.at, how->arguments.length, name, sizeof name))
+        return MOVE_FAIL(self,
+            "another program uses %s. Stop that program, and repeat this command",
+            self->openviking->workspace);
+    how->program = link_of(self, process, "exe");
+    how->directory = link_of(self, process, "cwd");
+    how->log = link_of(self, process, "fd/2");
+    if (stat(how->log, &log) != 0 || !S_ISREG(log.st_mode) || access(how->log, W_OK) != 0)
+        how->log = move_text(self, "%s.log", self->file);
+    note_unit(self, process);
+    printf("Stopping OpenViking, process %d.\n", process);
+    how->is_stopped = how->unit
+        ? systemctl(self, "stop")
+        : kill(process, SIGTERM) == 0 || move_errno(self, "stop", "OpenViking");
+    for (int i = 0; how->is_stopped && i < LOOKS_MAX && *link_of(self, process, "exe"); i++)
+        usleep(LOOK_US);
+    return how->is_stopped;
+}
+
+bool
+servers_stop_openviking(struct move *self)
+{
+    const struct conf *conf = self->openviking;
+    const char *file = move_text(self, "%s/.openviking.lock", conf->workspace);
+
+    if (self->lock >= 0)
+        return true;
+    mkdir(conf->workspace, 0700);
+    self->lock = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (self->lock < 0)
+        return move_errno(self, "open", file);
+    if (flock(self->lock, LOCK_EX | LOCK_NB) != 0 &&
+        !stop_process(self,
+            holder_of(link_of(self, getpid(), move_text(self, "fd/%d", self->lock)))))
+        return false;
+    if (flock(self->lock, LOCK_EX | LOCK_NB) == 0 && !listens(conf->http.host, conf->http.port))
+        return true;
+    self->launch.is_stopped = false;
+    return MOVE_FAIL(self,
+        "OpenViking still runs, or port %u is in use. Stop the server, and repeat this command",
+        (unsigned) conf->http.port);
+}
+
+bool
+servers_resume_openviking(struct move *self)
+{
+    const struct conf_http *http = &self->openviking->http;
+    const struct launch *how = &self->launch;
+    char **arguments = words_of(&how->arguments), **environment = words_of(&how->environment);
+    uint64_t port = http->port;
+    pid_t child = 0;
+    const bool is_started = !how->is_stopped ||
+        (how->unit ? systemctl(self, "start") : spawn(self, how, arguments, environment, &child));
+
+    for (char **word = arguments; *word; word++)
+        if (view_begins(view_of(*word), "--port") && (strchr(*word, '=') || word[1]))
+            port = strtoul(strchr(*word, '=') ? strchr(*word, '=') + 1 : word[1], NULL, 10);
+    free(arguments);
+    free(environment);
+    if (!is_started)
+        return false;
+    if (child)
+        printf("Started OpenViking as process %d, with the log %s.\n", child, how->log);
+    if (how->is_stopped && !comes_up(http->host, port, child))
+        return MOVE_FAIL(self, "OpenViking does not answer at port %u; see its log",
+            (unsigned) port);
+    puts(listens(http->host, port) ? "OpenViking runs." : "Now start OpenViking as usual.");
+    return true;
+}

@@ -1,0 +1,496 @@
+#include "cli/knarrd/openviking/state.h"
+
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "base/content_hash.h"
+#include "base/disk.h"
+#include "base/hex.h"
+#include "base/log.h"
+#include "base/names/path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <jansson.h>
+#include <signal.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#define LIST "s3://openviking-state/list"
+#define PIECES "s3://openviking-state/pieces/"
+#define MARK ".knarr-state"
+#define DATABASE_COPY ".knarr-database"
+
+enum { PIECE_BYTES = 256 << 10, NAME_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
+enum { PAUSE_S = 5, PAUSE_FACTOR = 20, BACKUPS_MS = 60000, BUSY_MS = 5000, ATTEMPTS = 20 };
+enum { INODE, SIZE }; /* the first numbers of a stamp */
+
+/* The functions below run in the workspace. */
+static char *const tops[] = { "_system", "vectordb", ".ovgit", NULL };
+
+const struct knarr_wish without_acks = { .acks = 0 };
+
+struct snapshot {
+    struct knarr *knarr;
+    struct report *report;
+    json_t *known; /* like the list: files whose pieces are stored */
+    json_t *list, *used;
+};
+
+bool
+result_is_done(struct knarr_result *result, struct report *report)
+{
+    struct knarr_result spent = *result;
+
+    if (result->outcome != KNARR_DONE) {
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s", result->reason);
+        cause_find(result->cause, &report->cause);
+    }
+    knarr_result_clear(&spent);
+    return result->outcome == KNARR_DONE;
+}
+
+static bool
+fail(struct report *report, const char *verb, const char *path)
+{
+    report_errno(report, errno, "cannot %s %s of OpenViking's state", verb, path);
+    return false;
+}
+
+static bool
+collect(void *into, const void *bytes, size_t length, uint64_t size)
+{
+    (void) size;
+    bytes_add(into, (struct view){ bytes, length });
+    return true;
+}
+
+static bool
+ignore(void *context, const struct knarr_entry *entry)
+{
+    (void) context, (void) entry;
+    return true;
+}
+
+static json_t *
+read_list(struct knarr *knarr, struct report *report)
+{
+    struct knarr_result result;
+    struct bytes text = { 0 };
+    json_t *list;
+
+    report_set(report, REFUSED, CAUSE_DAMAGED, LIST " is damaged");
+    knarr_get(knarr, LIST, 0, UINT64_MAX, collect, &text, NULL, &result);
+    list = result_is_done(&result, report) ? json_loads(bytes_text(&text), 0, NULL) : NULL;
+    bytes_free(&text);
+    return list;
+}
+
+bool
+state_is_absent(struct knarr *knarr)
+{
+    struct knarr_result result;
+
+    return knarr_stat(knarr, LIST, ignore, NULL, &result) != KNARR_DONE &&
+        strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0;
+}
+
+bool
+state_is_marked(const char *workspace)
+{
+    return chdir(workspace) == 0 && access(MARK, F_OK) == 0;
+}
+
+bool
+state_mark(const char *workspace, bool is_marked, struct report *report)
+{
+    const int fd = open(workspace, O_RDONLY | O_CLOEXEC);
+    const bool is_done =
+        (fd >= 0 && syncfs(fd) == 0 &&
+            (is_marked ? mkdirat(fd, MARK, 0700) == 0
+                       : unlinkat(fd, MARK, AT_REMOVEDIR) == 0 || errno == ENOENT) &&
+            fsync(fd) == 0) ||
+        fail(report, "change", MARK);
+
+    if (fd >= 0)
+        close(fd);
+    return is_done;
+}
+
+/* ---- saving -------------------------------------------------------------------------------- */
+
+static bool
+has_suffix(const char *path, const char *suffix)
+{
+    return strlen(path) >= strlen(suffix) &&
+        strcmp(strchr(path, '\0') - strlen(suffix), suffix) == 0;
+}
+
+static bool
+is_database(const char *path)
+{
+    return view_begins(view_of(path), "_system/") &&
+        (has_suffix(path, ".db") || has_suffix(path, ".sqlite3"));
+}
+
+static json_t *
+stamp_of(const char *path, const struct stat *about)
+{
+    char *name = memory_print("%s-wal", path);
+    struct stat wal = { 0 };
+
+    if (is_database(path))
+        stat(name, &wal);
+    free(name);
+    return json_pack("[IIII]", (json_int_t) about->st_ino, (json_int_t) about->st_size,
+        (json_int_t) disk_ns(&about->st_mtim),
+        (json_int_t) (wal.st_size > 0 ? disk_ns(&wal.st_mtim) : 0));
+}
+
+/* Either the databases and their directories, or the rest. */
+static bool
+scan(json_t *into, bool wants_databases, struct report *report)
+{
+    FTS *walk = fts_open(tops, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    bool is_well = true;
+
+    if (!walk)
+        return fail(report, "list", "the files");
+    for (FTSENT *at = fts_read(walk); at && is_well; at = fts_read(walk)) {
+        const char *path = at->fts_path;
+        const bool is_log = view_begins(view_of(path), "_system/") &&
+            (has_suffix(path, "-wal") || has_suffix(path, "-shm") || has_suffix(path, "-journal"));
+
+        errno = at->fts_errno;
+        if (errno != 0 && errno != ENOENT)
+            is_well = fail(report, "list", path);
+        else if (at->fts_info == FTS_D && wants_databases == view_begins(view_of(path), "_system"))
+            json_object_set_new(into, path, json_object());
+        else if (at->fts_info == FTS_F && !is_log && is_database(path) == wants_databases)
+            json_object_set_new(into, path,
+                json_pack("{s:o}", "stamp", stamp_of(path, at->fts_statp)));
+    }
+    fts_close(walk);
+    return is_well;
+}
+
+static bool
+has_changed(struct snapshot *self, const char *what)
+{
+    report_set(self->report, RETRY, CAUSE_CONFLICT, "OpenViking changed %s during each attempt",
+        what);
+    return false;
+}
+
+static bool
+save_piece(struct snapshot *self, struct view piece, json_t *pieces)
+{
+    char uri[sizeof PIECES + NAME_BYTES] = PIECES, *name = uri + strlen(PIECES);
+    uint8_t hash[CONTENT_HASH_BYTES];
+    struct knarr_result result;
+
+    content_hash_of(piece, hash);
+    hex_write(name, hash, sizeof hash);
+    json_array_append_new(pieces, json_string(name));
+    if (knarr_stat(self->knarr, uri, ignore, NULL, &result) != KNARR_DONE)
+        knarr_write(self->knarr, uri, piece.at, piece.length, &without_acks, &result);
+    return result_is_done(&result, self->report);
+}
+
+/* LevelDB only appends to its files, so their first bytes are still the content of the stamp. */
+static bool
+save_content(struct snapshot *self, const char *path, const json_t *stamp, json_t *pieces)
+{
+    const off_t size = json_integer_value(json_array_get(stamp, SIZE));
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_well = fd >= 0 || fail(self->report, "open", path);
+    char *piece = memory_new(PIECE_BYTES);
+    struct stat about;
+    json_t *now;
+
+    for (off_t at = 0; is_well && at < size; at += PIECE_BYTES) {
+        const ssize_t got = disk_read_all(fd, piece,
+            (size_t) (size - at < PIECE_BYTES ? size - at : PIECE_BYTES), at);
+
+        is_well = got < 0 ? fail(self->report, "read", path)
+                          : save_piece(self, (struct view){ piece, (size_t) got }, pieces);
+    }
+    now = is_well && fstat(fd, &about) == 0 ? stamp_of(path, &about) : NULL;
+    if (is_well && !json_equal(now, stamp) &&
+        !(strstr(path, "/store/") &&
+            json_equal(json_array_get(now, INODE), json_array_get(stamp, INODE)) &&
+            about.st_size >= size))
+        is_well = has_changed(self, path);
+    if (fd >= 0)
+        close(fd);
+    json_decref(now);
+    free(piece);
+    return is_well;
+}
+
+static bool
+save_database(struct snapshot *self, const char *path, json_t *pieces)
+{
+    sqlite3 *source = NULL, *copy = NULL;
+    sqlite3_backup *backup = NULL;
+    json_t *stamp = NULL;
+    struct stat about;
+    bool is_saved;
+    int code;
+
+    unlink(DATABASE_COPY);
+    if (sqlite3_open_v2(path, &source, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
+        sqlite3_open(DATABASE_COPY, &copy) == SQLITE_OK) {
+        sqlite3_busy_timeout(source, BUSY_MS);
+        sqlite3_exec(copy, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", NULL, NULL, NULL);
+        backup = sqlite3_backup_init(copy, "main", source, "main");
+    }
+    code = backup ? sqlite3_backup_step(backup, -1) : SQLITE_CANTOPEN;
+    sqlite3_backup_finish(backup);
+    sqlite3_close(copy);
+    sqlite3_close(source);
+    if (code == SQLITE_DONE && stat(DATABASE_COPY, &about) == 0)
+        stamp = stamp_of(DATABASE_COPY, &about);
+    else
+        report_set(self->report, REFUSED, CAUSE_DAMAGED, "cannot copy OpenViking's %s: %s", path,
+            sqlite3_errstr(code));
+    is_saved = stamp && save_content(self, DATABASE_COPY, stamp, pieces);
+    unlink(DATABASE_COPY);
+    json_decref(stamp);
+    return is_saved;
+}
+
+static bool
+save_file(struct snapshot *self, const char *path, json_t *file)
+{
+    json_t *stamp = json_object_get(file, "stamp"), *known = json_object_get(self->known, path),
+           *pieces;
+
+    if (!stamp)
+        return true;
+    if (json_equal(stamp, json_object_get(known, "stamp")))
+        return json_object_update(file, known) == 0;
+    pieces = json_array();
+    json_object_set_new(file, "pieces", pieces);
+    return (is_database(path) ? save_database(self, path, pieces)
+                              : save_content(self, path, stamp, pieces)) &&
+        json_object_set(self->known, path, file) == 0;
+}
+
+/* Two equal scans prove that the files had these stamps at one moment. */
+static bool
+save_files(struct snapshot *self, bool wants_databases)
+{
+    json_t *files = json_object(), *again = json_object(), *file;
+    bool is_well = scan(files, wants_databases, self->report) &&
+        (wants_databases ||
+            (scan(again, false, self->report) &&
+                (json_equal(files, again) || has_changed(self, "the index"))));
+    const char *path;
+
+    json_object_foreach(files, path, file)
+    {
+        is_well = is_well && save_file(self, path, file);
+    }
+    if (is_well)
+        json_object_update(self->list, files);
+    json_decref(files);
+    json_decref(again);
+    return is_well;
+}
+
+/* An absent backup must not stop the snapshots of the others. That backup has its whole point. */
+static bool
+note_working(void *names, const struct knarr_lag *lag)
+{
+    if (!*lag->reason && strcmp(lag->state, "paused") != 0)
+        json_array_append_new(names, json_string(lag->backup));
+    return true;
+}
+
+static void
+wait_for_backups(struct snapshot *self)
+{
+    json_t *names = json_array();
+    struct knarr_result result;
+
+    knarr_status(self->knarr, NULL, NULL, note_working, NULL, names, &result);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        knarr_sync_wait(self->knarr, 0, NULL, json_string_value(json_array_get(names, i)),
+            BACKUPS_MS, &result);
+        knarr_result_clear(&result);
+    }
+    json_decref(names);
+}
+
+static bool
+remove_unused(void *context, const struct knarr_entry *entry)
+{
+    struct snapshot *self = context;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (!json_object_get(self->used, entry->name))
+        knarr_remove(self->knarr, entry->uri, false, &without_acks, &result);
+    return result_is_done(&result, self->report);
+}
+
+static bool
+commit(struct snapshot *self)
+{
+    char *text = json_dumps(self->list, JSON_COMPACT);
+    struct knarr_result result;
+    const char *path;
+    json_t *file;
+
+    wait_for_backups(self);
+    knarr_write(self->knarr, LIST, text, strlen(text), &without_acks, &result);
+    free(text);
+    if (!result_is_done(&result, self->report))
+        return false;
+    wait_for_backups(self);
+    json_object_foreach(self->list, path, file)
+    {
+        const json_t *pieces = json_object_get(file, "pieces");
+
+        for (size_t i = 0; i < json_array_size(pieces); i++)
+            json_object_set(self->used, json_string_value(json_array_get(pieces, i)), json_true());
+    }
+    knarr_list_names(self->knarr, PIECES, "", 0, remove_unused, self, &result);
+    return true; /* the next snapshot removes the rest */
+}
+
+/* The queue is older than the index. So after a restore, OpenViking repeats work and skips none. */
+bool
+state_save(struct knarr *knarr, const char *workspace, struct report *report)
+{
+    json_t *old = read_list(knarr, report);
+    struct snapshot self = { knarr, report, old ? json_copy(old) : json_object(), json_object(),
+        json_object() };
+    const bool has_begun =
+        (chdir(workspace) == 0 || fail(report, "open", workspace)) && save_files(&self, true);
+    bool is_saved = false;
+
+    for (int i = 0; has_begun && !is_saved && i < ATTEMPTS; i++)
+        is_saved = save_files(&self, false);
+    if (is_saved && json_object_get(old, "vectordb") && !json_object_get(self.list, "vectordb"))
+        is_saved = report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s/vectordb is missing",
+                       workspace) == DONE;
+    is_saved = is_saved && (json_equal(old, self.list) || commit(&self));
+    json_decref(old);
+    json_decref(self.known);
+    json_decref(self.list);
+    json_decref(self.used);
+    return is_saved;
+}
+
+static noreturn void
+keep_saving(const struct conf *conf)
+{
+    struct report told = { CAUSE_NONE, "" };
+
+    for (uint64_t busy_ns = 0;;) {
+        struct report report = { CAUSE_CONFIG,
+            "the workspace is new, or has left knarr; see knarr init --openviking" };
+        const uint64_t began_ns = clock_thread_ns();
+        struct knarr_result result;
+        struct knarr *knarr;
+
+        sleep(PAUSE_S + (unsigned) (PAUSE_FACTOR * busy_ns / 1000000000));
+        knarr = knarr_open(conf->endpoint, NULL, &result);
+        if (result_is_done(&result, &report) &&
+            (state_is_marked(conf->openviking_workspace)
+                    ? state_save(knarr, conf->openviking_workspace, &report)
+                    : state_is_absent(knarr)))
+            *report.text = '\0';
+        else if (strcmp(report.text, told.text) != 0)
+            LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(report.text));
+        told = report;
+        knarr_close(&knarr);
+        busy_ns = clock_thread_ns() - began_ns;
+    }
+}
+
+void
+state_keep(const struct conf *conf)
+{
+    const pid_t server = getpid(), child = conf->openviking_workspace ? fork() : server;
+
+    if (child < 0)
+        LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(strerror(errno)));
+    if (child != 0)
+        return;
+    signal(SIGHUP, SIG_IGN);
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != server)
+        _exit(1);
+    keep_saving(conf);
+}
+
+/* ---- restoring ----------------------------------------------------------------------------- */
+
+/* The list may come from a hostile backup. */
+static bool
+is_state_path(const char *path)
+{
+    char *absolute = memory_print("/%s", path);
+    bool is_so = false;
+
+    for (char *const *top = tops; *top && !path_flaw(view_of(absolute)); top++)
+        is_so = is_so || view_is((struct view){ path, strcspn(path, "/") }, *top);
+    free(absolute);
+    return is_so;
+}
+
+static bool
+restore_file(struct knarr *knarr, const char *path, const json_t *pieces, struct report *report)
+{
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool is_well = fd >= 0 || fail(report, "create", path);
+
+    for (size_t i = 0; is_well && i < json_array_size(pieces); i++) {
+        const char *name = json_string_value(json_array_get(pieces, i));
+        char *uri = memory_print(PIECES "%s", name ? name : "");
+        struct knarr_result result;
+        struct bytes piece = { 0 };
+
+        if (knarr_get(knarr, uri, 0, PIECE_BYTES, collect, &piece, NULL, &result) != KNARR_DONE)
+            is_well =
+                report_set(report, REFUSED, CAUSE_NOT_FOUND,
+                    "%s lacks a piece: %s. A backup that lagged needs `knarr restore --whole`",
+                    path, result.reason) == DONE;
+        else if (disk_write_all(fd, piece.at, piece.length, (off_t) i * PIECE_BYTES) != 0)
+            is_well = fail(report, "write", path);
+        bytes_free(&piece);
+        free(uri);
+    }
+    if (fd >= 0)
+        close(fd);
+    return is_well;
+}
+
+bool
+state_restore(struct knarr *knarr, const char *workspace, struct report *report)
+{
+    json_t *list = read_list(knarr, report), *file;
+    bool is_well =
+        json_is_object(list) && (chdir(workspace) == 0 || fail(report, "open", workspace));
+    const char *path;
+
+    for (char *const *top = tops; *top && is_well; top++) {
+        char *aside = memory_print("%s.old-%llu", *top, (unsigned long long) clock_wall_ns());
+
+        is_well = rename(*top, aside) == 0 || errno == ENOENT || fail(report, "rename", *top);
+        free(aside);
+    }
+    json_object_foreach(list, path, file)
+    {
+        const json_t *pieces = json_object_get(file, "pieces");
+
+        is_well = is_well && is_state_path(path) &&
+            (pieces ? restore_file(knarr, path, pieces, report)
+                    : mkdir(path, 0700) == 0 || fail(report, "create", path));
+    }
+    json_decref(list);
+    return is_well && state_mark(workspace, true, report);
+}

@@ -1,0 +1,37 @@
+#ifndef CLI_KNARRD_OPENVIKING_STATE_H
+#define CLI_KNARRD_OPENVIKING_STATE_H
+
+/*
+ * state - snapshots of the data that OpenViking keeps outside its files.
+ *
+ * The search index with the tags is a LevelDB, and the queue is an SQLite database. Their files
+ * stay open and depend on each other, so single copies would not fit together. A snapshot has each
+ * SQLite database as of one transaction, and all other files as of one later moment.
+ *
+ *     s3://openviking-state/pieces/SHA256   a piece of a file; an unchanged piece is sent once
+ *     s3://openviking-state/list            {PATH: {"stamp": [...], "pieces": [SHA256, ...]}}
+ *
+ * The backups get the new pieces, then the list, then the removals of old pieces. Only a *marked*
+ * workspace is saved, so the empty index on a new disk never replaces the snapshot.
+ *
+ * A function that returns false has written the report. The workspace becomes the working directory.
+ */
+
+#include "client/knarr.h"
+#include "conf/conf.h"
+
+extern const struct knarr_wish without_acks;
+bool result_is_done(struct knarr_result *, struct report *); /* also frees the result's copies */
+
+bool state_is_absent(struct knarr *);
+bool state_is_marked(const char *workspace);
+bool state_mark(const char *workspace, bool is_marked, struct report *);
+
+bool state_save(struct knarr *, const char *workspace, struct report *);
+/* Sets the present state aside, and marks the workspace at the end. */
+bool state_restore(struct knarr *, const char *workspace, struct report *);
+
+/* Forks a process that saves `openviking_workspace` until the server ends. Call before threads. */
+void state_keep(const struct conf *);
+
+#endif

@@ -1,0 +1,137 @@
+#!/usr/bin/python3
+"""knarr init --openviking, with a stand-in for OpenViking. move_real_story.py has the real server."""
+
+import contextlib
+import fcntl
+import glob
+import json
+import os
+import sqlite3
+import subprocess
+
+import paths  # noqa: F401
+from envelope import seal, unseal
+from moved import Installation
+from support import backup, content_of, has, main, same, tree, until
+
+KEY = bytes(range(32))
+FILES = {"_system/accounts.json": b"{}", "default/resources/a+b@c#%41 é.md": b"odd", "default/resources/%x/empty": b"",
+         "acme/system/large.bin": os.urandom(9 << 20)}
+REDIRECTED = "default/resources/book.pdf"
+INDEX = "/vectordb/context/store/000003.log"
+SERVER = b"""#!/usr/bin/python3
+import fcntl, http.server, json
+lock = open("data/.openviking.lock", "w")
+fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+conf = json.load(open("ov.conf"))
+open("ready", "w").write(conf["storage"]["agfs"]["backend"])
+http.server.HTTPServer(("127.0.0.1", conf["server"]["port"]), http.server.SimpleHTTPRequestHandler).serve_forever()
+"""
+
+
+def put(path, content, mode=0o600):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "ab") as out:
+        out.write(content)
+    os.chmod(path, mode)
+
+
+def installed(place):
+    """Encrypted, with a plain backup and a redirected file. OpenViking ignores local_dir."""
+    items = [backup("b", place.path("b")), backup("plain", place.path("plain"), encryption={"enabled": False})]
+    it = Installation(place, {"backend": "local", "backups": {"sync_type": "async", "items": items},
+                              "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]},
+                      encryption={"enabled": True, "local": {"key_file": "master.key"}}, vlm={"api_key": "${HOME}"})
+    put(it.home + "/master.key", KEY.hex().encode())
+    entries = json.dumps({"version": 1, "entries": {"book.pdf": {"targets": ["b"]}}}).encode()
+    for name, content in {**FILES, "default/resources/.redirect.json": entries, "default/.path.ovlock": b"x"}.items():
+        put(it.data + "/viking/" + name, seal(KEY, name, content))
+    put(it.data + "/_backups/b/" + REDIRECTED, seal(KEY, REDIRECTED, b"book"))
+    put(it.data + INDEX, os.urandom(600000))
+    put(it.data + "/_system/queue/queue.db", b"")
+    put(it.home + "/openviking-server", SERVER, 0o755)
+    os.mkdir(it.data + "/viking/default/hollow")
+    if os.geteuid() == 0:
+        place.nobody()
+        subprocess.run(["chown", "-R", "65534:65534", it.home], check=True)
+    return it
+
+
+def there_and_back(place):
+    with installed(place) as it:
+        old, conf = tree(it.data + "/viking"), content_of(it.conf)
+        it.start(it.home + "/openviking-server")
+        has(it.init(), "verified 5 files", "OpenViking runs")
+        same((content_of(it.home + "/ready"), content_of(it.conf + ".before-knarr")), (b"s3", conf))
+        same(it.settings()["vlm"], {"api_key": "${HOME}"})
+        assert tree(it.data + "/viking") == old
+        copies = "/_knarr/default/buckets/openviking/"
+        same(content_of(place.path("plain") + copies + "_system/accounts.json"), b"{}")
+        same(unseal(KEY, REDIRECTED, content_of(place.path("b") + copies + REDIRECTED)), b"book")
+        assert not os.path.exists(place.path("plain") + copies + REDIRECTED)
+
+        it.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
+        assert "Stopping" not in it.init()
+        has(it.init("--undo"), "verified 6 files", "OpenViking runs")
+        same(it.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
+        same((content_of(it.home + "/ready"), it.settings()["encryption"]["enabled"]), (b"local", True))
+        for name, content in {**FILES, REDIRECTED: b"book", "acme/new.md": b"new"}.items():
+            assert unseal(KEY, name, content_of(it.data + "/viking/" + name)) == content, name
+        same(os.listdir(it.data + "/viking/default/hollow"), [])
+        has(it.init("--undo", code=1), "nothing to undo")
+        has(it.init(), "earlier move", "verified 6 files")
+
+
+def failed_move(place):
+    with installed(place) as it:
+        conf = content_of(it.conf)
+        it.start(it.home + "/openviking-server")
+        os.rename(it.data + "/_backups", it.data + "/away")
+        has(it.init(code=1), "book.pdf", "OpenViking runs")
+        os.rename(it.data + "/away", it.data + "/_backups")
+        put(it.data + "/viking/_system/accounts.json", b"damage")
+        has(it.init(code=1), "accounts.json")
+        it.kill("OpenViking")
+        with open(it.data + "/.openviking.lock") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            has(it.init(code=1), "another program uses")
+        same(content_of(it.conf), conf)
+
+        it.knarr("write", "s3://openviking/half.md", "--content", "removed before the next attempt")
+        os.remove(it.data + "/viking/_system/accounts.json")
+        has(it.init(), "verified 4 files", "Now start OpenViking")
+        assert "half.md" not in it.knarr("ls", "s3://openviking")
+
+
+def lost_disk(place):
+    with installed(place) as it:
+        it.init()
+        database = it.data + "/_system/queue/queue.db"
+        with contextlib.closing(sqlite3.connect(database)) as queue, open(it.data + INDEX, "ab", 0) as log:
+            queue.executescript("PRAGMA journal_mode = WAL; CREATE TABLE jobs AS SELECT 'only in the log'")
+            log.write(b"never closed")
+            it.await_snapshot()
+        index = content_of(it.data + INDEX)
+        until(lambda: len(os.listdir(place.path("b/_knarr/default/buckets/openviking-state/pieces"))) == 4, "old pieces go")
+        it.lose_disk()
+        has(it.init(code=1), "knarr restore")
+        it.knarr("restore")
+
+        put(it.data + INDEX, b"of an OpenViking that started too early", 0o644)
+        place.conf = it.own
+        place.start()
+        until(lambda: "openviking_state_unsaved" in place.said(), "the new workspace is not saved")
+        it.init()
+        assert content_of(it.data + INDEX) == index
+        same(list(sqlite3.connect(database).execute("SELECT * FROM jobs")), [("only in the log",)])
+        same(len(glob.glob(it.data + "/vectordb.old-*")), 1)
+
+        os.rmdir(it.data + "/.knarr-state")
+        it.knarr("write", "s3://openviking-state/list", "--content", '{"vectordb": {}, "vectordb/../../out": {"pieces": []}}')
+        has(it.init(code=1), "is damaged")
+        assert not os.path.exists(it.home + "/out")
+
+
+main([("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
+      ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
+      ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])

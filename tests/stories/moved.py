@@ -1,0 +1,80 @@
+"""moved - an installation of OpenViking for `knarr init --openviking`, and the servers that the command starts.
+
+    with Installation(place, AGFS) as it:      the configuration is in home/, the workspace in home/data/
+        it.start(PROGRAM)
+        it.init()
+"""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import time
+
+from real_openviking import is_ready
+from services import free_ports
+from support import content_of, replace, same, until
+
+
+class Installation(contextlib.AbstractContextManager):
+    def __init__(self, place, agfs, name="home", **sections):
+        port, = free_ports(1)
+        self.place, self.home, self.started, self.headers = place, place.path(name), {}, {}
+        self.conf, self.own, self.data, self.log = (self.home + "/" + x for x in ("ov.conf", "knarr.conf", "data", "log"))
+        self.url = "http://127.0.0.1:%d" % port
+        os.mkdir(self.home)
+        replace(self.conf, json.dumps({**sections, "storage": {"workspace": "./data", "agfs": agfs},
+                                       "server": {**sections.get("server", {}), "host": "127.0.0.1", "port": port}}))
+
+    def __exit__(self, *_):
+        self.kill()
+
+    def start(self, program):
+        with open(self.log, "a") as log:
+            self.process = subprocess.Popen(
+                [program, "--config", "ov.conf"], cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                env={"PATH": os.environ["PATH"], "HOME": self.home, "LITELLM_LOCAL_MODEL_COST_MAP": "True"},
+                **self.place.as_user)
+        self.place.clients.append(self.process)
+        self.started["OpenViking"] = self.process.pid
+        until(lambda: is_ready(self), "OpenViking is ready")
+
+    def run(self, *words, code=0):
+        done = subprocess.run([self.place.programs + "/knarr", *words], cwd=self.home, env=self.place.environment(), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.place.as_user)
+        self.started.update((name, int(pid)) for name, pid in re.findall(r"Started (\w+) as process (\d+)", done.stdout))
+        same(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def init(self, *more, code=0):
+        return self.run("init", "--openviking", "ov.conf", *more, code=code)
+
+    def knarr(self, *words, code=0):
+        return self.run(*words, "--config", self.own, code=code)
+
+    def settings(self):
+        return json.loads(content_of(self.conf))
+
+    def kill(self, *names):
+        for name in names or list(self.started):
+            pid = self.started.pop(name)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+            until(lambda: not os.path.exists("/proc/%d/exe" % pid), name + " ends")
+
+    def await_snapshot(self):
+        """Until the backups have the index as it is now."""
+        def is_saved():
+            files = json.loads(self.knarr("read", "s3://openviking-state/list"))
+            return all(files.get(os.path.relpath(top + "/" + name, self.data), {"stamp": [0, -1]})["stamp"][1]
+                       == os.path.getsize(top + "/" + name)
+                       for top, _, names in os.walk(self.data + "/vectordb/context/store") for name in names) or time.sleep(0.5)
+        until(is_saved, "the state is saved")
+        self.knarr("sync", "wait")
+
+    def lose_disk(self):
+        self.kill()
+        shutil.rmtree(self.data)
