@@ -66,12 +66,12 @@ class Installation(contextlib.AbstractContextManager):
             until(lambda: not os.path.exists("/proc/%d/exe" % pid), name + " ends")
 
     def await_snapshot(self):
-        """Until the backups have the index as it is now."""
+        """Until the backups have the index and OpenViking's snapshots as they are now."""
         def is_saved():
             files = json.loads(self.knarr("read", "s3://openviking-state/list"))
-            return all(files.get(os.path.relpath(top + "/" + name, self.data), {"stamp": [0, -1]})["stamp"][1]
-                       == os.path.getsize(top + "/" + name)
-                       for top, _, names in os.walk(self.data + "/vectordb/context/store") for name in names) or time.sleep(0.5)
+            now = {os.path.relpath(top + "/" + name, self.data): os.stat(top + "/" + name).st_mtime_ns
+                   for part in ("/vectordb/context/store", "/.ovgit") for top, _, names in os.walk(self.data + part) for name in names}
+            return all(path in files and files[path]["stamp"][2] == now[path] for path in now) or time.sleep(0.5)
         until(is_saved, "the state is saved")
         self.knarr("sync", "wait")
 

@@ -31,17 +31,25 @@ def embedding(text):
     return [(i in places) / len(places) ** 0.5 for i in range(DIMENSION)]
 
 
+def reply(asked):
+    """A summary; or for a session with "I like zqWORD", the program that creates a memory."""
+    text = str(asked.get("messages"))
+    if "sdk.commit()" not in text:
+        return " ".join(["A summary.", *keywords(text)])
+    return "".join('sdk.create_preferences(user="ann", topic="%s", content="Likes zq%s")\n' % (word, word)
+                   for word in set(re.findall(r"I like zq([a-z]+)", text))) + "sdk.commit()"
+
+
 class Models(http.server.BaseHTTPRequestHandler):
     """Embeddings and summaries of the words that begin with "zq", in the format of OpenAI's API."""
 
     def do_POST(self):
         asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         texts = asked["input"] if isinstance(asked.get("input"), list) else [asked.get("input")]
-        summary = " ".join(["A summary.", *keywords(asked.get("messages"))])
         body = json.dumps({
             "model": "none", "usage": {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2},
             "data": [{"index": i, "embedding": embedding(text)} for i, text in enumerate(texts)],
-            "choices": [{"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": summary}}],
+            "choices": [{"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": reply(asked)}}],
         }).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")

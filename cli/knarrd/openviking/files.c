@@ -163,9 +163,8 @@ send_redirected(struct copy *self, const char *path, const json_t *targets)
             if (strcmp(former.name, json_string_value(json_array_get(targets, t))) != 0)
                 continue;
             former.place = places_default_backup(conf->workspace, former.name);
-            is_sent = send_from(self, &conf->backups[b], path) ||
-                (former.has_former_place && send_from(self, &former, path));
-            free(former.place);
+            is_sent = (former.has_former_place && send_from(self, &former, path)) || send_from(self, &conf->backups[b], path);
+free(former.place);
         }
     return is_sent ||
         MOVE_FAIL(self->move, "no target delivers the redirected file %s: %s", path,
@@ -325,10 +324,24 @@ copy_all(struct move *move, const struct conf *conf, const char *directory, bool
     return is_copied;
 }
 
+/* OpenViking follows a link, but the listing of a backend would skip the link. */
+static int
+name_link(const char *path, const struct stat *about, int type, struct FTW *where)
+{
+    (void) about, (void) where;
+    if (type == FTW_SL)
+        fprintf(stderr, "%s is a symbolic link.\n", path);
+    return type == FTW_SL;
+}
+
 bool
 files_to_knarr(struct move *move)
 {
-    return copy_all(move, move->openviking, move->openviking->primary.place, true);
+    const char *place = move->openviking->primary.place;
+
+    if (nftw(move_text(move, "%s/.", place), name_link, OPEN_DIRECTORIES, FTW_PHYS) > 0)
+        return MOVE_FAIL(move, "a bucket has no links; replace the link with its content");
+    return copy_all(move, move->openviking, place, true);
 }
 
 static int

@@ -134,6 +134,17 @@ clear_bucket(struct move *self)
 }
 
 static bool
+has_other_disk(const struct conf *conf)
+{
+    struct stat own, other;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].bucket || (stat(conf->workspace, &own) == 0 && stat(conf->backups[b].place, &other) == 0 && own.st_dev != other.st_dev))
+            return true;
+    return false;
+}
+
+static bool
 go_forward(struct move *self)
 {
     const char *workspace = self->openviking->workspace;
@@ -149,9 +160,9 @@ go_forward(struct move *self)
            "    knarrd --config %s\n",
         self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
         self->file, self->old_file, self->knarr_file, self->knarr_file);
-    if (self->own->backup_count == 0)
-        printf("There is no backup yet: add backups in %s.\n", self->knarr_file);
-    return true;
+    if (!has_other_disk(self->own))
+ printf("warning: no backup is on another disk. Add a backup in %s.\n", self->knarr_file);
+return true;
 }
 
 static bool

@@ -35,12 +35,12 @@ def work(it, word):
     add_directory(it, word)
     write(it, TOP + word + "+@é.md", "a note")
     when_free(it, "POST", "content/set_tags", {"uri": TOP + word + "+@é.md", "tags": ["animal=" + word]})
-    write(it, "%s/preferences/%s.md" % (MEMORIES, word), "Ann likes zq" + word)
     when_free(it, "POST", "sessions", {"session_id": word})
     when_free(it, "POST", "sessions/%s/messages" % word, {"role": "user", "content": "I like zq" + word})
-    when_free(it, "POST", "sessions/%s/commit" % word, {})
+    task = when_free(it, "POST", "sessions/%s/commit" % word, {})["task_id"]
+    until(lambda: when_free(it, "GET", "tasks/" + task)["status"] in ("completed", "failed"), "the memories are extracted")
     settle(it)
-    when_free(it, "POST", "snapshot/commit", {"message": word})
+    when_free(it, "POST", "snapshot/commit", {"message": word, "paths": [TOP + word]})
 
 
 def found(it, word, target=TOP, **more):
@@ -57,7 +57,7 @@ def check(it, *words):
         same(when_free(it, "GET", "content/read", uri=TOP + word + "+@é.md"), "a note")
         has(when_free(it, "GET", "content/read", uri="viking://user/ann/sessions/%s/history/archive_001/messages.jsonl" % word),
             "I like zq" + word)
-        has(str(when_free(it, "GET", "snapshot/log")), word)
+        has(str(when_free(it, "GET", "snapshot/log", paths=TOP + word)), word)
 
 
 def waits_for_the_backup(it):
@@ -84,6 +84,7 @@ def journey(it, program):
     check(it, "otter")
     waits_for_the_backup(it)
     work(it, "heron")
+    check(it, "heron")
     it.await_snapshot()
     it.knarr("write", "s3://openviking/default/resources/late.md", "--content", "zqlate")  # newer than the index
 

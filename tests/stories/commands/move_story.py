@@ -12,6 +12,7 @@ import subprocess
 import paths  # noqa: F401
 from envelope import seal, unseal
 from moved import Installation
+from s3_endpoint import Endpoint
 from support import backup, content_of, has, main, same, tree, until
 
 KEY = bytes(range(32))
@@ -19,6 +20,10 @@ FILES = {"_system/accounts.json": b"{}", "default/resources/a+b@c#%41 é.md": b"
          "acme/system/large.bin": os.urandom(9 << 20)}
 REDIRECTED = "default/resources/book.pdf"
 INDEX = "/vectordb/context/store/000003.log"
+SYSTEMCTL = b"""#!/bin/sh
+test -e "$HOME/home/allowed" && cd "$HOME/home" || exit 1
+if [ "$2" = stop ]; then kill "$(cat pid)"; else unit >/dev/null 2>&1 & fi
+"""
 SERVER = b"""#!/usr/bin/python3
 import fcntl, http.server, json
 lock = open("data/.openviking.lock", "w")
@@ -61,7 +66,7 @@ def there_and_back(place):
     with installed(place) as it:
         old, conf = tree(it.data + "/viking"), content_of(it.conf)
         it.start(it.home + "/openviking-server")
-        has(it.init(), "verified 5 files", "OpenViking runs")
+        has(it.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
         same((content_of(it.home + "/ready"), content_of(it.conf + ".before-knarr")), (b"s3", conf))
         same(it.settings()["vlm"], {"api_key": "${HOME}"})
         assert tree(it.data + "/viking") == old
@@ -92,6 +97,9 @@ def failed_move(place):
         put(it.data + "/viking/_system/accounts.json", b"damage")
         has(it.init(code=1), "accounts.json")
         it.kill("OpenViking")
+        os.symlink(place.path("elsewhere"), it.data + "/viking/link")
+        has(it.init(code=1), "link is a symbolic link")
+        os.remove(it.data + "/viking/link")
         with open(it.data + "/.openviking.lock") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             has(it.init(code=1), "another program uses")
@@ -101,6 +109,33 @@ def failed_move(place):
         os.remove(it.data + "/viking/_system/accounts.json")
         has(it.init(), "verified 4 files", "Now start OpenViking")
         assert "half.md" not in it.knarr("ls", "s3://openviking")
+
+
+def service(place):
+    put(place.path("bin/systemctl"), SYSTEMCTL, 0o755)
+    put(place.path("bin/unit"), b'#!/bin/sh\necho $$ >pid; SYSTEMD_EXEC_PID=$$ exec ./openviking-server\n', 0o755)
+    environment = {**place.environment(), "PATH": place.path("bin") + ":/usr/bin:/bin"}
+    place.environment = lambda: environment
+    with installed(place) as it:
+        it.start(place.path("bin/unit"))
+        has(it.init(code=1), "systemctl", "necessary rights")
+        put(it.home + "/allowed", b"")
+        said = it.init()
+        it.started["OpenViking"] = int(content_of(it.home + "/pid"))
+        assert "Started OpenViking" not in said, said
+        same(content_of(it.home + "/ready"), b"s3")
+
+
+def bucket(place):
+    s3 = Endpoint(place)
+    s3.ask("PUT", "/far")
+    place.write("s3://far/old/" + REDIRECTED, "book")
+    store = {"bucket": "far", "prefix": "old", "endpoint": s3.url, "access_key": s3.key, "secret_key": s3.secret}
+    with Installation(place, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as it:
+        put(it.data + "/viking/default/resources/.redirect.json", b'{"version": 1, "entries": {"book.pdf": {"targets": ["far"]}}}')
+        assert "another disk" not in it.init()
+        for prefix in "old/", "old/_knarr/default/buckets/openviking/":
+            has(place.knarr("read", "s3://far/" + prefix + REDIRECTED), "book")
 
 
 def lost_disk(place):
@@ -134,4 +169,6 @@ def lost_disk(place):
 
 main([("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
       ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
+      ("systemctl stops and starts a service", service),
+      ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
       ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])
