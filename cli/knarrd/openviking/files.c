@@ -163,8 +163,9 @@ send_redirected(struct copy *self, const char *path, const json_t *targets)
             if (strcmp(former.name, json_string_value(json_array_get(targets, t))) != 0)
                 continue;
             former.place = places_default_backup(conf->workspace, former.name);
-            is_sent = (former.has_former_place && send_from(self, &former, path)) || send_from(self, &conf->backups[b], path);
-free(former.place);
+            is_sent = (former.has_former_place && send_from(self, &former, path)) ||
+                send_from(self, &conf->backups[b], path);
+            free(former.place);
         }
     return is_sent ||
         MOVE_FAIL(self->move, "no target delivers the redirected file %s: %s", path,

@@ -139,7 +139,9 @@ has_other_disk(const struct conf *conf)
     struct stat own, other;
 
     for (size_t b = 0; b < conf->backup_count; b++)
-        if (conf->backups[b].bucket || (stat(conf->workspace, &own) == 0 && stat(conf->backups[b].place, &other) == 0 && own.st_dev != other.st_dev))
+        if (conf->backups[b].bucket ||
+            (stat(conf->workspace, &own) == 0 && stat(conf->backups[b].place, &other) == 0 &&
+                own.st_dev != other.st_dev))
             return true;
     return false;
 }
@@ -161,8 +163,8 @@ go_forward(struct move *self)
         self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
         self->file, self->old_file, self->knarr_file, self->knarr_file);
     if (!has_other_disk(self->own))
- printf("warning: no backup is on another disk. Add a backup in %s.\n", self->knarr_file);
-return true;
+        printf("warning: no backup is on another disk. Add a backup in %s.\n", self->knarr_file);
+    return true;
 }
 
 static bool
