@@ -1,11 +1,12 @@
 #include "base/clock.h"
 
+#include <pthread.h>
 #include <time.h>
 
 static uint64_t
 read_clock(clockid_t id)
 {
-    struct timespec now;
+    struct timespec now = { 0 };
 
     clock_gettime(id, &now);
     return (uint64_t) now.tv_sec * 1000000000 + (uint64_t) now.tv_nsec;
@@ -55,4 +56,19 @@ uint64_t
 clock_thread_ns(void)
 {
     return clock_source == &real_clock ? read_clock(CLOCK_THREAD_CPUTIME_ID) : clock_ns();
+}
+
+uint64_t
+clock_of_thread(void)
+{
+    clockid_t clock;
+
+    pthread_getcpuclockid(pthread_self(), &clock);
+    return (uint32_t) clock;
+}
+
+uint64_t
+clock_other_thread_ns(uint64_t clock)
+{
+    return read_clock((clockid_t) clock);
 }

@@ -23,4 +23,8 @@ uint64_t clock_awake_ms(void);  /* monotonic, and includes the time while the ma
 uint64_t clock_wall_ns(void);   /* since 1970 */
 uint64_t clock_thread_ns(void); /* processor time of the calling thread */
 
+/* The same for another thread, which has passed on its clock_of_thread(). */
+uint64_t clock_of_thread(void);
+uint64_t clock_other_thread_ns(uint64_t clock);
+
 #endif

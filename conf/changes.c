@@ -297,6 +297,29 @@ folders_text(const struct conf *conf)
     return bytes_text(&text);
 }
 
+static char *
+nodes_text(const struct conf_cluster *cluster)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (unsigned node = 0; node < cluster->node_count; node++) {
+        add_item(&text, cluster->nodes[node].name);
+        add_item(&text, cluster->nodes[node].endpoint);
+    }
+    return bytes_text(&text);
+}
+
+static void
+compare_clusters(struct conf_changes *changes, const struct conf_cluster *was,
+    const struct conf_cluster *is)
+{
+    compare_object(changes, "storage.agfs.knarr.cluster", &cluster_object, was, is);
+    note(changes, memory_print("storage.agfs.knarr.cluster.etcd"), list_text(was->etcd),
+        list_text(is->etcd), true);
+    note(changes, memory_print("storage.agfs.knarr.cluster.nodes"), nodes_text(was), nodes_text(is),
+        true);
+}
+
 void
 conf_compare(const struct conf *was, const struct conf *is, struct conf_changes *changes)
 {
@@ -325,6 +348,7 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     compare_own_settings(changes, was, is);
     note(changes, memory_print("storage.agfs.knarr.folders"), folders_text(was), folders_text(is),
         false);
+    compare_clusters(changes, &was->cluster, &is->cluster);
 }
 
 bool

@@ -83,6 +83,7 @@ destroy(struct conf *conf)
     free(conf->worker.key);
     free(conf->worker.server_key);
     free(conf->key_file);
+    conf_cluster_fini(&conf->cluster);
     vault_fini(&conf->vault);
     http_fini(&conf->http);
     conf_s3_fini(&conf->s3);
@@ -139,8 +140,33 @@ conf_receivers(const struct conf *conf)
     uint64_t set = 0;
 
     for (size_t b = 0; b < conf->backup_count; b++)
-        set |= (uint64_t) conf->backups[b].receives << b;
+        set |= (uint64_t) (conf->backups[b].receives && !conf->backups[b].is_standby) << b;
     return set;
+}
+
+void
+conf_take_role(struct conf *conf, enum node_role role, unsigned own)
+{
+    const struct conf_node *nodes = conf->cluster.nodes;
+
+    conf->cluster.role = role;
+    conf->cluster.own = own;
+    while (role == AS_STANDBY && conf->backup_count > 0)
+        backend_fini(&conf->backups[--conf->backup_count]);
+    for (unsigned node = 0; role == AS_LEADER && node < conf->cluster.node_count; node++) {
+        const size_t b = conf->backup_count;
+
+        if (node == own)
+            continue;
+        conf->backups = memory_resize(conf->backups, ++conf->backup_count * sizeof *conf->backups);
+        conf->backups[b] = (struct conf_backend){ .name = view_dup(view_of(nodes[node].name)),
+            .kind = memory_print("remote"),
+            .place = memory_print("node %s", nodes[node].name),
+            .receives = true,
+            .is_standby = true,
+            .has_history = true,
+            .serial = b };
+    }
 }
 
 /* The message of the JSON library without the quoted input, which may be a secret. */

@@ -17,6 +17,7 @@
 #include "base/crypto/keys.h"
 #include "base/limits.h"
 #include "base/outcome.h"
+#include "conf/cluster.h"
 #include "conf/places.h"
 #include "conf/s3_api.h"
 
@@ -53,6 +54,7 @@ struct conf_backend {
     enum refill refill; /* memory: when files return after a restart */
     bool receives;      /* has the operation "write", or no list of operations */
     bool serves_reads;
+    bool is_standby;    /* another node of the cluster: gets every row, as plain text over CURVE */
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
     unsigned read_priority;
@@ -130,6 +132,7 @@ struct conf {
     char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */
     char *worker_endpoint, *worker_curve_dir; /* the same for workers */
     struct conf_worker worker;                /* only in the configuration of a worker */
+    struct conf_cluster cluster;
     struct conf_http http;
     struct conf_s3 s3;
     char *openviking_workspace; /* of an OpenViking on top of this server; or NULL */
@@ -200,7 +203,7 @@ void conf_free(struct conf **);
 void conf_follow(struct conf **);
 /* The index of the backup with this serial number; backup_count: no such backup. */
 unsigned conf_index_of(const struct conf *, uint64_t serial);
-uint64_t conf_receivers(const struct conf *); /* the set of backups that receive changes */
+uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
 
 void conf_problems_free(struct conf_problems *);
 

@@ -565,6 +565,28 @@ catalog_note_number(struct catalog *self, const char *name, uint64_t number)
         break_down(self, outcome, &report);
 }
 
+char *
+catalog_text(struct catalog *self, const char *name)
+{
+    sqlite3_stmt *statement = catalog_begin(self, NUMBER_GET);
+    char *text;
+
+    catalog_bind_text(statement, 1, name);
+    text = view_dup(catalog_step(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
+    catalog_end_untold(self, statement);
+    return text;
+}
+
+void
+catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
+{
+    sqlite3_stmt *statement = catalog_begin(self, NUMBER_PUT);
+
+    catalog_bind_text(statement, 1, name);
+    sqlite3_bind_blob(statement, 2, bytes.at, (int) bytes.length, SQLITE_STATIC);
+    catalog_run_untold(self, statement);
+}
+
 void
 catalog_numbers(struct catalog *self, const char *beginning,
     void (*each)(void *context, const char *rest), void *context)

@@ -146,6 +146,9 @@ uint64_t catalog_number(struct catalog *, const char *name); /* 0 if unset */
 enum outcome catalog_set_number(struct catalog *, const char *name, uint64_t, struct report *);
 void catalog_note_number(struct catalog *, const char *name,
     uint64_t); /* a failure breaks the catalog */
+/* The same for bytes. The caller frees the result, which is empty if unset. */
+char *catalog_text(struct catalog *, const char *name);
+void catalog_note_bytes(struct catalog *, const char *name, struct view);
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
 void catalog_numbers(struct catalog *, const char *beginning,
     void (*each)(void *context, const char *rest), void *context);
@@ -163,6 +166,8 @@ enum outcome catalog_backup_update(struct catalog *, const struct catalog_backup
  * progress, only a checkpoint may commit.
  */
 enum outcome catalog_backup_note(struct catalog *, const struct catalog_backup *, struct report *);
+void catalog_backup_put(struct catalog *,
+    const struct catalog_backup *); /* the leader's row, with its id */
 void catalog_backups(struct catalog *, void (*each)(void *context, const struct catalog_backup *),
     void *context);
 
@@ -185,6 +190,11 @@ typedef void catalog_visit(void *context, const struct catalog_row *);
 void catalog_row_put(struct catalog *, const struct catalog_row *);
 /* The highest position so far. After a crash or a rollback, the next rows are higher again. */
 uint64_t catalog_head(const struct catalog *);
+/* For a standby, whose rows have the leader's positions. The next position follows the counter. */
+uint64_t catalog_counter(const struct catalog *);
+void catalog_set_counter(struct catalog *, uint64_t);
+void catalog_reach(struct catalog *, uint64_t position);     /* raises the head and the counter */
+void catalog_row_delete(struct catalog *, const char *path); /* without a tombstone */
 /* Rows and tombstones after a position, in order, until `each` returns false. */
 typedef bool catalog_follow(void *context, const struct catalog_row *);
 void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);

@@ -42,12 +42,30 @@ catalog_backup_by_place(struct catalog *self, const char *place_id, struct catal
     return find(self, BACKUP_BY_PLACE, place_id, backup);
 }
 
+/* SQLite ignores the id if the statement has no such parameter. */
+static sqlite3_stmt *
+bind_backup(struct catalog *self, enum statement how, const struct catalog_backup *backup)
+{
+    sqlite3_stmt *statement = catalog_begin(self, how);
+
+    catalog_bind_text(statement, 1, backup->name);
+    catalog_bind_text(statement, 2, backup->place_id);
+    catalog_bind_number(statement, 3, backup->retired);
+    catalog_bind_number(statement, 4, backup->id);
+    return statement;
+}
+
+void
+catalog_backup_put(struct catalog *self, const struct catalog_backup *backup)
+{
+    catalog_run_untold(self, bind_backup(self, BACKUP_PUT, backup));
+}
+
 /* Add or update a row, without a commit. Two active backups cannot share a name. */
 static enum outcome
 put(struct catalog *self, enum statement how, const struct catalog_backup *backup,
     struct report *report)
 {
-    sqlite3_stmt *statement;
     struct catalog_backup other;
     enum outcome outcome;
 
@@ -55,13 +73,7 @@ put(struct catalog *self, enum statement how, const struct catalog_backup *backu
         (how == BACKUP_ADD || other.id != backup->id))
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "the name %s belongs to backup %u already", backup->name, other.id);
-    statement = catalog_begin(self, how);
-    catalog_bind_text(statement, 1, backup->name);
-    catalog_bind_text(statement, 2, backup->place_id);
-    catalog_bind_number(statement, 3, backup->retired);
-    if (how == BACKUP_SET)
-        catalog_bind_number(statement, 4, backup->id);
-    outcome = catalog_run(self, statement, report);
+    outcome = catalog_run(self, bind_backup(self, how, backup), report);
     if (outcome == DONE && sqlite3_changes(self->db) == 0)
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no backup %u", backup->id);
     return outcome;

@@ -43,6 +43,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(NUMBER_ALL,                                                                          \
         "SELECT name FROM number WHERE substr(name, 1, length(?1)) = ?1 AND value <> 0")           \
     STATEMENT(BACKUP_ADD, "INSERT INTO backup (name, place_id, retired) VALUES (?1, ?2, ?3)")      \
+    STATEMENT(BACKUP_PUT, "INSERT OR REPLACE INTO backup VALUES (?4, ?1, ?2, ?3)")                 \
     STATEMENT(BACKUP_SET,                                                                          \
         "UPDATE backup SET name = ?1, place_id = ?2, retired = ?3"                                 \
         " WHERE id = ?4")                                                                          \
@@ -57,6 +58,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_PUT,                                                                            \
         "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
         " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1))")                   \
+    STATEMENT(FILE_DELETE, "DELETE FROM file WHERE path = ?1")                                     \
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \

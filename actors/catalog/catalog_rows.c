@@ -62,6 +62,25 @@ catalog_head(const struct catalog *self)
     return self->head;
 }
 
+uint64_t
+catalog_counter(const struct catalog *self)
+{
+    return self->counter;
+}
+
+void
+catalog_set_counter(struct catalog *self, uint64_t counter)
+{
+    self->counter = counter;
+}
+
+void
+catalog_reach(struct catalog *self, uint64_t position)
+{
+    self->head = position > self->head ? position : self->head;
+    self->counter = position > self->counter ? position : self->counter;
+}
+
 /* ---- single rows ------------------------------------------------------------------------- */
 
 static void
@@ -115,6 +134,15 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
     catalog_bind_number(statement, 12, row->is_append);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_row_delete(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_DELETE);
+
+    catalog_bind_path(statement, 1, path);
     catalog_run_untold(self, statement);
 }
 

@@ -146,6 +146,11 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .content_id = op->content_id,
             .attributes = op_attributes(op),
             .was_ns = op->was_ns,
+            .position = op->stamp.position,
+            .row_seq = op->stamp.seq,
+            .changed_ns = op->stamp.changed_ns,
+            .row_kind = op->stamp.kind,
+            .awaited = op->stamp.is_awaited,
         },
     };
     struct attributes hash;
@@ -195,10 +200,18 @@ log_change(struct journal *self, struct op *op)
     journal_touch(self);
 }
 
+/* A standby that catches up may lower a position. See rows_have(). */
+static bool
+must_defer(const struct journal *self, const struct op *op)
+{
+    return self->renaming || checkpoint_is_overdue(self) || leader_defers(self) ||
+        (self->is_checkpointing && op->stamp.position > 0 && !op->stamp.is_awaited);
+}
+
 static void
 admit(struct journal *self, struct op *op)
 {
-    if (self->renaming || checkpoint_is_overdue(self)) {
+    if (must_defer(self, op)) {
         DL_APPEND(self->deferred, op);
     } else if (renames_directory(op)) {
         self->renaming = op;
@@ -237,8 +250,8 @@ makes_long_path(struct journal *self, const struct op *op)
         longest + strlen(op->to) - strlen(op->path) > PATH_BYTES_MAX;
 }
 
-static bool
-has_less_room(const struct journal *self, uint64_t bytes)
+bool
+journal_has_less_room(const struct journal *self, uint64_t bytes)
 {
     struct statvfs space;
 
@@ -256,9 +269,9 @@ lacks_room(struct journal *self, const struct op *op)
     const uint64_t row_bytes = renames_directory(op) ? catalog_size_bytes(self->catalog) : 0;
 
     if (!self->group)
-        self->lacks_room = has_less_room(self, ROOM_LEFT_BYTES);
+        self->lacks_room = journal_has_less_room(self, ROOM_LEFT_BYTES);
     if (row_bytes > ROOM_LEFT_BYTES)
-        return has_less_room(self, row_bytes);
+        return journal_has_less_room(self, row_bytes);
     return self->lacks_room && (op->kind == PUT || op->kind == MKDIR);
 }
 
@@ -282,6 +295,15 @@ check(struct journal *self, struct op *op, struct report *report)
 }
 
 static void
+refuse(struct journal *self, struct op *op, enum outcome outcome, const struct report *report)
+{
+    if (op->stage)
+        primary_remove(self, op->stage);
+    journal_answer(self, op->request, outcome, report);
+    op_free(&op);
+}
+
+static void
 on_examined(struct journal *self, struct step *step)
 {
     struct op *op = step->op;
@@ -289,14 +311,22 @@ on_examined(struct journal *self, struct step *step)
         step->outcome == DONE ? check(self, op, &step->report) : step->outcome;
 
     DL_DELETE(self->examined, op);
-    if (outcome == DONE) {
+    if (outcome == DONE)
         admit(self, op);
-        return;
-    }
-    if (op->stage)
-        primary_remove(self, op->stage);
-    journal_answer(self, op->request, outcome, &step->report);
-    op_free(&op);
+    else
+        refuse(self, op, outcome, &step->report);
+}
+
+void
+changes_submit(struct journal *self, struct op *op)
+{
+    DL_APPEND(self->examined, op);
+    primary_start(self,
+        (struct step){ .run = op_needs_examination(self, op) ? op_examine : NULL,
+            .ended = on_examined,
+            .path = op->path,
+            .to = op->to,
+            .op = op });
 }
 
 void
@@ -307,13 +337,18 @@ on_commit(void *arg, struct envelope *envelope)
 
     if (self->reload.is_router_behind)
         reload_replan(self, op);
-    DL_APPEND(self->examined, op);
-    primary_start(self,
-        (struct step){ .run = op_needs_examination(self, op) ? op_examine : NULL,
-            .ended = on_examined,
-            .path = op->path,
-            .to = op->to,
-            .op = op });
+    changes_submit(self, op);
+}
+
+void
+changes_refuse_deferred(struct journal *self, const struct report *report)
+{
+    while (self->deferred) {
+        struct op *op = self->deferred;
+
+        DL_DELETE(self->deferred, op);
+        refuse(self, op, RETRY, report);
+    }
 }
 
 void
@@ -366,7 +401,10 @@ primary_done(struct journal *self, struct op *op)
     rows_note(self, op);
     redirected_note(self, op);
     catalog_change_end(self->catalog);
-    waits_begin(self, op, position);
+    if (self->node.standby)
+        standby_end_row(self, op->request, DONE, NULL);
+    else
+        waits_begin(self, op, position);
 }
 
 /* The primary has refused. Answer the client only when recovery can no longer redo the change. */
@@ -377,6 +415,8 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
     redirected_doubt(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;
     op->report = step->report;
+    if (op->report.cause == CAUSE_IO || op->report.cause == CAUSE_NO_SPACE)
+        self->node.failed_ms = clock_ms();
     if (op->is_tail &&
         op->report.cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
         journal_break(self, &op->report);
@@ -405,7 +445,8 @@ on_applied(struct journal *self, struct step *step)
 void
 change_apply(struct journal *self, struct op *op)
 {
-    rows_expect(self, op);
+    if (!self->node.standby)
+        rows_expect(self, op);
     primary_start(self,
         (struct step){ .run = op_apply,
             .ended = on_applied,

@@ -101,6 +101,8 @@ complete(struct journal *self, struct report *report)
     enum outcome outcome;
 
     feeds_save(self);
+    if (self->node.leader)
+        leader_share(self);
     migrate_commits(self);
     maps_commit(self);
     outcome = rollback_commit(self, report);
@@ -143,6 +145,8 @@ on_flushed(struct journal *self, struct step *flush)
     reload_committed(self);
     redirected_catch_up(self);
     changes_resume(self);
+    if (self->node.standby)
+        standby_committed(self);
     if (self->redo)
         recovery_checkpointed(self);
 }

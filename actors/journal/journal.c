@@ -54,6 +54,10 @@ void
 journal_answer(struct journal *self, uint64_t request, enum outcome outcome,
     const struct report *report)
 {
+    if (self->node.standby) {
+        standby_end_row(self, request, outcome, report);
+        return;
+    }
     host_post(self->host, "router",
         &(struct message){
             .tag = COMMITTED,
@@ -72,7 +76,8 @@ journal_find_receiver(struct journal *self, uint64_t request, struct view name, 
     struct report report;
 
     for (*backup = 0; *backup < self->backup_count; ++*backup)
-        if (self->backups[*backup].receives && view_is(name, self->backups[*backup].name))
+        if ((conf_receivers(self->conf) >> *backup & 1) &&
+            view_is(name, self->backups[*backup].name))
             return true;
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "there is no backup '%.*s' that receives changes", VIEW(name));
@@ -92,22 +97,34 @@ earlier(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
+/* A standby changes no row by its own decision. Returns the next due time. */
+static uint64_t
+own_work(struct journal *self)
+{
+    uint64_t due = earlier(waits_answer(self), limits_answer(self));
+
+    due = earlier(due, offload_work(self));
+    due = earlier(due, migrate_work(self));
+    due = earlier(due, settle_work(self));
+    return earlier(due, scans_work(self));
+}
+
 static void
 journal_settled(void *arg)
 {
     struct journal *self = arg;
     uint64_t due, dirty_ms;
 
+    if (self->node.standby)
+        standby_start_rows(self);
     primary_work(self);
     group_commit(self);
     ask_rename(self);
     primary_work(self);
     locates_answer(self);
-    due = earlier(waits_answer(self), limits_answer(self));
-    due = earlier(due, offload_work(self));
-    due = earlier(due, migrate_work(self));
-    due = earlier(due, settle_work(self));
-    due = earlier(due, scans_work(self));
+    due = node_work(self);
+    if (!self->node.standby)
+        due = earlier(due, own_work(self));
     feeds_work(self);
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
@@ -139,6 +156,7 @@ journal_close(void *arg)
     struct op *op, *next_op;
     struct report report;
 
+    node_close(self);
     primary_close(self);
     locates_free(self);
     free_ops(&self->examined);
@@ -229,6 +247,15 @@ static const struct handler handlers[] = {
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },
+    { MEMBERS, on_members },
+    { ASSIGN, on_leader_message },
+    { FEED, on_leader_message },
+    { SHARED, on_leader_message },
+    { OFFER, on_leader_message },
+    { OFFERED, on_leader_message },
+    { PIECE, on_leader_message },
+    { TASK, on_leader_message },
+    { SCAN, on_leader_message },
 };
 
 const struct actor_kind journal_actor = {

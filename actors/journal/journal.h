@@ -74,6 +74,7 @@ struct journal_args {
     } backups[BACKUPS_MAX];
     unsigned backup_count;
     uint64_t since;  /* new change numbers start above this number */
+    bool is_forced;  /* as in ROLE */
     bool takes_over; /* the primary may have files from before the start */
     journal_describe *describe;
     void *context;
@@ -126,6 +127,9 @@ void redirectmaps_are_old(struct catalog *);
 bool takeover_is_complete(struct catalog *);
 /* Record that OpenViking may change the files.  The next start takes the files over again. */
 enum outcome takeover_expect(struct catalog *, struct report *);
+
+#define LEADER_MARKER \
+    "node/marker" /* in the catalog of a standby; the next start takes its lives */
 
 extern const struct actor_kind journal_actor;
 

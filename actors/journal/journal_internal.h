@@ -16,12 +16,14 @@
  *     feed/         the backups: their rows, their cursors, and waiting clients
  *     findings/     scans, their findings, and the remedies
  *     redirect/     content that leaves the primary or returns; migrations
+ *     cluster/      the leader and the standbys of a cluster
  *     reload.c      the change to the next configuration
  *     survey.c      answers to operators
  *     extras.c      files that only a backup has
  */
 
 #include "actors/catalog/catalog.h"
+#include "actors/journal/cluster/node.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
 #include "actors/journal/primary/primary.h"
@@ -62,6 +64,7 @@ struct op {
     uint64_t was_ns; /* as in COMMIT, like the next four */
     bool lacks_base, creates, has_base;
     struct fingerprint base;
+    struct stamp stamp;   /* only at a standby */
     struct report report; /* the reason for an abort */
     enum outcome outcome;
 };
@@ -195,6 +198,7 @@ struct journal {
     bool has_new_findings; /* since the last commit */
     struct watched_folder *folders;
     bool awaits_commit; /* a checkpoint is due, and no row settles before its end */
+    struct node node;
     struct reload reload;
     struct rollback rollback;
     struct offload offload;
@@ -242,6 +246,9 @@ void on_commit(void *, struct envelope *);
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *);
 void change_apply(struct journal *, struct op *); /* after its record is durable */
 void ask_rename(struct journal *);
+void changes_submit(struct journal *, struct op *take); /* as after a COMMIT */
+void changes_refuse_deferred(struct journal *, const struct report *);
+bool journal_has_less_room(const struct journal *, uint64_t bytes);
 void changes_resume(struct journal *); /* deferred changes may get their records now */
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */

@@ -48,6 +48,8 @@ rows_have(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     catalog_row_get(self->catalog, op->path, &row);
+    if (op->stamp.position > 0) /* no checkpoint has a later change that is not awaited */
+        return op->stamp.is_awaited && row.position >= op->stamp.position;
     return row.seq >= op->seq;
 }
 
@@ -175,6 +177,10 @@ rows_note(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     findings_follow(self, op);
+    if (op->stamp.position > 0) {
+        mirror_note_rows(self, op);
+        return;
+    }
     if (op->kind == RELEASE) {
         complete_released(self, op);
         return;

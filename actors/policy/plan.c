@@ -19,7 +19,7 @@ plan_rule(const struct conf *conf, unsigned backup, const char *path, uint64_t s
     const struct conf_targets *targets;
     const struct policy *redirect = plan_redirect(conf, path, size, &targets);
 
-    if (is_upload(path))
+    if (is_upload(path) && !conf->backups[backup].is_standby)
         return uploads_rule;
     if (exclude)
         return exclude->text;

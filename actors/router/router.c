@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "base/system/lease.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -44,6 +45,8 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
+    else if (envelope_message(envelope)->tag != PING && envelope_message(envelope)->tag != RELOAD)
+        lease_check(&report);
     if (report.cause != CAUSE_NONE) {
         refuse_peer(self, envelope_peer(envelope), id, &report);
         return NULL;

@@ -110,7 +110,8 @@ refuse_peer(struct router *self, struct view peer, uint64_t id, const struct rep
     const struct message answer = {
         .tag = ANSWER,
         .answer = { .id = id,
-            .outcome = report->cause == CAUSE_BUSY ? RETRY : REFUSED,
+            .outcome =
+                report->cause == CAUSE_BUSY || report->cause == CAUSE_NOT_LEADER ? RETRY : REFUSED,
             .cause = report->cause,
             .reason = view_of(report->text) },
     };

@@ -376,6 +376,7 @@ handles_only_its_own(const struct actor_kind *kind)
     for (size_t i = 0; i < kind->handler_count; i++)
         if (strcasecmp(message_receiver(kind->handlers[i].tag), kind->name) != 0 &&
             strcmp(message_receiver(kind->handlers[i].tag), "ANY") != 0 &&
+            strcmp(message_receiver(kind->handlers[i].tag), "FOLLOWER") != 0 &&
             strcmp(message_sender(kind->handlers[i].tag), "CLIENT") != 0)
             return false;
     return true;

@@ -69,7 +69,7 @@ enum {
  * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
  * the connection silently.
  */
-enum { TELLS = 't', SILENT = 's' };
+enum { TELLS = 't', SILENT = 's', NODES = 'n' /* the public key instead of a directory */ };
 
 static struct {
     pthread_mutex_t mutex;
@@ -140,14 +140,18 @@ answer(zsock_t *door, zhashx_t *rosters)
     directory = domain + KIND_BYTES;
     if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
         zmq_z85_encode(known, zframe_data(key), 32);
-        may_enter = roster_has(keys_in(rosters, directory), known);
+        may_enter = *domain == NODES ? streq(known, directory)
+                                     : roster_has(keys_in(rosters, directory), known);
     }
     if (!may_enter) {
         status = *domain == SILENT ? "300" : "400";
-        log_refused(directory, address);
+        log_refused(*domain == NODES ? "" : directory, address);
     }
     zsock_send(door, "ssssss", "1.0", number, status, may_enter ? "OK" : "No access",
-        may_enter ? known : "", "");
+        !may_enter             ? ""
+            : *domain == NODES ? CURVE_NODE
+                               : known,
+        "");
     freen(version);
     freen(number);
     freen(domain);
@@ -227,4 +231,29 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     zsock_set_zap_domain(socket, domain);
     zsock_set_curve_server(socket, 1);
     return DONE;
+}
+
+/* A host name may lead to another address on the machine itself, so only loopback limits the bind. */
+enum outcome
+curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned offset,
+    zactor_t **guard, struct report *report)
+{
+    const struct conf_node *node = &cluster->nodes[cluster->own];
+    char domain[KIND_BYTES + CURVE_TEXT_BYTES];
+    struct cluster_key key;
+
+    if (conf_read_cluster_key(cluster, &key, report) != DONE)
+        return REFUSED;
+    if (!*guard)
+        *guard = zactor_new(guard_main, NULL);
+    snprintf(domain, sizeof domain, "%c%s", NODES, key.public);
+    zsock_set_zap_domain(socket, domain);
+    zsock_set_curve_server(socket, 1);
+    zsock_set_curve_secretkey(socket, key.secret);
+    zsock_set_ipv6(socket, 1);
+    if (zsock_bind(socket, "tcp://%s:%u", strncmp(node->host, "127.", 4) == 0 ? node->host : "*",
+            node->port + offset) >= 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG, "node '%s' cannot listen at port %u: %s",
+        node->name, node->port + offset, zmq_strerror(errno));
 }

@@ -15,6 +15,7 @@
  */
 
 #include "base/outcome.h"
+#include "conf/cluster.h"
 
 #include <czmq.h>
 
@@ -27,5 +28,13 @@ zcert_t *curve_load(const char *directory, struct report *);
  */
 enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
     struct report *);
+
+/*
+ * Bind the socket at this node's port plus `offset`, for peers with the key of the cluster. Earlier
+ * endpoints keep their own keys. `*guard` is NULL, or from curve_guard().
+ */
+enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsigned offset,
+    zactor_t **guard, struct report *);
+#define CURVE_NODE "node" /* the User-Id of these peers */
 
 #endif

@@ -39,7 +39,7 @@ keep_old(struct server *s, const struct report *refused)
     struct report untold;
 
     conf_free(&s->conf->next);
-    if (!s->conf->worker_endpoint)
+    if (!workers_are_expected(s->conf))
         workers_leave(&s->workers); /* the next reload may name another endpoint */
     workers_reach(&s->workers, s->conf, false, &untold);
     end(s, refused);

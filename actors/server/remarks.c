@@ -80,6 +80,7 @@ remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
         conf_free(&next);
         return NULL;
     }
+    conf_take_role(next, old->cluster.role, old->cluster.own);
     conf_compare(old, next, &changes);
     add_changes(remarks, &changes);
     if (conf_changes_need_restart(&changes))

@@ -137,6 +137,7 @@ start_journal(struct server *s, struct report *report)
     args->backup_count = (unsigned) s->conf->backup_count;
     args->takes_over = s->primary_kind->traits & KEEPS_OVER_RESTART;
     args->since = s->since;
+    args->is_forced = s->node.role.forced;
     args->describe = describe_next;
     args->context = s;
     describe_backups(s, s->conf, args->backups);

@@ -138,7 +138,7 @@ receive_signal(struct server *s)
         else if (info.ssi_signo == SIGCHLD)
             reap(s);
         else
-            s->is_stopping = true;
+            s->is_stopping = s->is_ending = true;
     }
 }
 
@@ -150,6 +150,10 @@ server_receive(struct server *s, int timeout_ms, struct envelope **envelope, str
     *envelope = inbox_wait(s->inbox, s->signals, timeout_ms);
     if (!*envelope) {
         receive_signal(s);
+    } else if (envelope_message(*envelope)->tag == ROLE) {
+        s->node.role = envelope_message(*envelope)->role;
+        s->node.has_next_role = s->is_stopping = true;
+        envelope_close(envelope);
     } else if (envelope_message(*envelope)->tag == FATAL) {
         outcome = report_set(report, RETRY, CAUSE_IO, "%.*s",
             VIEW(envelope_message(*envelope)->fatal.reason));
@@ -250,6 +254,8 @@ start(struct server *s, struct report *report)
         return outcome;
     workspace_free_reserve(&s->workspace);
     outcome = workspace_check_restored(s->workspace.directory, report);
+    if (outcome == DONE && s->conf->cluster.role != AS_SINGLE)
+        outcome = node_start(s, report);
     if (outcome == DONE)
         outcome = begin_primary(s, report);
     if (outcome == DONE)
@@ -305,6 +311,9 @@ stop(struct server *s)
     actors_stop_by(by_ms);
     actor_stop_by(&s->restore, 0);
     actor_stop(&s->router);
+    node_stop_link(s);
+    if (s->conf->cluster.role == AS_LEADER) /* the successor need not wait for the checkpoint */
+        actor_stop(&s->node.election);
     actor_stop(&s->policy);
     actor_stop(&s->encryption);
     if (has_served)
@@ -319,6 +328,7 @@ stop(struct server *s)
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         actor_stop(&s->backups[i]);
     actor_stop(&s->renewer);
+    actor_stop(&s->node.election);
     bucket_lease_free(&s->lease);
     workspace_close(&s->workspace);
 }
@@ -400,7 +410,7 @@ server_forbid_dumps(void)
 }
 
 enum outcome
-serve(struct conf **conf, const char *named, struct report *report)
+serve(struct conf **conf, const char *named, const char *node, struct report *report)
 {
     enum outcome outcome = server_check_descriptors(*conf, report);
     struct server *s;
@@ -417,10 +427,16 @@ serve(struct conf **conf, const char *named, struct report *report)
     signals = open_signals();
     s = server_new(*conf, named);
     s->signals = signals;
-    outcome = start(s, report);
+    outcome = node_take_role(s, node, report);
+    if (outcome == DONE)
+        outcome = start(s, report);
     if (outcome == DONE)
         outcome = run(s, report);
     stop(s);
+    if (s->node.has_next_role && !s->is_ending) {
+        workers_leave(&s->workers);
+        node_change_role(s);
+    }
     end_late(s, outcome);
     *conf = s->conf;
     server_free(s);

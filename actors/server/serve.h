@@ -13,9 +13,9 @@
 
 /*
  * DONE after a request to stop; else the report has the reason.  `named` is the argument of
- * --config, or NULL.  SIGHUP reads the configuration again and replaces *conf.
+ * --config, and `node` of --node; or NULL. SIGHUP reads the configuration again and replaces *conf.
  */
-enum outcome serve(struct conf **conf, const char *named, struct report *);
+enum outcome serve(struct conf **conf, const char *named, const char *node, struct report *);
 
 /* A restore or a drill, while no server runs. */
 struct rescue {

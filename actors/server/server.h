@@ -8,6 +8,7 @@
  *     replication.c   the journal, the prover, and an actor for each backup
  *     reload.c        the change to the next configuration
  *     rescue.c        restores and drills
+ *     node.c          the role in a cluster
  *
  * Only the supervisor uses this structure, in the program's first thread.
  */
@@ -37,13 +38,25 @@ struct server {
 
     struct inbox *inbox;
     int signals;
-    bool is_stopping;  /* after a signal */
+    bool is_stopping;  /* after a signal, or for another role */
+    bool is_ending;    /* after a signal */
     bool wants_reload; /* after SIGHUP */
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
     struct actor *reader, *prover, *journal, *encryption, *policy, *router, *restore;
     struct router_args router_args; /* the router reads them again after a reload */
+
+    /* node.c */
+    struct {
+        char name[NODE_NAME_BYTES];
+        struct cluster_key key;
+        struct message_role role; /* of this process; with `has_next_role`, of the next process */
+        bool has_next_role;
+        struct actor *election;
+        struct thread *link; /* of a standby */
+        struct wakeup *stop; /* for the link */
+    } node;
 
     /* replication.c */
     struct actor **late; /* did not stop in time, and may hang for ever */
@@ -76,6 +89,13 @@ enum outcome server_check_descriptors(const struct conf *, struct report *);
 int watchers_keep(struct server *, int wait_ms);
 void watchers_reap(struct server *, pid_t ended, int status);
 void watchers_stop(struct server *);
+
+/* node.c */
+enum outcome node_take_role(struct server *, const char *name,
+    struct report *); /* before any actor */
+enum outcome node_start(struct server *, struct report *);
+void node_stop_link(struct server *);
+_Noreturn void node_change_role(struct server *); /* after the stop */
 
 /* rescue.c: passes a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, const struct message *);

@@ -101,10 +101,11 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
     zsock_set_ipv6(socket, 1);
     zsock_set_linger(socket, TICK_MS);
     self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
-    if (zsock_bind(socket, "%s", endpoint) >= 0)
-        return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
-        endpoint, zmq_strerror(errno));
+    if (endpoint && zsock_bind(socket, "%s", endpoint) < 0)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
+            endpoint, zmq_strerror(errno));
+    return self->leader ? curve_bind_node(socket, &self->leader->cluster, 0, &self->guard, report)
+                        : DONE;
 }
 
 /* Only the owner may connect: the socket gives full access to the backups. */
@@ -125,6 +126,7 @@ hub_open(const struct hub_args *args, struct report *report)
     int failed;
 
     keys_begin(self, args->curve_dir);
+    self->leader = conf_hold(args->leader);
     self->ticket = clock_wall_ns(); /* a worker may still answer the last server */
     self->all_vacant_until_ms = clock_ms() + VACANT_MS;
     self->proxies = zsock_new(ZMQ_ROUTER);
@@ -164,5 +166,6 @@ hub_close(struct hub **hub)
     mailbox_close(&self->mailbox);
     zactor_destroy(&self->guard);
     keys_end(self);
+    conf_free(&self->leader);
     free(self);
 }

@@ -21,6 +21,7 @@
 
 #define HUB_ENDPOINT "inproc://knarr-hub"
 
+struct conf;
 struct hub;
 
 struct hub_args {
@@ -28,6 +29,8 @@ struct hub_args {
     const char *curve_dir; /* or NULL */
     /* "ipc://...": lets further programs of the same user reach the workers; or NULL. */
     const char *own_endpoint;
+    const struct conf
+        *leader; /* the hub also accepts its standbys, and needs no endpoint; or NULL */
 };
 
 /* The hub listens when the call returns. */

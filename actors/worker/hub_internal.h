@@ -14,6 +14,7 @@
 #include "actors/runtime/connection_limit.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/worker/hub.h"
+#include "conf/conf.h"
 #include "conf/roster.h"
 #include "transport/link.h"
 
@@ -44,6 +45,7 @@ struct hub {
     struct outlet journal, reader, prover, restore; /* unconnected if no server runs */
     zactor_t *guard;
     struct connection_limit *limit;
+    struct conf *leader; /* held; or NULL */
     char *curve_dir;
     struct roster keys; /* contents of curve_dir */
     uint64_t keys_ms;   /* time of the next refresh */

@@ -3,6 +3,7 @@
  */
 #include "actors/worker/hub_internal.h"
 
+#include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -92,6 +93,12 @@ explain(const struct roster_key *key, const struct roster_key *first, char reaso
         key->file, first->file, first->backup);
 }
 
+static bool
+is_node(const struct hub *self, const char *backup)
+{
+    return self->leader && conf_find_node(&self->leader->cluster, backup) != NODES_MAX;
+}
+
 bool
 keys_allow(struct hub *self, const char *text, const char *backup, char reason[REASON_BYTES])
 {
@@ -99,6 +106,8 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
     const struct roster_key *key, *first;
 
     snprintf(reason, REASON_BYTES, "its key is not that backup's");
+    if (is_node(self, backup))
+        return text && streq(text, CURVE_NODE);
     if (!self->curve_dir)
         return true;
     key = text ? find(keys, backup, text) : NULL;
@@ -114,7 +123,8 @@ keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
     const struct roster *keys = keys_now(self);
 
-    snprintf(reason, REASON_BYTES, "no worker has connected");
+    snprintf(reason, REASON_BYTES,
+        is_node(self, backup) ? "the node has not connected" : "no worker has connected");
     for (size_t i = 0; i < keys->count; i++) {
         const struct roster_key *key = &keys->keys[i], *first = NULL;
 

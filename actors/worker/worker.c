@@ -17,6 +17,7 @@ enum {
     SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
     WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
     AGAIN_MS = 500,
+    NODE_AGAIN_MS = 20, /* a new leader is about to listen */
     COMPLAIN_MS = 60000,
     LINGER_MS = 500,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
@@ -25,10 +26,11 @@ enum {
 struct line {
     const struct worker_args *args;
     uint64_t instance;
-    zsock_t *server;  /* or NULL */
-    zsock_t *mailbox; /* from the actor */
-    struct outlet actor;
-    struct link link;  /* without a session until the server answers the HAIL */
+    zsock_t *server;               /* or NULL */
+    zsock_t *mailbox;              /* from the actor */
+    struct outlet actor, follower; /* the follower is the actor, or the journal of a standby */
+    char *endpoint;                /* "": no server */
+    struct link link;              /* without a session until the server answers the HAIL */
     uint64_t heard_ms; /* the connect, or the last message from the server; clock_awake_ms() */
     uint64_t beat_ms, dial_ms;
     uint64_t complain_ms; /* earliest time to log the next refusal */
@@ -41,7 +43,7 @@ static void
 forget_session(struct line *self)
 {
     if (self->link.session)
-        message_send(zsock_resolve(self->actor.socket), view_of(""),
+        message_send(zsock_resolve(self->follower.socket), view_of(""),
             &(struct message){ .tag = ASSIGN }, NULL);
     link_end(&self->link);
 }
@@ -108,8 +110,14 @@ dial(struct line *self)
     zsock_set_handshake_ivl(self->server, SILENT_MS); /* six round trips */
     zsock_set_ipv6(self->server, 1);
     set_keys(self);
+    if (self->args->node_key) {
+        zsock_set_curve_secretkey(self->server, self->args->node_key->secret);
+        zsock_set_curve_publickey(self->server, self->args->node_key->public);
+        zsock_set_curve_serverkey(self->server, self->args->node_key->public);
+        zsock_set_reconnect_ivl(self->server, NODE_AGAIN_MS);
+    }
     self->heard_ms = clock_awake_ms();
-    if (zsock_connect(self->server, "%s", self->args->server) == 0)
+    if (zsock_connect(self->server, "%s", self->endpoint) == 0)
         hail(self);
     else
         hang_up(self);
@@ -121,7 +129,7 @@ static void
 on_admit(struct line *self, const struct message_admit *m)
 {
     if (m->session == 0 && clock_ms() >= self->complain_ms) {
-        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->args->server, VIEW(m->reason));
+        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->endpoint, VIEW(m->reason));
         self->complain_ms = clock_ms() + COMPLAIN_MS;
     }
     if (m->session == 0) {
@@ -130,7 +138,7 @@ on_admit(struct line *self, const struct message_admit *m)
     }
     self->complain_ms = 0;
     link_begin(&self->link, m->session, self->args->rate);
-    LOG(INFO, "admitted", "server=%s backup=%s", self->args->server, self->args->backup);
+    LOG(INFO, "admitted", "server=%s backup=%s", self->endpoint, self->args->backup);
 }
 
 /* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
@@ -150,13 +158,30 @@ on_control(struct line *self, struct parcel *parcel)
     envelope_close(&envelope);
 }
 
+/* The actor of a standby has no ASSIGN, and so answers as to a command. A standby has no limits. */
+static void
+pass_to_standby(struct line *self, struct message message, struct body *take)
+{
+    if (message.tag == ACCESS) {
+        message.access.by_command = true;
+        if (message.access.kind < ACCESS_LOOKUP)
+            message.access.kind = CHMOD; /* which the actor refuses */
+    }
+    if (message.tag != TUNE && message.tag != RETRY_NOW)
+        message_send(
+            zsock_resolve(message.tag == ACCESS ? self->actor.socket : self->follower.socket),
+            view_of(""), &message, take);
+}
+
 static void
 pass_order(struct line *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
 
-    if (envelope)
-        message_send(zsock_resolve(self->actor.socket), view_of(""), envelope_message(envelope),
+    if (envelope && self->args->node_key)
+        pass_to_standby(self, *envelope_message(envelope), envelope_body(envelope));
+    else if (envelope)
+        message_send(zsock_resolve(self->follower.socket), view_of(""), envelope_message(envelope),
             envelope_body(envelope));
     envelope_close(&envelope);
 }
@@ -196,12 +221,26 @@ receive_server(struct line *self)
 }
 
 static void
+change_server(struct line *self, struct view endpoint)
+{
+    if (view_is(endpoint, self->endpoint))
+        return;
+    hang_up(self);
+    free(self->endpoint);
+    self->endpoint = view_dup(endpoint);
+    if (endpoint.length > 0)
+        dial(self);
+}
+
+static void
 pass_answers(struct line *self)
 {
     struct envelope *envelope;
 
     while (message_receive(zsock_resolve(self->mailbox), false, &envelope) > 0) {
-        if (self->link.session)
+        if (envelope_message(envelope)->tag == LEADER)
+            change_server(self, envelope_message(envelope)->leader.endpoint);
+        else if (self->link.session)
             link_send(&self->link, zsock_resolve(self->server), NULL, envelope_message(envelope),
                 envelope_body(envelope));
         envelope_close(&envelope);
@@ -218,7 +257,7 @@ keep_alive(struct line *self)
             LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         hang_up(self);
     }
-    if (!self->server && now >= self->dial_ms)
+    if (!self->server && now >= self->dial_ms && self->endpoint[0])
         dial(self);
     if (self->link.session && now >= self->beat_ms + BEAT_MS) {
         self->beat_ms = now;
@@ -279,12 +318,16 @@ worker_run(const struct worker_args *args, struct report *report)
         memory_exhausted();
     snprintf(name, sizeof name, "backup/%" PRIx64, self.instance);
     snprintf(relay, sizeof relay, "worker/%" PRIx64, self.instance);
+    if (args->node_key)
+        strcpy(relay, "leader");
     actor = actor_start(&backup_actor, name, &backup, report);
     free(indexes);
     if (!actor)
         return REFUSED;
     self.mailbox = mailbox_open(relay);
     outlet_open(&self.actor, name);
+    outlet_open(&self.follower, args->node_key ? "journal" : name);
+    self.endpoint = view_dup(view_of(args->server));
     run(&self);
     actor_stop(&actor);
     pass_answers(&self);
@@ -292,6 +335,8 @@ worker_run(const struct worker_args *args, struct report *report)
     link_end(&self.link);
     zsock_destroy(&self.server);
     outlet_close(&self.actor);
+    outlet_close(&self.follower);
+    free(self.endpoint);
     mailbox_close(&self.mailbox);
     return DONE;
 }

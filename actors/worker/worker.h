@@ -12,6 +12,7 @@
  */
 
 #include "backends/backend.h"
+#include "conf/cluster.h"
 
 struct worker_args {
     const char *server; /* "tcp://knarr.example.com:1935" */
@@ -20,6 +21,11 @@ struct worker_args {
     struct backend_args backend;
     /* Key files of the worker and of the server, from `knarr keygen`; or NULL. */
     const char *key, *server_key;
+    /*
+ * Only for a standby: the journal takes the rows, and the backup actor only answers reads. The
+ * mailbox is "leader", and a LEADER there names the server.
+ */
+    const struct cluster_key *node_key;
     uint64_t rate; /* bytes a second in each direction; 0: no limit */
     int stop;      /* the worker stops when the descriptor is readable */
 };

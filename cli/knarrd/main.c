@@ -46,7 +46,7 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_USAGE */
 
 struct options {
-    char *config;
+    char *config, *node;
     int wants_help;
     int wants_version, wants_json, is_forced;
     int is_whole, takes_unlisted, reads_all; /* of `restore` and `drill` */
@@ -86,7 +86,8 @@ static int
 do_serve(struct run *run)
 {
     state_keep(run->conf);
-    return finish(serve(&run->conf, run->options->config, &run->report), &run->report);
+    return finish(serve(&run->conf, run->options->config, run->options->node, &run->report),
+        &run->report);
 }
 
 /* Works only without a server; `knarr accept` asks a running server. */
@@ -314,6 +315,8 @@ main(int argc, const char **argv)
     struct options options = { 0 };
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
+        { "node", 0, POPT_ARG_STRING, &options.node, 0,
+            "this node of a cluster; else the host name", "NAME" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
             "answer in JSON (doctor, drill, plan, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
@@ -356,5 +359,6 @@ main(int argc, const char **argv)
     }
     poptFreeContext(words);
     free(options.config);
+    free(options.node);
     return status;
 }

@@ -57,6 +57,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("openviking_workspace", conf, openviking_workspace, NULL), .needs_restart = true },
+    { ROW_SEEN("cluster", KEY_OBJECT) },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
     { ROW_READ("folders", read_folders) },
@@ -117,6 +118,8 @@ read_own_settings(struct reader *self, json_t *json, const struct spot *spot)
         read_object(self, json, spot, &own, conf);
     settle_listener(self, spot, "endpoint", &conf->endpoint, &conf->curve_dir,
         &(struct endpoint_terms){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
+    if (json_is_object(json_object_get(json, "cluster")))
+        read_cluster(self, json_object_get(json, "cluster"), &(struct spot){ spot, "cluster", 0 });
     if (conf->worker_endpoint || has_workers(conf))
         settle_listener(self, spot, "worker_endpoint", &conf->worker_endpoint,
             &conf->worker_curve_dir,
@@ -137,7 +140,7 @@ compare_own_settings(struct conf_changes *changes, const struct conf *was, const
     compare_object(changes, "storage.agfs.knarr", &staleness, was, is);
     compare_object(changes, "storage.agfs.knarr", &own, was, is);
     /* A server without a socket for workers can open one at any time. */
-    for (size_t i = 0; i < changes->count && !was->worker_endpoint; i++)
+    for (size_t i = 0; i < changes->count && !was->worker_endpoint && !was->cluster.name; i++)
         if (strstr(changes->at[i].path, "storage.agfs.knarr.worker_") == changes->at[i].path)
             changes->at[i].needs_restart = false;
 }

@@ -29,6 +29,9 @@ void read_own_settings(struct reader *, json_t *, const struct spot *);
 void read_folders(struct reader *, json_t *, const struct spot *, void *conf);
 void free_folders(struct conf *);
 
+void read_cluster(struct reader *, json_t *, const struct spot *); /* after the places */
+extern const struct object cluster_object;
+
 void read_server(struct reader *, json_t *, const struct spot *);
 void read_s3_api(struct reader *, json_t *, const struct spot *);
 

@@ -24,6 +24,8 @@ struct journal;
 struct op;
 struct step;
 
+#define LINEAGE "lineage" /* a number in the catalog: part of every series */
+
 enum { AHEAD_MAX = 32768 }; /* applied rows after the cursor that the journal remembers */
 
 /* A row of this session, until its result has come and the cursor has passed. */
@@ -128,6 +130,8 @@ void feed_pack_item(const struct journal *, unsigned backup, const struct catalo
 /* Offer a row out of turn. `op` may have the content, or is NULL. False: the row must wait. */
 bool feed_offer_now(struct journal *, unsigned backup, const struct catalog_row *,
     const struct op *, bool is_awaited);
+/* Offer the change, whose rows follow the position, to the standbys that are in step. */
+void feeds_offer_change(struct journal *, const struct op *, uint64_t position);
 void feed_check(struct journal *, unsigned backup,
     const char *path); /* the backup reads its copy */
 void feed_suspect(struct journal *, unsigned backup,

@@ -107,6 +107,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
 {
     struct feed *feed = &self->feeds[b];
     struct bytes item = { NULL, 0, 0 };
+    char former[PATH_BYTES_MAX + 1];
 
     feed_pack_item(self, b, row, &item);
     note_offer(feed, row->position, is_in_turn, take ? body_view(take).length : 0)->counts =
@@ -114,6 +115,10 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.session = feed->session.number;
     m.item = bytes_view(&item);
     m.previous_seq = row->previous_seq;
+    if (self->conf->backups[b].is_standby && !m.awaited &&
+        row->size > self->conf->settings.journal_body_bytes &&
+        catalog_former_path(self->catalog, strcpy(former, row->path), &(uint64_t){ row->seq + 1 }))
+        m.other = view_of(former);
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.checks |= row->kind != REMOVE && !m.inlined &&
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
@@ -152,7 +157,7 @@ feed_offer_now(struct journal *self, unsigned b, const struct catalog_row *row, 
 {
     const struct feed_session *session = &self->feeds[b].session;
     const struct form form = form_of(self->conf, b);
-    struct message_offer m = { .awaited = is_awaited };
+    struct message_offer m = { .awaited = is_awaited && !self->conf->backups[b].is_standby };
     struct body content;
 
     if (!session->is_open || awaits_hash(self, row) ||
@@ -231,6 +236,61 @@ offer_suspects(struct journal *self, unsigned b)
     }
 }
 
+/* ---- whole changes, for standbys ----------------------------------------------------------- */
+
+struct whole_change {
+    struct journal *journal;
+    const struct op *op;
+};
+
+/* No window applies: each change has a waiting client. */
+static void
+send_to_standbys(struct journal *self, const struct catalog_row *row, const struct op *op)
+{
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const struct form form = form_of(self->conf, b);
+        struct message_offer m = { .awaited = true, .other = view_of(op && op->to ? op->to : "") };
+        struct body content;
+
+        if (!leader_awaits(self, b))
+            continue;
+        body_init(&content);
+        m.inlined = op && (op->kind == PUT || op->kind == RENAME) && !op->stage && op->inode == 0 &&
+            form_content(&form, op->to ? op->to : op->path, &op->body, op->is_encrypted, &content);
+        send_offer(self, b, row, m, false, &content);
+    }
+}
+
+static bool
+offer_parent(void *context, const struct catalog_row *row)
+{
+    const struct whole_change *change = context;
+    const char *path = change->op->to ? change->op->to : change->op->path;
+    const bool is_parent = strlen(row->path) < strlen(path);
+
+    if (is_parent)
+        send_to_standbys(change->journal, row, NULL);
+    return is_parent;
+}
+
+/* One OFFER at the last position stands for all rows of a move or a removal. These follow in turn. */
+void
+feeds_offer_change(struct journal *self, const struct op *op, uint64_t position)
+{
+    struct catalog_row row;
+
+    if (catalog_head(self->catalog) > position + 1)
+        catalog_rows_after(self->catalog, position, offer_parent,
+            &(struct whole_change){ self, op });
+    catalog_row_get(self->catalog, op->to ? op->to : op->path, &row);
+    row.path = op->path;
+    row.position = catalog_head(self->catalog);
+    send_to_standbys(self, &row, op);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (leader_awaits(self, b) && self->feeds[b].session.offered + 1 == row.position)
+            self->feeds[b].session.offered++;
+}
+
 /* ---- in turn ------------------------------------------------------------------------------- */
 
 struct page {
@@ -295,7 +355,8 @@ feed_work(struct journal *self, unsigned b)
                     .seq = seq,
                     .at_ms = clock_ms(),
                     .wall_ns = self->feeds[b].standing.older_files > 0 ? 0 : clock_wall_ns(),
-                    .pins = page.is_last && pins_begin(self, b) } },
+                    .pins = page.is_last && pins_begin(self, b),
+                    .stable = leader_stable(self) } },
             NULL);
     session->has_batch = false;
 }

@@ -64,7 +64,8 @@ feed_is_idle(struct journal *self, unsigned b)
 
     return !self->backups[b].receives ||
         (feed->standing.cursor >= catalog_head(self->catalog) && feed->failed == 0 &&
-            !feed->suspects && !feed_is_filling(self, b) && !offload_is_pruning(self, b) &&
+            !feed->suspects && !feed_is_filling(self, b) && !leader_lacks(self, b) &&
+            !offload_is_pruning(self, b) &&
             catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
             !catalog_has_doubts(self->catalog));
 }

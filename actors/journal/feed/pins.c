@@ -52,6 +52,7 @@ pins_begin(struct journal *self, unsigned b)
     struct feed *feed = &self->feeds[b];
 
     if (feed->session.pinned > 0 || self->backups[b].is_fresh ||
+        self->conf->backups[b].is_standby ||
         (clock_wall_ns() - feed->standing.whole_ns) / 1000000 < PIN_AFTER_MS)
         return false;
     feed->session.pinned = feed->session.offered;

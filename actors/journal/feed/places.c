@@ -23,8 +23,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LINEAGE "lineage" /* a number in the catalog: part of every series */
-
 enum {
     NAME_BYTES = 48,
     PASS_BITS = 20,           /* of a series: differ for each pass of one place */
@@ -41,7 +39,8 @@ feed_post(struct journal *self, unsigned backup, struct message message, struct 
     char name[MAILBOX_NAME_BYTES];
 
     message.assign.backup = self->conf->backups[backup].serial; /* the same field in all messages */
-    host_post(self->host, backup_mailbox(&self->conf->backups[backup], name), &message, take);
+    if (!leader_holds_back(self, backup, &message, take))
+        host_post(self->host, backup_mailbox(&self->conf->backups[backup], name), &message, take);
 }
 
 bool
@@ -279,7 +278,8 @@ find_leaving(void *context, const struct catalog_backup *row)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->ids[b] == row->id)
             return;
-    if (!row->retired && leaving->count < BACKUPS_MAX)
+    if (!row->retired && leaving->count < BACKUPS_MAX &&
+        conf_find_node(&self->conf->cluster, row->name) == NODES_MAX)
         leaving->rows[leaving->count++] = *row;
 }
 
@@ -290,7 +290,8 @@ feeds_retire_others(struct journal *self, struct report *report)
     struct leaving leaving = { .journal = self };
     enum outcome outcome = DONE;
 
-    catalog_backups(self->catalog, find_leaving, &leaving);
+    if (!self->node.standby)
+        catalog_backups(self->catalog, find_leaving, &leaving);
     for (unsigned i = 0; i < leaving.count && outcome == DONE; i++) {
         leaving.rows[i].retired = true;
         catalog_failed_keep(self->catalog, leaving.rows[i].id, 0);
@@ -355,6 +356,8 @@ feeds_save(struct journal *self)
 {
     struct horizon horizon = { self, self->pending_position };
 
+    if (self->node.standby) /* the leader decides */
+        return;
     for (unsigned b = 0; b < self->backup_count; b++)
         save_standing(self, b);
     catalog_backups(self->catalog, lower_horizon, &horizon);
@@ -587,6 +590,10 @@ on_follow(void *arg, struct envelope *envelope)
         return;
     standing = &self->feeds[b].standing;
     feed_end_session(self, b);
+    if (self->conf->backups[b].is_standby) {
+        leader_hear_follow(self, b, m);
+        return;
+    }
     note_place(self, b, m->place);
     if (!self->backups[b].is_fresh)
         take_cursor(self, b, m);

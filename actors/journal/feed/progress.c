@@ -233,6 +233,8 @@ take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
     }
     standing->cursor = m->cursor;
     take_whole_point(self, b, m);
+    if (self->conf->backups[b].is_standby)
+        leader_hear_progress(self, b, m);
     if (m->complete_ms == 0)
         return;
     standing->complete = m->complete;

@@ -35,7 +35,9 @@ struct wait {
     uint64_t targets, excluded, pending, hopeless; /* sets of backups */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms;
-    char *file; /* after the change, for the policies; or NULL */
+    uint64_t
+        unconfirmed; /* the last row, until the standbys of a cluster have the change; else 0 */
+    char *file;      /* after the change, for the policies; or NULL */
     uint64_t size;
     struct need *rows, *trees;
     size_t row_count, tree_count;
@@ -327,6 +329,37 @@ send_answer(struct journal *self, const struct wait *wait)
         &body);
 }
 
+/* The router ends the lock of the path. */
+static void
+send_unlock(struct journal *self, const struct wait *wait)
+{
+    host_post(self->host, "router",
+        &(struct message){ .tag = COMMITTED,
+            .committed = { .request = wait->request,
+                .seq = wait->seq,
+                .required = wait->required } },
+        NULL);
+}
+
+/* False: the wait goes on, or is freed. */
+static bool
+confirm(struct journal *self, struct wait *wait)
+{
+    struct report report;
+    const enum outcome outcome = leader_judge(self, wait->unconfirmed, &report);
+
+    if (outcome == REFUSED) {
+        journal_answer(self, wait->request, RETRY, &report);
+        wait_free(self, wait);
+    }
+    if (outcome != DONE)
+        return false;
+    wait->unconfirmed = 0;
+    if (wait->required > 0)
+        send_unlock(self, wait);
+    return true;
+}
+
 /* A pause may last for days, so no client waits for a paused backup. */
 uint64_t
 waits_answer(struct journal *self)
@@ -340,6 +373,8 @@ waits_answer(struct journal *self)
     {
         const uint64_t possible = wait->targets & ~(wait->pending & (wait->hopeless | paused));
 
+        if (wait->unconfirmed > 0 && !confirm(self, wait))
+            continue;
         if (count_of(wait->targets & ~wait->pending) < wait->required &&
             count_of(possible) >= wait->required && now < wait->deadline_ms) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
@@ -374,7 +409,8 @@ offer_new_row(void *context, const struct catalog_row *row)
     if (wait->required > 0)
         add_need(&wait->rows, row->path, row->position, wait->targets);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!feed_offer_now(self, b, row, beginning->op,
+        if (leader_awaits(self, b) ||
+            !feed_offer_now(self, b, row, beginning->op,
                 wait->required > 0 && (wait->targets >> b & 1)))
             beginning->in_step &= ~(UINT64_C(1) << b);
         if (beginning->in_step >> b & 1)
@@ -390,7 +426,7 @@ count_change(struct journal *self, struct wait *wait, const struct op *op, unsig
 
     if (feed->standing.complete >= wait->after && !feed_is_filling(self, b))
         feed->behind_ms = clock_ms();
-    if (op->targets >> b & 1) {
+    if ((op->targets >> b & 1) || self->conf->backups[b].is_standby) {
         feed->counts.changes++;
     } else if (self->backups[b].receives && wait->file &&
         plan_rule(self->conf, b, wait->file, op->size)) {
@@ -417,9 +453,13 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
         beginning.in_step |= (uint64_t) (self->feeds[b].session.offered >= position) << b;
         count_change(self, wait, op, b);
     }
+    if (self->node.leader) {
+        wait->unconfirmed = wait->position;
+        feeds_offer_change(self, op, position);
+    }
     if (self->backup_count > 0)
         catalog_rows_after(self->catalog, position, offer_new_row, &beginning);
-    if (wait->required == 0) {
+    if (wait->required == 0 && !self->node.leader) {
         send_answer(self, wait);
         wait_free(self, wait);
         return;
@@ -428,10 +468,8 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     add_need(&wait->trees, op->path, 0, 0);
     if (op->to)
         add_need(&wait->trees, op->to, 0, 0);
-    host_post(self->host, "router",
-        &(struct message){ .tag = COMMITTED,
-            .committed = { .request = op->request, .seq = op->seq, .required = wait->required } },
-        NULL);
+    if (!self->node.leader)
+        send_unlock(self, wait);
 }
 
 /* ---- `knarr sync wait` --------------------------------------------------------------------- */
@@ -504,7 +542,7 @@ named(const struct journal *self, struct view name)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->backups[b].receives && (name.length == 0 || view_is(name, self->backups[b].name)))
             set |= UINT64_C(1) << b;
-    return set;
+    return name.length > 0 ? set : set & conf_receivers(self->conf);
 }
 
 void

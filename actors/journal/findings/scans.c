@@ -403,6 +403,8 @@ on_scanned(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     unsigned place = 0;
 
+    if (self->node.standby) /* the leader has ordered the scan */
+        standby_post(self, *envelope_message(envelope), envelope_body(envelope));
     if (m->session > 0 &&
         (!feed_find(self, m->backup, m->session, &place) ||
             m->session != self->feeds[place].session.number))

@@ -187,6 +187,10 @@ op_examine(struct journal *self, struct step *step)
     struct op *op = step->op;
     enum outcome outcome;
 
+    if (op->stamp.position > 0 && op->kind != RENAME) /* mirror.c has set an unknown file aside */
+        return op->kind != MKDIR && step_look(step, op->path) == DONE && step->entry.is_directory
+            ? examine_tree(self, step)
+            : DONE;
     if (op->kind == RELEASE)
         return op->size == SIZE_UNKNOWN ? DONE : examine_release(step, op);
     if (op->kind == REMOVE_TREE)

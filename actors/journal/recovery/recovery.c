@@ -69,6 +69,8 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
     op->was_ns = m->was_ns;
+    op->stamp = (struct stamp){ m->position, m->row_seq, m->changed_ns,
+        (enum change_kind) m->row_kind, m->awaited };
     op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
     return op;
@@ -354,7 +356,7 @@ send_serving(struct journal *self, struct step *step)
     (void) step;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
-        pending += feed_backlog(self, b)->rows;
+        pending += self->conf->backups[b].is_standby ? 0 : feed_backlog(self, b)->rows;
         feed_assign(self, b);
     }
     self->recovery_ns = clock_ns() - self->recovery_began_ns;

@@ -247,6 +247,8 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     if (outcome == DONE)
         outcome = open_rows(self, report);
     if (outcome == DONE)
+        outcome = node_open(self, args->is_forced, report);
+    if (outcome == DONE)
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;

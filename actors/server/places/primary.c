@@ -31,6 +31,7 @@ struct beginning {
     struct workspace *workspace;
     struct known_primary known;
     struct place place;
+    uint64_t least_since; /* of the next life */
 };
 
 /* ---- the state in the workspace ------------------------------------------------------------- */
@@ -218,7 +219,7 @@ last_change(const struct beginning *self)
 static enum outcome
 new_marker(const struct beginning *self, struct marker *marker, struct report *report)
 {
-    struct life life = { .since = last_change(self) };
+    struct life life = { .since = MAX(last_change(self), self->least_since) };
     enum outcome outcome = DONE;
 
     *marker = self->place.marker;
@@ -251,6 +252,7 @@ note_primary(struct catalog *catalog, const struct marker *marker, struct report
         catalog_set_number(catalog, LIFE, marker_last_life(marker)->id, report);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
+    catalog_note_bytes(catalog, LEADER_MARKER, view_of(""));
     return outcome == DONE ? note(catalog, name, 1, report) : outcome;
 }
 
@@ -341,6 +343,30 @@ note_older_backups(const struct beginning *self, struct catalog *catalog, struct
     return outcome;
 }
 
+/*
+ * A standby goes on with the lives of its leader, so the backups know this node. The node's own last
+ * life stays the last, as add_life() needs. Any number of the last leader may be in use.
+ */
+static void
+inherit_lives(struct beginning *self, struct catalog *catalog)
+{
+    struct marker *own = &self->place.marker, leader;
+    char *text = catalog_text(catalog, LEADER_MARKER);
+    uint64_t last = last_change(self);
+
+    marker_parse(&leader, view_of(text));
+    free(text);
+    if (leader.life_count > 0)
+        last = MAX(last, marker_last_life(&leader)->since);
+    if (leader.life_count > 0 || self->conf->cluster.role == AS_LEADER)
+        self->least_since = ((last >> 32) + 1) << 32;
+    if (leader.life_count == 0)
+        return;
+    marker_add_life(&leader, (struct life){ self->known.life, .since = self->least_since });
+    memcpy(leader.id, own->id, sizeof leader.id);
+    *own = leader;
+}
+
 static enum outcome
 begin_life(struct beginning *self, struct marker *marker, struct report *report)
 {
@@ -348,8 +374,10 @@ begin_life(struct beginning *self, struct marker *marker, struct report *report)
     struct backend_args args;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
 
-    if (outcome == DONE)
+    if (outcome == DONE) {
+        inherit_lives(self, catalog);
         outcome = note_older_backups(self, catalog, report);
+    }
     if (outcome == DONE)
         outcome = new_marker(self, marker, report);
     if (outcome == DONE)

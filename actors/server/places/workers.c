@@ -20,12 +20,19 @@ set_order(struct hub *hub, const struct conf *conf)
     hub_know(hub, names, conf->backup_count);
 }
 
+bool
+workers_are_expected(const struct conf *conf)
+{
+    return conf->cluster.role == AS_SINGLE ? conf->worker_endpoint != NULL
+                                           : conf->cluster.role == AS_LEADER;
+}
+
 enum outcome
 workers_reach(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
 {
     if (self->hub)
         set_order(self->hub, conf);
-    if (self->hub || self->address || !conf->worker_endpoint)
+    if (self->hub || self->address || !workers_are_expected(conf))
         return DONE;
     self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
     if (is_served) {
@@ -34,7 +41,8 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
     }
     self->hub = hub_open(&(struct hub_args){ .endpoint = conf->worker_endpoint,
                              .curve_dir = conf->worker_curve_dir,
-                             .own_endpoint = self->address },
+                             .own_endpoint = self->address,
+                             .leader = conf->cluster.role == AS_LEADER ? conf : NULL },
         report);
     if (self->hub)
         set_order(self->hub, conf);

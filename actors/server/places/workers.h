@@ -15,6 +15,7 @@ struct workers {
     char *address;   /* of the server's hub, for other programs of the same user */
 };
 
+bool workers_are_expected(const struct conf *); /* standbys count as workers */
 /* `is_served`: a server runs.  Further calls are harmless. */
 enum outcome workers_reach(struct workers *, const struct conf *, bool is_served, struct report *);
 /* The same for a command.  Without a server, also waits until the workers have connected. */

@@ -1,0 +1,138 @@
+/*
+ * role - which role a node takes now.
+ */
+#include "actors/cluster/cluster.h"
+
+#include <stdio.h>
+
+enum { COURTESY_MS = 1000 }; /* a better candidate may stand first */
+
+bool
+cluster_is_complete(const struct cluster *self, unsigned node)
+{
+    return self->nodes[node].is_running && self->record.members[node] == self->nodes[node].token;
+}
+
+bool
+cluster_is_foreign(const struct cluster *self, unsigned node)
+{
+    return self->record.id != 0 && self->nodes[node].has_files &&
+        self->nodes[node].cluster != self->record.id && !cluster_is_complete(self, node);
+}
+
+bool
+cluster_is_set_back(const struct cluster *self)
+{
+    for (const struct facts *node = self->nodes; node < self->nodes + self->count; node++)
+        if (self->record.id == 0
+                ? node->cluster != 0
+                : node->cluster == self->record.id && node->version > self->record.version)
+            return true;
+    return false;
+}
+
+static bool
+is_fit(const struct cluster *self, unsigned node)
+{
+    return node != NO_NODE && cluster_is_complete(self, node) && !self->nodes[node].fault[0];
+}
+
+unsigned
+cluster_successor(const struct cluster *self)
+{
+    if (self->record.successor != self->leader && is_fit(self, self->record.successor))
+        return self->record.successor;
+    for (unsigned node = 0; node < self->count && self->nodes[self->leader].fault[0]; node++)
+        if (is_fit(self, node))
+            return node;
+    return NO_NODE;
+}
+
+/* A missing node may be the node with the files. */
+static unsigned
+founder(const struct cluster *self)
+{
+    unsigned running = 0, filled = 0, found = 0;
+
+    for (unsigned node = 0; node < self->count; node++) {
+        running += self->nodes[node].is_running;
+        filled += self->nodes[node].has_files;
+        found = self->nodes[node].has_files ? node : found;
+    }
+    return filled == 1 || (filled == 0 && running == self->count) ? found : NO_NODE;
+}
+
+static bool
+may_stand(const struct cluster *self, const struct stance *own)
+{
+    const unsigned successor = self->record.successor;
+
+    if (own->vacant_ms >= COURTESY_MS)
+        return cluster_is_complete(self, own->node);
+    return is_fit(self, own->node) && (successor == own->node || !is_fit(self, successor));
+}
+
+enum move
+cluster_move(const struct cluster *self, const struct stance *own)
+{
+    const bool has_key = self->leader == own->node && self->leader_lease == own->lease;
+
+    if (cluster_is_set_back(self) || (own->leads && !has_key))
+        return own->leads || has_key ? MOVE_STEP_DOWN : MOVE_WAIT;
+    if (has_key)
+        return own->leads && cluster_successor(self) != NO_NODE ? MOVE_HAND_OVER : MOVE_LEAD;
+    if (!self->nodes[own->node].is_running || cluster_is_foreign(self, own->node))
+        return MOVE_WAIT;
+    if (self->leader_lease != 0)
+        return self->leader == own->node || self->leader == NO_NODE ? MOVE_WAIT : MOVE_FOLLOW;
+    if (self->record.id == 0)
+        return founder(self) == own->node ? MOVE_FOUND : MOVE_WAIT;
+    return may_stand(self, own) ? MOVE_STAND : MOVE_WAIT;
+}
+
+/* ---- for people ---------------------------------------------------------------------------- */
+
+#define SAY(...) report_set(report, RETRY, CAUSE_NOT_LEADER, __VA_ARGS__)
+
+static void
+explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, struct report *report)
+{
+    char missing[NODES_MAX * (NODE_NAME_BYTES + 4)] = "";
+    bool has_candidate = self->record.id == 0 && founder(self) != NO_NODE;
+    int length = 0;
+
+    for (unsigned node = 0; node < self->count; node++) {
+        has_candidate |= cluster_is_complete(self, node);
+        if (self->record.id == 0 ? !self->nodes[node].is_running : self->record.members[node] != 0)
+            length +=
+                sprintf(missing + length, "%s'%s'", length ? ", " : "", conf->nodes[node].name);
+    }
+    if (has_candidate)
+        SAY("the cluster is choosing a leader");
+    else if (self->record.id == 0 && missing[0])
+        SAY("the new cluster waits for %s", missing);
+    else if (self->record.id == 0)
+        SAY("several nodes have files. Choose the first leader: knarr cluster promote NODE");
+    else
+        SAY("no complete node runs. Start %s with the same disk as before. If those disks are "
+            "lost: knarr cluster promote NODE --accept-loss",
+            missing);
+}
+
+void
+cluster_explain(const struct cluster *self, const struct conf_cluster *conf, unsigned node,
+    struct report *report)
+{
+    if (cluster_is_set_back(self))
+        SAY("etcd has lost its data, or was set back. To go on from the newest node: knarr cluster "
+            "promote");
+    else if (node != NO_NODE && cluster_is_foreign(self, node))
+        SAY("'%s' has files that are not from this cluster. Give the node an empty workspace",
+            conf->nodes[node].name);
+    else if (self->leader != NO_NODE && self->leader != node)
+        SAY("'%s' is the leader", conf->nodes[self->leader].name);
+    else if (self->leader == NO_NODE && self->leader_lease != 0)
+        SAY("the leader is not among the nodes in this ov.conf");
+    else
+        explain_vacancy(self, conf, report);
+}

@@ -1,0 +1,408 @@
+/*
+ * leader - keeps the promise that every member has every acknowledged change.
+ *
+ *     ABSENT ──FOLLOW──▶ ASKING ──is no member──▶ CATCHING_UP ──has the last row──▶ IN_STEP
+ *        ▲                                                                             │
+ *        └──────────────────────────── the session ends ───────────────────────────────┘
+ *
+ * A standby that catches up takes rows in any order, and may have half of a move. So the standby
+ * leaves the members first. A standby in step gets each change whole, and the change waits for the
+ * standby. Only then does the standby enter the members.
+ *
+ * The router keeps the lock of a path during that wait. So the content stays until the standbys have
+ * fetched the content, and a large file delays no other path.
+ *
+ * An absent member stops all changes. That member leaves as soon as another standby is in step, and
+ * not earlier: if the leader is the node in trouble, the member must be able to take over.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <utlist.h>
+
+enum {
+    SILENT_MS = 2000,       /* then a standby is absent, if another standby answers */
+    LAST_SILENT_MS = 10000, /* the same for the last standby */
+    PATIENCE_MS = 4000,     /* changes wait this long for a member, and are then refused */
+    RELEASE_MS = 2000,      /* between two members that leave to catch up */
+    NEAR_MS = 500,          /* for a standby with this lag, changes pause */
+    PAUSE_MS = 1000,
+    PAUSE_AGAIN_MS = 5000,
+};
+
+struct peer {
+    enum { ABSENT, ASKING, CATCHING_UP, IN_STEP } state;
+    uint64_t session, token, base;
+    uint64_t heard_ms;
+    uint64_t goal, goal_ms; /* a recent end of the catalog */
+    uint64_t paused_ms;     /* the end of the last pause for this standby */
+};
+
+/* A message for a backup, until its position is stable. */
+struct held {
+    struct held *prev, *next;
+    uint64_t position;
+    struct envelope *envelope;
+    char mailbox[MAILBOX_NAME_BYTES];
+};
+
+struct leader {
+    struct peer peers[NODES_MAX];
+    /* The tokens in etcd, and the next tokens. While the two differ, etcd may have either. */
+    uint64_t members[NODES_MAX], wanted[NODES_MAX];
+    bool has_members, has_stable;
+    bool is_writable, is_paused;
+    uint64_t stable, told_stable;
+    uint64_t writable_ms, heard_ms, released_ms; /* the last times */
+    struct held *held;
+};
+
+struct leader *
+leader_new(void)
+{
+    return memory_new(sizeof(struct leader));
+}
+
+static void
+drop_held(struct leader *self)
+{
+    struct held *held = self->held;
+
+    DL_DELETE(self->held, held);
+    envelope_close(&held->envelope);
+    free(held);
+}
+
+void
+leader_free(struct leader **self)
+{
+    while (*self && (*self)->held)
+        drop_held(*self);
+    free(*self);
+    *self = NULL;
+}
+
+/* ---- standbys ------------------------------------------------------------------------------ */
+
+/* The standbys are the last backups. */
+static unsigned
+first_standby(const struct journal *self)
+{
+    return self->backup_count + 1 - self->conf->cluster.node_count;
+}
+
+static unsigned
+node_of(const struct journal *self, unsigned b)
+{
+    const unsigned index = b - first_standby(self);
+
+    return index + (index >= self->conf->cluster.own);
+}
+
+static struct peer *
+peer_of(const struct journal *self, unsigned b)
+{
+    struct peer *peer = &self->node.leader->peers[node_of(self, b)];
+
+    if (peer->session != self->feeds[b].session.number)
+        peer->state = ABSENT;
+    return peer;
+}
+
+static bool
+may_be_member(const struct journal *self, unsigned b)
+{
+    const struct leader *leader = self->node.leader;
+
+    return !leader->has_members || leader->members[node_of(self, b)] ||
+        leader->wanted[node_of(self, b)];
+}
+
+bool
+leader_awaits(const struct journal *self, unsigned b)
+{
+    return self->conf->backups[b].is_standby && peer_of(self, b)->state == IN_STEP;
+}
+
+bool
+leader_lacks(const struct journal *self, unsigned b)
+{
+    return self->conf->backups[b].is_standby &&
+        !(leader_awaits(self, b) && self->node.leader->members[node_of(self, b)] != 0);
+}
+
+void
+leader_hear_follow(struct journal *self, unsigned b, const struct message_follow *m)
+{
+    struct peer *peer = peer_of(self, b);
+    struct standing *standing = &self->feeds[b].standing;
+    const bool is_valid = m->series == catalog_number(self->catalog, LINEAGE) &&
+        m->cursor >= catalog_forgotten(self->catalog);
+
+    *peer =
+        (struct peer){ ASKING, m->session, node_draw_token(), .base = is_valid ? m->cursor : 0 };
+    *standing = (struct standing){ .series = standing->series,
+        .listed = standing->series,
+        .cursor = peer->base };
+    self->feeds[b].session =
+        (struct feed_session){ .number = m->session, .offered = peer->base, .has_batch = true };
+}
+
+static void
+admit(struct journal *self, unsigned b, struct peer *peer)
+{
+    peer->state = CATCHING_UP;
+    feed_post(self, b,
+        (struct message){ .tag = FEED,
+            .feed = { .session = peer->session, .series = peer->token, .cursor = peer->base } },
+        NULL);
+    node_share(self, b);
+}
+
+/* Under load, a standby would never see the last row. */
+static void
+consider_pause(struct journal *self, struct peer *peer, uint64_t cursor)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (now_ms >= peer->goal_ms + NEAR_MS) {
+        peer->goal = catalog_head(self->catalog);
+        peer->goal_ms = now_ms;
+    } else if (cursor >= peer->goal &&
+        (peer->paused_ms == 0 || now_ms >= peer->paused_ms + PAUSE_AGAIN_MS)) {
+        peer->paused_ms = now_ms + PAUSE_MS;
+    }
+}
+
+void
+leader_hear_progress(struct journal *self, unsigned b, const struct message_progress *m)
+{
+    struct peer *peer = peer_of(self, b);
+
+    peer->heard_ms = clock_ms();
+    if (peer->state != CATCHING_UP)
+        return;
+    if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog))
+        peer->state = IN_STEP;
+    else
+        consider_pause(self, peer, m->cursor);
+}
+
+/* A new ASSIGN ends the session. */
+static void
+drop_silent(struct journal *self)
+{
+    struct leader *leader = self->node.leader;
+
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        const uint64_t heard_ms = peer_of(self, b)->heard_ms;
+
+        if (!leader_awaits(self, b))
+            continue;
+        leader->heard_ms = heard_ms > leader->heard_ms ? heard_ms : leader->heard_ms;
+        if (leader->heard_ms >= heard_ms + SILENT_MS ||
+            leader->writable_ms >= heard_ms + LAST_SILENT_MS)
+            feed_assign(self, b);
+    }
+}
+
+bool
+leader_is_cut_off(const struct leader *self)
+{
+    return clock_ms() >= self->heard_ms + SILENT_MS;
+}
+
+void
+leader_share(struct journal *self)
+{
+    if (self->node.leader->has_stable)
+        catalog_note_number(self->catalog, NODE_BASE, self->node.leader->stable);
+    for (unsigned b = first_standby(self); b < self->backup_count; b++)
+        if (peer_of(self, b)->state >= CATCHING_UP)
+            node_share(self, b);
+}
+
+/* ---- the members --------------------------------------------------------------------------- */
+
+void
+leader_take_members(struct journal *self, const uint64_t tokens[NODES_MAX])
+{
+    struct leader *leader = self->node.leader;
+
+    if (!leader->has_members)
+        memcpy(leader->wanted, tokens, sizeof leader->wanted);
+    for (unsigned node = 0; node < NODES_MAX && leader->has_members; node++)
+        if (tokens[node] != leader->members[node])
+            LOG(INFO, tokens[node] ? "node_complete" : "node_incomplete", "node=%s",
+                self->conf->cluster.nodes[node].name);
+    memcpy(leader->members, tokens, sizeof leader->members);
+    leader->has_members = true;
+}
+
+const uint64_t *
+leader_wanted_members(const struct leader *self)
+{
+    return self->wanted;
+}
+
+/* etcd must confirm each wish before the next wish. */
+static void
+choose_members(struct journal *self)
+{
+    struct leader *leader = self->node.leader;
+    bool has_standby = false;
+
+    if (!leader->has_members || memcmp(leader->members, leader->wanted, sizeof leader->wanted) != 0)
+        return;
+    for (unsigned b = first_standby(self); b < self->backup_count; b++)
+        has_standby |= leader_awaits(self, b);
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        const struct peer *peer = peer_of(self, b);
+        uint64_t *token = &leader->wanted[node_of(self, b)];
+
+        if (has_standby) {
+            *token = peer->state == IN_STEP ? peer->token : 0;
+        } else if (peer->state == ASKING && *token &&
+            clock_ms() >= leader->released_ms + RELEASE_MS) {
+            *token = 0;
+            leader->released_ms = clock_ms();
+        }
+        if (*token != leader->members[node_of(self, b)])
+            self->node.beat_ms = 0;
+    }
+}
+
+/* ---- changes ------------------------------------------------------------------------------- */
+
+static bool
+is_writable(const struct journal *self)
+{
+    bool has_member = false;
+
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        if (may_be_member(self, b) && !leader_awaits(self, b))
+            return false;
+        has_member |= !leader_lacks(self, b);
+    }
+    return has_member;
+}
+
+static bool
+is_alone(const struct leader *self)
+{
+    return clock_ms() >= self->writable_ms + PATIENCE_MS;
+}
+
+bool
+leader_defers(const struct journal *self)
+{
+    return self->node.leader && (!self->node.leader->is_writable || self->node.leader->is_paused);
+}
+
+/* A standby that has come into step after the change has the change, and no open offer. */
+enum outcome
+leader_judge(struct journal *self, uint64_t position, struct report *report)
+{
+    if (!is_writable(self))
+        return report_set(report, is_alone(self->node.leader) ? REFUSED : RETRY, CAUSE_QUORUM,
+            "no second node has confirmed the change, so a takeover may undo the change. See knarr "
+            "cluster");
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        const struct offer *offer = feed_offer_at(&self->feeds[b], position);
+
+        if (leader_awaits(self, b) && offer && !offer->is_applied)
+            return RETRY;
+    }
+    return DONE;
+}
+
+static void
+steer_changes(struct journal *self)
+{
+    struct leader *leader = self->node.leader;
+    const bool has_deferred = leader_defers(self);
+
+    leader->is_writable = is_writable(self);
+    leader->is_paused = false;
+    for (unsigned b = first_standby(self); b < self->backup_count; b++)
+        leader->is_paused |=
+            peer_of(self, b)->state == CATCHING_UP && clock_ms() < peer_of(self, b)->paused_ms;
+    if (leader->is_writable)
+        leader->writable_ms = clock_ms();
+    if (is_alone(leader))
+        changes_refuse_deferred(self,
+            &(struct report){ CAUSE_QUORUM,
+                "a change needs two complete nodes, and only the leader is complete now. Nothing "
+                "was changed. See knarr cluster" });
+    else if (has_deferred && !leader_defers(self))
+        changes_resume(self);
+}
+
+/* ---- backups ------------------------------------------------------------------------------- */
+
+uint64_t
+leader_stable(const struct journal *self)
+{
+    return self->node.leader ? self->node.leader->stable : 0;
+}
+
+/* An ASSIGN waits, too: the next leader must know the life in the backup's marker. */
+bool
+leader_holds_back(struct journal *self, unsigned b, const struct message *message,
+    struct body *take)
+{
+    char name[MAILBOX_NAME_BYTES];
+    struct held *held;
+
+    if (!self->node.leader || self->conf->backups[b].is_standby)
+        return false;
+    held = memory_new(sizeof *held);
+    held->position = catalog_head(self->catalog);
+    held->envelope = envelope_make(message, take);
+    strcpy(held->mailbox, backup_mailbox(&self->conf->backups[b], name));
+    DL_APPEND(self->node.leader->held, held);
+    if (self->node.leader->has_stable && held->position <= self->node.leader->stable)
+        host_wake_at(self->host, 0);
+    return true;
+}
+
+static void
+advance_stable(struct journal *self)
+{
+    uint64_t stable = catalog_head(self->catalog);
+
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        if (!leader_awaits(self, b) && may_be_member(self, b))
+            return;
+        if (leader_awaits(self, b) && self->feeds[b].standing.complete < stable)
+            stable = self->feeds[b].standing.complete;
+    }
+    self->node.leader->stable = stable;
+    self->node.leader->has_stable = true;
+}
+
+void
+leader_work(struct journal *self, bool is_beat)
+{
+    struct leader *leader = self->node.leader;
+
+    if (leader->heard_ms == 0)
+        leader->heard_ms = leader->writable_ms = clock_ms();
+    drop_silent(self);
+    choose_members(self);
+    advance_stable(self);
+    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+        if (peer_of(self, b)->state == ASKING && !may_be_member(self, b))
+            admit(self, b, peer_of(self, b));
+        self->feeds[b].session.has_batch |= is_beat && leader->told_stable != leader->stable;
+    }
+    if (is_beat)
+        leader->told_stable = leader->stable;
+    steer_changes(self);
+    for (; leader->has_stable && leader->held && leader->held->position <= leader->stable;
+         drop_held(leader))
+        host_post(self->host, leader->held->mailbox, envelope_message(leader->held->envelope),
+            envelope_body(leader->held->envelope));
+}

@@ -1,0 +1,413 @@
+/*
+ * mirror - turns a row of the leader into a change of the standby's journal.
+ *
+ *     the leader sends            this node has                 the change
+ *     -------------------------   ---------------------------   --------------------------------
+ *     any row                     the same row                  none
+ *     a client's move or rm -r                                  the same, so a crash leaves it whole
+ *     a file                      the content at the path       CHMOD
+ *                                 the content at a former path  PUT of a link
+ *                                 the head of an append         PUT of the tail
+ *                                 anything else                 PUT
+ *     a directory                                               MKDIR
+ *     a tombstone, or no row                                    REMOVE_TREE
+ *
+ * A file that no later change explains is set aside first. Such a file is damaged, or is from a
+ * change that its leader never acknowledged.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "backends/encrypted/encrypted.h"
+#include "backends/place/aside.h"
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/crypto/cipher.h"
+
+#include <inttypes.h>
+
+enum { CREDIT_BYTES = 2 << 20 };
+
+/* What this node has at a path. */
+struct own {
+    struct catalog_row row;
+    struct proof file;
+    bool has_file;
+    bool is_sound;       /* the file fits the row, and has no finding */
+    bool is_outdated;    /* as in encrypted_examine() */
+    bool has_content;    /* the row has the leader's hash */
+    bool has_attributes; /* and the leader's attributes and time */
+};
+
+/* ---- content ------------------------------------------------------------------------------- */
+
+/* The cause stays only if the leader's file itself is at fault. */
+void
+mirror_take_piece(struct mirror *self, const struct message_piece *m, struct view bytes)
+{
+    const bool is_lasting = m->outcome == REFUSED || m->cause == CAUSE_IO;
+
+    if (m->outcome != DONE)
+        report_set(&self->lack, RETRY, is_lasting ? m->cause : CAUSE_NONE, "at the leader: %.*s",
+            VIEW(m->reason));
+    bytes_add(&self->received, bytes);
+    self->has_news = true;
+    if (self->place.fiber)
+        fiber_wake_later(self->place.fiber);
+}
+
+static void
+send_pull(struct mirror *self, enum pull_kind kind, uint64_t offset, uint64_t credit)
+{
+    struct bytes item = { NULL, 0, 0 };
+
+    if (kind == PULL_CONTENT)
+        item_pack(&self->item, &item);
+    standby_post(self->journal,
+        (struct message){ .tag = PULL,
+            .pull = { 0, self->number, kind, bytes_view(&item), offset, credit } },
+        NULL);
+    bytes_free(&item);
+}
+
+/* Into the upload; without an upload, into `whole`. The hash cannot prove a tail. */
+static void
+pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *whole)
+{
+    const struct message_item *row = &self->item.row;
+    struct content_hash *hash = content_hash_new();
+    uint64_t size = offset;
+    bool goes_on = row->hash.length > 0;
+
+    if (goes_on && size < row->size)
+        send_pull(self, PULL_CONTENT, offset, CREDIT_BYTES);
+    while (goes_on && size < row->size && fiber_wait(self->place.fiber, &self->has_news)) {
+        struct bytes piece = self->received;
+
+        self->received = (struct bytes){ NULL, 0, 0 };
+        self->has_news = false;
+        self->moved_ms = clock_ms();
+        size += piece.length;
+        send_pull(self, PULL_MORE, 0, piece.length);
+        content_hash_add(hash, piece.at, piece.length);
+        if (!upload)
+            bytes_add(whole, bytes_view(&piece));
+        goes_on = !self->lack.text[0] && (!upload || upload_write(upload, bytes_view(&piece)));
+        bytes_free(&piece);
+    }
+    if (size < row->size)
+        send_pull(self, PULL_CANCEL, 0, 0);
+    if (row->hash.length == 0 ||
+        (size >= row->size && offset == 0 &&
+            !content_hash_is(hash, (const uint8_t *) row->hash.at)))
+        report_set(&self->lack, RETRY, CAUSE_DAMAGED, "%s is damaged at the leader",
+            path_excerpt(self->item.path).text);
+    content_hash_free(&hash);
+}
+
+static void
+take_body(struct mirror *self, struct op *op)
+{
+    const struct encrypted_args *encrypted = &self->journal->primary.args.encrypted;
+    struct bytes stored = { NULL, 0, 0 };
+
+    op->is_encrypted = is_encrypting(encrypted);
+    if (!op->is_encrypted) {
+        body_move(&op->body, &self->body);
+        return;
+    }
+    cipher_encrypt(encrypted->keys, op->to ? op->to : op->path, body_view(&self->body), &stored);
+    body_take(&op->body, &stored);
+}
+
+/* A link to `source`; or, without a source, the leader's bytes from the offset on. */
+static enum outcome
+stage(struct mirror *self, struct op *op, const char *source, uint64_t offset,
+    struct report *report)
+{
+    char *path = memory_print(STAGE_DIRECTORY "/%" PRIx64, self->number);
+    struct upload upload = { .change = { source ? LINK : PUT, source ? source : path,
+                                 source ? path : NULL, .seq = self->number, .size = SIZE_UNKNOWN,
+                                 .expected = op->size, .is_durable = true, .owner = op->path,
+                                 .mode = op->mode, .mtime_ns = source ? 0 : op->mtime_ns } };
+    enum outcome outcome;
+
+    if (source) {
+        outcome = blocking_change(self->place, &upload.change, NULL, report);
+    } else {
+        upload_start(&upload, self->place);
+        pull(self, offset, &upload, NULL);
+        outcome = upload_end(&upload, self->lack.text[0] ? RETRY : DONE, report);
+    }
+    if (outcome == DONE)
+        op->stage = path;
+    else
+        free(path);
+    return self->lack.text[0] ? DONE : outcome;
+}
+
+/* ---- this node's file ---------------------------------------------------------------------- */
+
+static void
+read_own_row(struct mirror *self, const char *path, struct own *own)
+{
+    const struct message_item *row = &self->item.row;
+
+    *own = (struct own){ .file.path = path };
+    catalog_row_get(self->journal->catalog, path, &own->row);
+    own->has_content = view_equal(content_hash_view(own->row.hash), row->hash);
+    own->has_attributes = own->has_content && own->row.mtime_ns == row->mtime_ns &&
+        view_equal(own->row.attributes, row->attributes);
+    own->is_sound = !own->row.is_doubted &&
+        catalog_finding_at(self->journal->catalog, 0, path) == FINDING_KINDS;
+}
+
+static void
+look(struct mirror *self, struct own *own)
+{
+    const struct fingerprint wanted = row_fingerprint(&own->row);
+    struct lookup found = { .path = own->file.path };
+    struct report report;
+    const enum outcome outcome = self->offer.evicts
+        ? encrypted_examine(self->place, &found, &own->is_outdated, &report)
+        : blocking_lookup(self->place, &found, &report);
+
+    own->has_file = outcome == DONE && !found.entry.is_directory;
+    own->is_sound &=
+        own->has_file && fingerprint_fits(&wanted, found.entry.size, found.entry.mtime_ns);
+    if (own->is_sound && self->offer.checks)
+        own->is_sound =
+            !is_wrong_copy(prove_copy(self->place, &own->file, &wanted, &report), &report);
+    proof_fini(&own->file);
+    own->file.entry = found.entry;
+}
+
+static enum outcome
+set_aside(struct mirror *self, const struct own *own, struct report *report)
+{
+    char *name = aside_name_of(&own->file);
+    enum outcome outcome =
+        aside_link(self->place, "standby", self->number, &own->file, name, report);
+
+    if (outcome == DONE)
+        outcome = blocking_flush(self->place, report);
+    if (outcome == DONE)
+        standby_note_aside(self->journal, name, own->file.entry.size);
+    free(name);
+    return outcome;
+}
+
+static bool
+has_former(struct mirror *self)
+{
+    struct own former;
+
+    if (!self->other)
+        return false;
+    read_own_row(self, self->other, &former);
+    look(self, &former);
+    return former.is_sound && former.has_attributes && former.row.mode == self->item.row.mode;
+}
+
+/* ---- the change ---------------------------------------------------------------------------- */
+
+static struct op *
+op_new(const struct mirror *self)
+{
+    const struct encrypted_args *encrypted = &self->journal->primary.args.encrypted;
+    const struct message_item *row = &self->item.row;
+    const enum change_kind kind =
+        row->excluded || row->kind == NO_ROW ? REMOVE : (enum change_kind) row->kind;
+    struct op *op = memory_new(sizeof *op);
+    struct attributes attributes;
+
+    *op = (struct op){ .request = self->number,
+        .kind = kind == REMOVE ? REMOVE_TREE : kind,
+        .path = view_dup(row->path),
+        .size = row->size,
+        .mode = (uint32_t) row->mode,
+        .mtime_ns = row->mtime_ns,
+        .stamp = { row->excluded || row->position == 0 ? UINT64_MAX : row->position,
+            row->excluded ? 0 : row->seq, row->changed_ns, kind, self->offer.awaited } };
+    body_init(&op->body);
+    content_hash_from(op->hash, row->hash);
+    attributes_fill(&attributes, row->attributes);
+    if (is_encrypting(encrypted))
+        attributes_encrypt(encrypted->keys, op->path, &attributes);
+    op_set_attributes(op, attributes_view(&attributes));
+    return op;
+}
+
+/* Only the row of a path may remove that path. */
+static bool
+must_wait(struct catalog *catalog, const struct op *op)
+{
+    struct catalog_row parent = { .kind = REMOVE };
+    char path[PATH_BYTES_MAX + 1];
+
+    if (op->kind != MKDIR && catalog_has_certain_below(catalog, op->path))
+        return true;
+    for (strcpy(path, op->path); op->kind != REMOVE_TREE && path[1] && parent.kind == REMOVE;) {
+        path[path_parent(view_of(path)).length] = '\0';
+        catalog_row_get(catalog, path, &parent);
+    }
+    return parent.kind != REMOVE && parent.kind != MKDIR;
+}
+
+static enum outcome
+prepare_move(struct mirror *self, struct op *op, struct report *report)
+{
+    op->inode = op->kind == MKDIR;
+    op->kind = RENAME;
+    op->to = view_dup(view_of(self->other));
+    if (self->offer.inlined)
+        take_body(self, op);
+    return self->offer.inlined || op->inode ? DONE : stage(self, op, op->path, 0, report);
+}
+
+static enum outcome
+prepare_file(struct mirror *self, struct op *op, const struct own *own, struct report *report)
+{
+    struct bytes content = { NULL, 0, 0 };
+
+    if (!self->offer.inlined && own->is_sound && own->has_content && !own->is_outdated) {
+        op->kind = CHMOD;
+        op->was_ns =
+            own->has_attributes && !self->offer.checks ? 0 : copy_mtime_ns(own->row.mtime_ns);
+        return DONE;
+    }
+    if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes) {
+        op->is_tail = self->offer.awaited && self->offer.appended && own->is_sound &&
+            own->row.seq == self->offer.previous_seq && (self->place.kind->traits & EXTENDS);
+        return stage(self, op, has_former(self) ? self->other : NULL,
+            op->is_tail ? own->row.size : 0, report);
+    }
+    if (!self->offer.inlined) {
+        pull(self, 0, NULL, &content);
+        body_clear(&self->body);
+        body_take(&self->body, &content);
+    }
+    if (!self->lack.text[0])
+        take_body(self, op);
+    return DONE;
+}
+
+static bool
+has_row(const struct own *own, const struct op *op)
+{
+    if (op->stamp.position == UINT64_MAX)
+        return own->row.position == 0;
+    return own->row.position == op->stamp.position && own->row.seq == op->stamp.seq &&
+        own->is_sound &&
+        (op->kind == REMOVE_TREE ? own->row.kind == REMOVE
+                                 : own->has_attributes && own->row.mode == op->mode);
+}
+
+/* `*is_needed` is false if this node stays as it is. */
+static enum outcome
+prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct own own;
+
+    read_own_row(self, op->path, &own);
+    *is_needed = !has_row(&own, op) || self->offer.checks;
+    if (*is_needed && !self->offer.awaited && must_wait(self->journal->catalog, op)) {
+        *is_needed = false;
+        return report_set(&self->lack, DONE, CAUSE_NONE, "waits for the row of another path");
+    }
+    if (!*is_needed)
+        return DONE;
+    look(self, &own);
+    if (op->kind == PUT)
+        outcome = prepare_file(self, op, &own, report);
+    if (self->lack.text[0]) {
+        *report = self->lack;
+        *is_needed = self->is_last_attempt && self->lack.cause != CAUSE_NONE &&
+            (own.has_file || own.row.position != op->stamp.position);
+        op->kind = own.is_sound && own.has_attributes ? CHMOD : REMOVE_TREE;
+        outcome = self->offer.awaited ? RETRY : DONE;
+    }
+    if (outcome != DONE || !*is_needed || !own.has_file)
+        return outcome;
+    return own.is_sound &&
+            ((own.has_content && op->kind != REMOVE_TREE) ||
+                (own.row.seq < op->stamp.seq && !self->lack.text[0]))
+        ? DONE
+        : set_aside(self, &own, report);
+}
+
+enum outcome
+mirror_row(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct journal *journal = owner;
+    struct mirror *self = arg;
+    struct op *op = op_new(self);
+    bool is_needed = true;
+    enum outcome outcome;
+
+    self->place = (struct blocking){ journal->primary.kind, journal->primary.backend, fiber };
+    self->moved_ms = clock_ms();
+    outcome = self->offer.awaited && self->other ? prepare_move(self, op, report)
+                                                 : prepare(self, op, &is_needed, report);
+    self->place.fiber = NULL;
+    if (outcome == DONE && is_needed && !fiber_is_cancelled(fiber)) {
+        changes_submit(journal, op);
+        return DONE;
+    }
+    if (op->stage)
+        primary_remove(journal, op->stage);
+    op_free(&op);
+    standby_end_row(journal, self->number, outcome, report);
+    return outcome;
+}
+
+/* ---- the rows ------------------------------------------------------------------------------ */
+
+/*
+ * The stamp has the last position of the change. With equal rows, the earlier positions come out as
+ * at the leader. The leader offers all these rows afterwards, which mends any difference.
+ */
+static void
+note_tree(struct catalog *catalog, const struct op *op, struct catalog_row *row)
+{
+    const uint64_t counter = catalog_counter(catalog);
+    const uint64_t count = catalog_tree_size(catalog, op->path, &(size_t){ 0 });
+
+    row->path = op->to;
+    row->position -= 1 + (op->to ? 2 : 1) * count;
+    if (op->to) {
+        catalog_row_put(catalog, row);
+        catalog_rename_put(catalog, op->path, op->to, row->seq);
+    }
+    catalog_set_counter(catalog, row->position);
+    if (count > 0)
+        catalog_tree_remove(catalog,
+            &(struct catalog_tree){ op->path, op->to, row->seq, row->changed_ns });
+    catalog_set_counter(catalog, counter);
+    *row = (struct catalog_row){ op->path, op->stamp.position, row->seq, row->changed_ns,
+        .kind = REMOVE };
+}
+
+void
+mirror_note_rows(struct journal *self, const struct op *op)
+{
+    const struct stamp *stamp = &op->stamp;
+    struct catalog_row row = { op->path, stamp->position, stamp->seq, stamp->changed_ns,
+        .kind = stamp->kind, .size = op->size, .mtime_ns = op->mtime_ns, .mode = op->mode,
+        .is_append = op->is_tail };
+    struct attributes attributes;
+
+    if (stamp->position == UINT64_MAX) {
+        catalog_row_delete(self->catalog, op->path);
+        return;
+    }
+    op_decrypt_attributes(self, op, &attributes);
+    row.attributes = attributes_view(&attributes);
+    memcpy(row.hash, op->hash, sizeof row.hash);
+    catalog_reach(self->catalog, stamp->position);
+    if (stamp->is_awaited && (op->kind == RENAME || op->kind == REMOVE_TREE))
+        note_tree(self->catalog, op, &row);
+    catalog_row_put(self->catalog, &row);
+    if (stamp->kind == PUT && op->kind == REMOVE_TREE)
+        finding_note(self, 0, op->path, FINDING_MISSING, op->size);
+}

@@ -1,0 +1,538 @@
+/*
+ * standby - follows the leader, with the messages of a backup (actors/backup/backup.h).
+ *
+ *     CLOSED ──FOLLOW──▶ ASKING ──FEED, SHARED──▶ SAVING ──a checkpoint──▶ OPEN
+ *
+ * The checkpoint has the new token and the leader's marker, before any row changes. Rows with
+ * overlapping paths keep their order. Any failure of this node ends the session.
+ *
+ * While the standby catches up, a row may not fit yet, or its content may be gone already. The
+ * standby then asks for the path again, and is not complete until then. But one damaged file on the
+ * leader must not stop the cluster. So after some attempts the row counts, with a finding.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <utlist.h>
+
+enum {
+    SMALL_JOBS = 512,
+    LARGE_JOBS = 32,
+    ASKED_MAX = 1024,
+    ATTEMPTS = 8,
+    AGAIN_MS = 100,
+    LOST_AGAIN_MS = 10000,
+    REST_MS = 5000,   /* after a failure. Meanwhile, a leader without standbys hands over */
+    STUCK_MS = 10000, /* then the leader hears no more beats */
+    RESULTS_BYTES = 64 << 10,
+};
+
+/* A path whose row must come again. */
+struct lack {
+    UT_hash_handle hh;
+    uint64_t position, attempts, due_ms; /* for the content of that row */
+    char path[];
+};
+
+struct standby {
+    enum { CLOSED, ASKING, SAVING, OPEN } phase;
+    uint64_t session; /* 0: no leader */
+    uint64_t open_ms; /* the earliest FOLLOW */
+    struct bytes marker;
+    struct message_feed feed;
+
+    struct mirror *mirrors, *granted;
+    struct path_locks *locks;
+    struct fibers small, large;
+
+    struct lack *lacks;
+    uint64_t obstacles;     /* lacks with attempts left */
+    uint64_t asked, ask_ms; /* RESENDs whose rows have not ended; the next look at the lacks */
+    uint64_t own, own_end;  /* the own rows between these positions are not asked about yet */
+    uint64_t stable, base;  /* as in node.h */
+    struct message_progress read, told; /* by the last OFFERED; in the last PROGRESS */
+    struct bytes results;
+};
+
+void
+standby_post(struct journal *self, struct message message, struct body *take)
+{
+    host_post(self->host, "leader", &message, take);
+}
+
+/* ---- reports ------------------------------------------------------------------------------- */
+
+static void
+send_progress(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+    struct body results;
+
+    body_take(&results, &self->results);
+    standby_post(journal, (struct message){ .tag = PROGRESS, .progress = self->told }, &results);
+}
+
+static void
+add_result(struct journal *journal, struct message_result result)
+{
+    struct standby *self = journal->node.standby;
+
+    message_append(&(struct message){ .tag = RESULT, .result = result }, &self->results);
+    if (self->results.length >= RESULTS_BYTES)
+        send_progress(journal);
+}
+
+void
+standby_note_aside(struct journal *self, const char *path, uint64_t size)
+{
+    finding_note(self, 0, path, FINDING_ASIDE, size);
+    add_result(self, (struct message_result){ RESULT_EXTRA_FILE, view_of(path), .size = size });
+}
+
+/* True: the leader should hear of the new cursor. */
+static bool
+advance(struct standby *self)
+{
+    const struct message_progress *floor = self->mirrors ? &self->mirrors->floor : &self->read;
+    const struct message_progress before = self->told;
+
+    if (self->own < self->own_end)
+        return false;
+    self->told.cursor = floor->cursor;
+    if (self->obstacles == 0 && self->asked == 0) {
+        self->told = *floor;
+        self->told.saved = before.saved;
+    }
+    return self->told.cursor != before.cursor || self->told.complete != before.complete ||
+        self->told.complete_ms != before.complete_ms;
+}
+
+static void
+advance_base(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+    const uint64_t base = self->told.complete < self->stable ? self->told.complete : self->stable;
+
+    if (base <= self->base)
+        return;
+    self->base = base;
+    catalog_note_number(journal->catalog, NODE_BASE, base);
+    journal_touch(journal);
+}
+
+/* ---- rows that must come again ------------------------------------------------------------- */
+
+static struct lack *
+lack_at(const struct standby *self, const char *path)
+{
+    struct lack *lack;
+
+    HASH_FIND_STR(self->lacks, path, lack);
+    return lack;
+}
+
+static void
+lack_free(struct standby *self, struct lack *lack)
+{
+    if (!lack)
+        return;
+    self->obstacles -= lack->attempts < ATTEMPTS;
+    HASH_DEL(self->lacks, lack);
+    free(lack);
+}
+
+static void
+add_lack(struct standby *self, const char *path, uint64_t position, uint64_t attempts)
+{
+    struct lack *lack = memory_new(sizeof *lack + strlen(path) + 1);
+
+    *lack = (struct lack){ .position = position,
+        .attempts = attempts,
+        .due_ms = attempts < ATTEMPTS ? 0 : clock_ms() + LOST_AGAIN_MS };
+    strcpy(lack->path, path);
+    HASH_ADD_KEYPTR(hh, self->lacks, lack->path, strlen(path), lack);
+    self->obstacles += attempts < ATTEMPTS;
+}
+
+static uint64_t
+attempts_of(const struct standby *self, const struct mirror *mirror)
+{
+    const struct lack *lack = lack_at(self, mirror->item.path);
+
+    return lack && lack->position == mirror->item.row.position ? lack->attempts : 0;
+}
+
+static void
+ask(struct journal *journal, const char *path)
+{
+    struct standby *self = journal->node.standby;
+
+    self->asked++;
+    standby_post(journal,
+        (struct message){ .tag = RESEND,
+            .resend = { .session = self->session, .path = view_of(path) } },
+        NULL);
+}
+
+static bool
+ask_about_own(void *journal, const struct catalog_row *row)
+{
+    struct standby *self = ((struct journal *) journal)->node.standby;
+
+    if (row->position > self->own_end || (self->asked >= ASKED_MAX && row->position > self->own))
+        return false;
+    self->own = row->position;
+    ask(journal, row->path);
+    return true;
+}
+
+/* A new failure moves its path to the end, so every path gets its turn. */
+static void
+ask_again(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+
+    if (self->own < self->own_end) {
+        catalog_outline_after(journal->catalog, self->own, ask_about_own, journal);
+        self->own = self->asked < ASKED_MAX ? self->own_end : self->own;
+    } else if (self->lacks && clock_ms() >= self->ask_ms) {
+        self->ask_ms = clock_ms() + AGAIN_MS;
+        for (struct lack *lack = self->lacks; lack && self->asked < ASKED_MAX; lack = lack->hh.next)
+            if (lack->due_ms <= clock_ms())
+                ask(journal, lack->path);
+    }
+}
+
+/* ---- the rows under way -------------------------------------------------------------------- */
+
+static void
+on_granted(struct path_lock *lock)
+{
+    struct mirror *mirror = (struct mirror *) lock;
+
+    DL_APPEND(mirror->journal->node.standby->granted, mirror);
+}
+
+static void
+mirror_free(struct standby *self, struct mirror *mirror)
+{
+    HASH_DEL(self->mirrors, mirror);
+    path_lock_release(self->locks, &mirror->lock);
+    item_fini(&mirror->item);
+    body_clear(&mirror->body);
+    bytes_free(&mirror->received);
+    free(mirror->other);
+    free(mirror);
+}
+
+static struct mirror *
+mirror_of(const struct standby *self, uint64_t number)
+{
+    struct mirror *mirror;
+
+    HASH_FIND(hh, self->mirrors, &number, sizeof number, mirror);
+    return mirror;
+}
+
+/* The rows under way are dropped at the next standby_work(), outside of their fibers. */
+static void
+fail(struct journal *journal, const struct report *report)
+{
+    struct standby *self = journal->node.standby;
+
+    LOG(WARN, "standby_failed", "reason=%s", log_quote(report->text));
+    self->phase = CLOSED;
+    self->open_ms = clock_ms() + REST_MS;
+    standby_post(journal,
+        (struct message){ .tag = PROGRESS,
+            .progress = { .session = self->session,
+                .state = PLACE_CLOSED,
+                .reason = view_of(report->text),
+                .probe_ms = REST_MS } },
+        NULL);
+}
+
+static void
+take_offer(struct journal *journal, const struct message_offer *m, struct body *take)
+{
+    struct standby *self = journal->node.standby;
+    struct item item = { .path = NULL };
+    struct view packed = m->item;
+    struct mirror *mirror;
+
+    if ((m->other.length > 0 && path_flaw(m->other)) || !item_next(&packed, &item)) {
+        fail(journal,
+            &(struct report){ CAUSE_INVALID_ARGUMENT, "the leader has sent an invalid row" });
+        return;
+    }
+    mirror = memory_new(sizeof *mirror);
+    *mirror = (struct mirror){ .lock.granted = on_granted,
+        .number = primary_number(journal),
+        .journal = journal,
+        .item = item,
+        .offer = *m,
+        .floor = self->read,
+        .other = m->other.length > 0 ? view_dup(m->other) : NULL };
+    body_move(&mirror->body, take);
+    HASH_ADD(hh, self->mirrors, number, sizeof mirror->number, mirror);
+    path_lock_request(self->locks, &mirror->lock, item.path, mirror->other);
+}
+
+static void
+take_offered(struct standby *self, const struct message_offered *m)
+{
+    self->read.cursor = m->position;
+    self->stable = m->stable;
+    if (!m->is_last)
+        return;
+    self->read.complete = m->position;
+    self->read.complete_seq = self->read.whole_seq = m->seq;
+    self->read.complete_ms = m->at_ms;
+    self->read.whole_ns = m->wall_ns;
+}
+
+void
+standby_start_rows(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+
+    fibers_resume(&self->small);
+    fibers_resume(&self->large);
+    while (self->granted && self->phase == OPEN) {
+        struct mirror *mirror = self->granted;
+        const bool is_small = mirror->item.row.size <= journal->conf->settings.journal_body_bytes;
+
+        DL_DELETE(self->granted, mirror);
+        mirror->is_last_attempt = attempts_of(self, mirror) + 1 >= ATTEMPTS;
+        fiber_start(is_small ? &self->small : &self->large, mirror_row, NULL, mirror);
+    }
+}
+
+void
+standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
+    const struct report *report)
+{
+    struct standby *self = journal->node.standby;
+    struct mirror *mirror = self->phase == OPEN ? mirror_of(self, number) : NULL;
+    uint64_t attempts;
+
+    if (mirror && outcome != DONE)
+        fail(journal, report);
+    if (!mirror || outcome != DONE)
+        return;
+    attempts = mirror->lack.cause != CAUSE_NONE ? attempts_of(self, mirror) + 1 : 0;
+    lack_free(self, lack_at(self, mirror->item.path));
+    if (mirror->lack.text[0])
+        add_lack(self, mirror->item.path, mirror->item.row.position, attempts);
+    add_result(journal,
+        (struct message_result){ RESULT_ROW, mirror->item.row.path, mirror->item.row.position,
+            .outcome = mirror->lack.text[0] ? RETRY : DONE, .cause = mirror->lack.cause,
+            .reason = view_of(mirror->lack.text), .failures = attempts });
+    self->asked -= mirror->offer.resent;
+    mirror_free(self, mirror);
+}
+
+/* `knarr prune` */
+static void
+take_task(struct journal *self, const struct message_task *m)
+{
+    struct item item = { .path = NULL };
+    struct view packed = m->item;
+    struct catalog_row row;
+
+    if (!item_next(&packed, &item))
+        return;
+    if (m->kind == TASK_REMOVE && !catalog_row_get(self->catalog, item.path, &row) &&
+        !journal_is_changing(self, item.path)) {
+        primary_remove(self, item.path);
+        finding_clear(self, 0, item.path);
+    }
+    add_result(self,
+        (struct message_result){ RESULT_TASK, item.row.path, .position = item.row.position });
+    item_fini(&item);
+}
+
+/* ---- a session ----------------------------------------------------------------------------- */
+
+/* A change that the journal already has goes on, without a RESULT. */
+static void
+close_session(struct standby *self)
+{
+    self->phase = CLOSED;
+    fibers_cancel(&self->small);
+    fibers_cancel(&self->large);
+    for (self->granted = NULL; self->mirrors; self->granted = NULL)
+        mirror_free(self, self->mirrors);
+    while (self->lacks)
+        lack_free(self, self->lacks);
+    bytes_free(&self->results);
+    self->asked = self->stable = 0;
+}
+
+static void
+send_follow(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+
+    if (self->session == 0 || clock_ms() < self->open_ms || journal->examined || journal->ops ||
+        journal->deferred || journal->renaming || journal->is_finishing)
+        return;
+    self->phase = ASKING;
+    standby_post(journal,
+        (struct message){ .tag = FOLLOW,
+            .follow = { .session = ++self->session,
+                .series = catalog_number(journal->catalog, LINEAGE),
+                .cursor = catalog_number(journal->catalog, NODE_BASE) } },
+        NULL);
+}
+
+static void
+begin_saving(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+
+    self->phase = SAVING;
+    self->base = self->feed.cursor;
+    catalog_note_number(journal->catalog, NODE_BASE, self->base);
+    catalog_note_number(journal->catalog, NODE_TOKEN, self->feed.series);
+    catalog_note_bytes(journal->catalog, LEADER_MARKER, bytes_view(&self->marker));
+    journal_commit_soon(journal);
+    journal->node.beat_ms = 0;
+}
+
+static void
+add_unsettled(void *standby, const struct catalog_row *row)
+{
+    if (row->is_doubted)
+        add_lack(standby, row->path, 0, 0);
+}
+
+static void
+open_session(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+    struct catalog_finding finding = { .path = "" };
+    struct catalog_row row;
+
+    self->phase = OPEN;
+    self->own = self->base;
+    self->own_end = catalog_head(journal->catalog);
+    self->told = self->read = (struct message_progress){ .session = self->session,
+        .state = PLACE_OPEN,
+        .cursor = self->base };
+    send_progress(journal);
+    catalog_rows_unsettled(journal->catalog, "", INT64_MAX, add_unsettled, self);
+    while (catalog_finding_next(journal->catalog, 0, &finding))
+        if (finding.kind == FINDING_ASIDE)
+            standby_note_aside(journal, finding.path, finding.size);
+        else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_doubted)
+            add_lack(self, finding.path, row.position, ATTEMPTS);
+}
+
+void
+standby_committed(struct journal *journal)
+{
+    struct standby *self = journal->node.standby;
+
+    if (self->phase == SAVING)
+        open_session(journal);
+    self->told.saved = self->base;
+}
+
+static void
+take_assign(struct standby *self, const struct message_assign *m)
+{
+    close_session(self);
+    self->session = m->session;
+    self->marker.length = 0;
+    bytes_add(&self->marker, m->marker);
+    if (m->session == 0) /* the next leader may have other rows */
+        self->open_ms = 0;
+}
+
+/* All messages but ASSIGN and PIECE have their session in the same field. */
+void
+on_leader_message(void *arg, struct envelope *envelope)
+{
+    const struct message *m = envelope_message(envelope);
+    struct journal *journal = arg;
+    struct standby *self = journal->node.standby;
+    struct body *body = envelope_body(envelope);
+
+    if (m->tag == ASSIGN)
+        take_assign(self, &m->assign);
+    if (m->tag == PIECE && mirror_of(self, m->piece.ticket))
+        mirror_take_piece(mirror_of(self, m->piece.ticket), &m->piece, body_view(body));
+    if (self->phase == CLOSED || m->feed.session != self->session)
+        return;
+    if (m->tag == SHARED && self->phase == ASKING)
+        begin_saving(journal);
+    if (m->tag == FEED)
+        self->feed = m->feed;
+    else if (m->tag == SHARED)
+        node_take_shared(journal, &m->shared, body_view(body));
+    else if (m->tag == OFFER)
+        take_offer(journal, &m->offer, body);
+    else if (m->tag == OFFERED)
+        take_offered(self, &m->offered);
+    else if (m->tag == TASK)
+        take_task(journal, &m->task);
+    else if (m->tag == SCAN)
+        host_post(journal->host, "reader", m, NULL);
+}
+
+static bool
+is_stuck(const struct standby *self)
+{
+    return self->mirrors && self->mirrors->moved_ms > 0 &&
+        clock_ms() >= self->mirrors->moved_ms + STUCK_MS;
+}
+
+void
+standby_work(struct journal *journal, bool is_beat)
+{
+    struct standby *self = journal->node.standby;
+
+    if (self->phase == CLOSED) {
+        close_session(self);
+        send_follow(journal);
+    }
+    if (self->phase != OPEN)
+        return;
+    if (self->asked == 0)
+        ask_again(journal);
+    if ((advance(self) || self->results.length > 0 || is_beat) && !is_stuck(self))
+        send_progress(journal);
+    if (is_beat)
+        advance_base(journal);
+    if (self->obstacles > 0 && self->asked == 0)
+        host_wake_at(journal->host, self->ask_ms);
+    if (self->granted || self->small.woken || self->small.paused || self->large.woken ||
+        self->large.paused)
+        host_wake_at(journal->host, 0);
+}
+
+struct standby *
+standby_new(struct journal *journal)
+{
+    struct standby *self = memory_new(sizeof *self);
+
+    self->locks = path_locks_new();
+    self->small = (struct fibers){ .owner = journal, .limit = SMALL_JOBS };
+    self->large = (struct fibers){ .owner = journal, .limit = LARGE_JOBS };
+    return self;
+}
+
+void
+standby_free(struct standby **self)
+{
+    if (!*self)
+        return;
+    close_session(*self);
+    path_locks_free(&(*self)->locks);
+    bytes_free(&(*self)->marker);
+    free(*self);
+    *self = NULL;
+}

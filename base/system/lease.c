@@ -1,0 +1,43 @@
+#include "base/system/lease.h"
+
+#include "base/clock.h"
+#include "base/system/thread.h"
+
+#include <poll.h>
+#include <stdatomic.h>
+
+enum { GRACE_MS = 2000, LOOK_MS = 5 }; /* an election among the members of etcd takes this long */
+
+static _Atomic uint64_t until_ms = UINT64_MAX;
+static struct mutex guard = { PTHREAD_MUTEX_INITIALIZER };
+static struct report refusal = { CAUSE_NOT_LEADER, "this server is starting" };
+
+void
+lease_hold_until(uint64_t awake_ms)
+{
+    until_ms = awake_ms;
+}
+
+void
+lease_explain(const char *reason)
+{
+    mutex_lock(&guard);
+    report_set(&refusal, RETRY, CAUSE_NOT_LEADER, "this server does not serve now: %s", reason);
+    mutex_unlock(&guard);
+}
+
+enum outcome
+lease_check(struct report *report)
+{
+    for (uint64_t end_ms = until_ms; end_ms != UINT64_MAX && clock_awake_ms() >= end_ms;
+         end_ms = until_ms) {
+        if (end_ms == 0 || clock_awake_ms() >= end_ms + GRACE_MS) {
+            mutex_lock(&guard);
+            *report = refusal;
+            mutex_unlock(&guard);
+            return RETRY;
+        }
+        poll(NULL, 0, LOOK_MS);
+    }
+    return DONE;
+}

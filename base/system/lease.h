@@ -1,0 +1,19 @@
+#ifndef BASE_SYSTEM_LEASE_H
+#define BASE_SYSTEM_LEASE_H
+/*
+ * lease - the time until which no other server can have replaced this process.
+ *
+ * A frozen process wakes up in any thread, before any message could arrive. So each thread asks the
+ * clock itself. Without a call of lease_hold_until(), the lease never ends.
+ */
+#include "base/outcome.h"
+
+#include <stdint.h>
+
+void lease_hold_until(uint64_t awake_ms); /* as clock_awake_ms(); 0: no renewal will come */
+void lease_explain(const char *reason);   /* for the report of lease_check() */
+
+/* RETRY with the cause NOT_LEADER. Just after the end, the call waits up to 2 s for a renewal. */
+enum outcome lease_check(struct report *);
+
+#endif

@@ -1,0 +1,49 @@
+#ifndef CONF_CLUSTER_H
+#define CONF_CLUSTER_H
+/*
+ * cluster - the section storage.agfs.knarr.cluster, which is the same on every node.
+ *
+ * A node is "HOST", "HOST:PORT" or "NAME=HOST:PORT". Standbys connect to the leader's port.
+ */
+#include "base/outcome.h"
+#include "conf/invitation.h"
+
+#include <stdint.h>
+
+enum { NODES_MAX = 7, NODE_NAME_BYTES = 64, NODE_PORT = 1936 };
+
+enum node_role { AS_SINGLE, AS_STANDBY, AS_LEADER };
+
+struct conf_node {
+    char *name, *host;
+    unsigned port;
+    char *endpoint; /* "tcp://HOST:PORT" */
+};
+
+struct conf_cluster {
+    char *name;                                                     /* NULL: a single server */
+    char **etcd;                                                    /* URLs; ends with NULL */
+    char *key_file, *etcd_ca_file, *etcd_cert_file, *etcd_key_file; /* absolute; or NULL */
+    struct conf_node nodes[NODES_MAX];
+    unsigned node_count;
+
+    /* Only in a running server: see conf_take_role(). */
+    enum node_role role;
+    unsigned own;
+};
+
+/* The CURVE keys of both ends of each connection between nodes, in Z85. */
+struct cluster_key {
+    char secret[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES];
+};
+
+struct conf;
+
+unsigned conf_find_node(const struct conf_cluster *, const char *name); /* or NODES_MAX */
+/* A leader gets each other node as a further backup. A standby loses all backups. */
+void conf_take_role(struct conf *, enum node_role, unsigned own);
+enum outcome conf_read_cluster_key(const struct conf_cluster *, struct cluster_key *,
+    struct report *);
+void conf_cluster_fini(struct conf_cluster *);
+
+#endif

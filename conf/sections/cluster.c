@@ -1,0 +1,146 @@
+/*
+ * storage.agfs.knarr.cluster: see conf/cluster.h.
+ */
+#include "base/memory.h"
+#include "conf/places.h"
+#include "conf/sections/sections.h"
+
+#include <string.h>
+
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
+
+static bool
+is_name(const char *text)
+{
+    return *text && !text[strspn(text, NAME_LETTERS)] && strlen(text) < NODE_NAME_BYTES;
+}
+
+static void
+read_etcd(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_cluster *cluster = target;
+    struct shown shown;
+
+    cluster->etcd = read_text_list(self, value, spot);
+    for (char **url = cluster->etcd; url && *url; url++)
+        if (!view_begins(view_of(*url), "http://") && !view_begins(view_of(*url), "https://"))
+            complain(self, spot, "%s is no URL such as 'https://a:2379'", show_text(*url, &shown));
+        else if ((*url)[strlen(*url) - 1] == '/')
+            (*url)[strlen(*url) - 1] = '\0';
+}
+
+/* An IPv6 address is in brackets. Clients use the next port. */
+static bool
+parse_node(const char *text, struct conf_node *node)
+{
+    const char *host = strchr(text, '=') ? strchr(text, '=') + 1 : text;
+    const size_t length =
+        *host == '[' && strchr(host, ']') ? strcspn(host, "]") + 1 : strspn(host, NAME_LETTERS);
+    char *end = NULL;
+    const unsigned long port =
+        host[length] == ':' ? strtoul(host + length + 1, &end, 10) : NODE_PORT;
+
+    node->name = memory_copy(text, host > text ? (size_t) (host - text) - 1 : length);
+    node->host = memory_copy(host, length);
+    node->port = (unsigned) port;
+    node->endpoint = memory_print("tcp://%s:%u", node->host, node->port);
+    return is_name(node->name) && length > 0 && !*(end ? end : host + length) && port > 0 &&
+        port < 65535;
+}
+
+static void
+read_node(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_cluster *cluster = target;
+    const unsigned index = cluster->node_count;
+    struct conf_node *node = &cluster->nodes[index];
+    struct shown shown;
+
+    if (index == NODES_MAX) {
+        complain(self, spot, "a cluster has at most %d nodes", NODES_MAX);
+        return;
+    }
+    cluster->node_count++;
+    if (!parse_node(json_is_string(value) ? json_string_value(value) : "", node))
+        complain(self, spot, "%s is none of HOST, HOST:PORT and NAME=HOST:PORT",
+            show_value(value, &shown));
+    else if (conf_find_node(cluster, node->name) < index ||
+        conf_find_backup(self->conf, node->name) || strcmp(node->name, "primary") == 0)
+        complain(self, spot, "the name '%s' is taken; write NAME=HOST:PORT with another name",
+            node->name);
+}
+
+static void
+read_nodes(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    read_list(self, value, spot, read_node, target);
+}
+
+static const struct key cluster_keys[] = {
+    { ROW_TEXT("name", conf_cluster, name, "knarr"), .needs_restart = true },
+    { ROW_READ("etcd", read_etcd) },
+    { ROW_READ("nodes", read_nodes) },
+    { ROW_TEXT("key_file", conf_cluster, key_file, NULL), .needs_restart = true },
+    { ROW_TEXT("etcd_ca_file", conf_cluster, etcd_ca_file, NULL), .needs_restart = true },
+    { ROW_TEXT("etcd_cert_file", conf_cluster, etcd_cert_file, NULL), .needs_restart = true },
+    { ROW_TEXT("etcd_key_file", conf_cluster, etcd_key_file, NULL), .needs_restart = true },
+};
+const struct object cluster_object = OBJECT("a cluster", cluster_keys);
+
+/* The next leader would lack each of these. */
+static void
+check_places(struct reader *self, const struct spot *spot)
+{
+    const struct conf *conf = self->conf;
+
+    if (strcmp(conf->primary.kind, "local") != 0)
+        complain(self, spot, "each node needs its own disk: set storage.agfs.backend to 'local'");
+    if (conf->redirect_count > 0)
+        complain(self, spot, "a cluster cannot have redirects; remove storage.agfs.redirects");
+    if (conf->durability != DURABILITY_POWER)
+        complain(self, spot, "a cluster needs the durability 'power'");
+    if (conf->backup_count + conf->cluster.node_count > BACKUPS_MAX)
+        complain(self, spot, "backups and nodes together are at most %d", BACKUPS_MAX);
+    for (const struct conf_backend *b = conf->backups; b < conf->backups + conf->backup_count; b++)
+        if (b->kind && strcmp(b->kind, "local") == 0)
+            complain(self, spot,
+                "only one node can reach the directory of the backup '%s'; use a bucket or a "
+                "worker",
+                b->name);
+}
+
+static void
+settle_file(const struct conf *conf, char **path)
+{
+    char *absolute = *path ? places_given(conf->file, *path) : NULL;
+
+    if (absolute) {
+        free(*path);
+        *path = absolute;
+    }
+}
+
+void
+read_cluster(struct reader *self, json_t *json, const struct spot *spot)
+{
+    struct conf_cluster *cluster = &self->conf->cluster;
+
+    set_defaults(&cluster_object, cluster);
+    read_object(self, json, spot, &cluster_object, cluster);
+    if (!is_name(cluster->name))
+        complain(self, &(struct spot){ spot, "name", 0 },
+            "a name has 1 to %d letters, digits or .-_", NODE_NAME_BYTES - 1);
+    if (!cluster->etcd || !cluster->etcd[0])
+        complain(self, &(struct spot){ spot, "etcd", 0 }, "list the URLs of the members of etcd");
+    if (cluster->node_count < 2)
+        complain(self, &(struct spot){ spot, "nodes", 0 },
+            "list at least two nodes; three nodes survive the loss of a machine");
+    if (!cluster->key_file)
+        complain(self, &(struct spot){ spot, "key_file", 0 },
+            "missing; name a secret file that is equal on all nodes");
+    settle_file(self->conf, &cluster->key_file);
+    settle_file(self->conf, &cluster->etcd_ca_file);
+    settle_file(self->conf, &cluster->etcd_cert_file);
+    settle_file(self->conf, &cluster->etcd_key_file);
+    check_places(self, spot);
+}
