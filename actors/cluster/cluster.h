@@ -38,6 +38,7 @@ struct facts {
     bool was_member;  /* in that record */
     uint64_t token;
     bool has_files;
+    uint64_t left; /* changes that the node lacks, as the leader has last counted them */
     char fault[REPORT_TEXT_BYTES]; /* why another node should lead; or "" */
 };
 

@@ -120,8 +120,8 @@ on_node(void *arg, struct envelope *envelope)
 
     if (!self->facts.is_running || memcmp(self->wanted, m->members.at, sizeof self->wanted) != 0)
         self->round_ms = 0;
-    self->facts =
-        (struct facts){ true, m->cluster, m->version, m->was_member, m->token, m->has_files, "" };
+    self->facts = (struct facts){ true, m->cluster, m->version, m->was_member, m->token,
+        m->has_files, m->left, "" };
     snprintf(self->facts.fault, sizeof self->facts.fault, "%.*s", VIEW(m->fault));
     memcpy(self->wanted, m->members.at, sizeof self->wanted);
     self->thread_clock = m->thread_clock;
@@ -147,7 +147,8 @@ are_equal(const struct facts *one, const struct facts *other)
 {
     return one->cluster == other->cluster && one->version == other->version &&
         one->token == other->token && one->was_member == other->was_member &&
-        one->has_files == other->has_files && strcmp(one->fault, other->fault) == 0;
+        one->has_files == other->has_files && one->left == other->left &&
+        strcmp(one->fault, other->fault) == 0;
 }
 
 static void

@@ -50,6 +50,7 @@ read_facts(const json_t *value, struct facts *facts)
     *facts = (struct facts){ .cluster = etcd_number(value, "cluster"),
         .version = etcd_number(value, "version"),
         .token = etcd_number(value, "token"),
+        .left = etcd_number(value, "left"),
         .was_member = json_is_true(json_object_get(value, "was_member")),
         .has_files = json_is_true(json_object_get(value, "has_files")) };
     facts->is_running = facts->token != 0;
@@ -170,9 +171,10 @@ enum outcome
 cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct facts *facts,
     uint64_t lease, struct report *report)
 {
-    json_t *value = json_pack("{so so so sb sb ss}", "cluster", etcd_pack_number(facts->cluster),
-        "version", etcd_pack_number(facts->version), "token", etcd_pack_number(facts->token),
-        "was_member", facts->was_member, "has_files", facts->has_files, "fault", facts->fault);
+    json_t *value = json_pack("{so so so so sb sb ss}", "left", etcd_pack_number(facts->left),
+        "cluster", etcd_pack_number(facts->cluster), "version", etcd_pack_number(facts->version),
+        "token", etcd_pack_number(facts->token), "was_member", facts->was_member, "has_files",
+        facts->has_files, "fault", facts->fault);
 
     return transact(etcd, json_array(),
         json_pack("[o]",

@@ -7,6 +7,7 @@
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd restore [NAME] [--whole]           bring the files of all backups back
  *     knarrd drill [NAME] [--all]               prove that a restore would work
+ *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd key init | rotate                  create a root key
  *     knarrd accept NAME|primary [--force]      use the current content of a place
@@ -25,6 +26,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "cli/knarr/output/restored.h"
+#include "cli/knarrd/cluster.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
@@ -48,7 +50,7 @@ enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_US
 struct options {
     char *config, *node;
     int wants_help;
-    int wants_version, wants_json, is_forced;
+    int wants_version, wants_json, is_forced, accepts_loss;
     int is_whole, takes_unlisted, reads_all; /* of `restore` and `drill` */
 };
 
@@ -210,6 +212,19 @@ do_drill(struct run *run)
 }
 
 static int
+do_cluster(struct run *run)
+{
+    const char **words = run->arguments;
+
+    if (words[0] && strcmp(words[0], "promote") != 0 &&
+        (strcmp(words[0], "switch") != 0 || !words[1]))
+        return SHOW_USAGE;
+    return finish(cluster_command(run->conf, words, run->options->accepts_loss,
+                      run->options->wants_json, &run->report),
+        &run->report);
+}
+
+static int
 do_export(struct run *run)
 {
     if (run->options->wants_json || run->options->is_forced)
@@ -247,6 +262,8 @@ static const struct command {
     { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
     { "restore", NULL, 0, 1, do_restore, "[NAME] [--whole | --unlisted] [--json]" },
     { "drill", NULL, 0, 1, do_drill, "[NAME] [--all] [--json]" },
+    { "cluster", NULL, 0, 2, do_cluster,
+        "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
     { "export", NULL, 0, 0, do_export, "" },
     { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
 };
@@ -318,9 +335,11 @@ main(int argc, const char **argv)
         { "node", 0, POPT_ARG_STRING, &options.node, 0,
             "this node of a cluster; else the host name", "NAME" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (doctor, drill, plan, restore)", NULL },
+            "answer in JSON (cluster, doctor, drill, plan, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
             "give up redirected files that the old place alone has (accept)", NULL },
+        { "accept-loss", 0, POPT_ARG_NONE, &options.accepts_loss, 0,
+            "let an incomplete node lead (cluster promote)", NULL },
         { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,
             "give exactly the newest whole point (restore)", NULL },
         { "unlisted", 0, POPT_ARG_NONE, &options.takes_unlisted, 0,
@@ -336,7 +355,7 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [init | doctor | key init | key rotate | plan NEW.conf | "
-        "restore | drill | export | accept NAME|primary [--force] | "
+        "restore | drill | cluster | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();

@@ -84,6 +84,7 @@ send_facts(struct journal *self)
                 .was_member = catalog_number(self->catalog, WAS_MEMBER),
                 .token = catalog_number(self->catalog, NODE_TOKEN),
                 .has_files = catalog_head(self->catalog) > 0,
+                .left = self->node.left,
                 .fault = view_of(fault_of(self)),
                 .thread_clock = clock_of_thread(),
                 .members = { (const char *) members, sizeof no_wish } } },
@@ -185,7 +186,10 @@ node_share(struct journal *self, unsigned b)
 {
     struct message_shared m = { .session = self->feeds[b].session.number,
         .counter = catalog_counter(self->catalog),
-        .passed = catalog_forgotten(self->catalog) };
+        .passed = catalog_forgotten(self->catalog),
+        .left = leader_awaits(self, b) || !self->feeds[b].session.is_open
+            ? 0
+            : feed_backlog(self, b)->rows };
     struct bytes facts = { NULL, 0, 0 };
     struct body body;
 
@@ -217,6 +221,7 @@ node_take_shared(struct journal *self, const struct message_shared *m, struct vi
     const uint64_t cluster = catalog_number(self->catalog, CLUSTER_ID);
     struct message message;
 
+    self->node.left = m->left;
     visit_numbers(self->catalog, NULL);
     while (message_next(&facts, &message) && message.tag == FACT)
         take_fact(self->catalog, &message.fact);

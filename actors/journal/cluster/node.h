@@ -47,6 +47,7 @@ struct node {
     struct leader *leader;   /* or NULL */
     struct standby *standby; /* or NULL */
     uint64_t beat_ms;        /* of the next NODE */
+    uint64_t left;           /* of the last SHARED */
     uint64_t failed_ms;      /* when the primary's disk last failed; or 0 */
 };
 

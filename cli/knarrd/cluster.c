@@ -1,0 +1,247 @@
+#include "cli/knarrd/cluster.h"
+
+#include "actors/cluster/cluster.h"
+#include "actors/cluster/etcd.h"
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <time.h>
+
+enum { ETCD_MS = 4000, CHANGE_MS = 30000, LOOK_MS = 50 };
+
+#define REFUSE(...) report_set(report, REFUSED, CAUSE_INVALID_OPERATION, __VA_ARGS__)
+
+struct run {
+    const struct conf_cluster *conf;
+    struct etcd *etcd;
+    struct cluster cluster;
+    unsigned node; /* that should lead */
+    bool accepts_loss;
+};
+
+/* Read, let `change` edit the record, and write. Without `change`, only read. */
+static enum outcome
+ask_etcd(struct run *self, enum outcome (*change)(struct run *, struct report *),
+    struct report *report)
+{
+    for (const uint64_t end_ms = clock_ms() + ETCD_MS;; poll(NULL, 0, LOOK_MS)) {
+        enum outcome outcome = cluster_read(self->etcd, self->conf, &self->cluster, report);
+
+        if (outcome == DONE && change &&
+            (self->node == NO_NODE || self->cluster.leader != self->node))
+            outcome = change(self, report) == DONE
+                ? cluster_write(self->etcd, self->conf, &self->cluster, 0, report)
+                : REFUSED;
+        if (outcome != RETRY || clock_ms() >= end_ms)
+            return outcome;
+    }
+}
+
+/* ---- the table ----------------------------------------------------------------------------- */
+
+static json_t *
+describe_state(const struct cluster *self, unsigned node)
+{
+    const time_t since = (time_t) self->record.since_s;
+    char text[32];
+
+    if (node == self->leader && strftime(text, sizeof text, "since %F %T", localtime(&since)))
+        return json_string(text);
+    if (!self->nodes[node].is_running)
+        return json_string(self->record.members[node] ? "missing; has every change" : "missing");
+    if (cluster_is_foreign(self, node))
+        return json_string("has files that are not from this cluster; needs an empty workspace");
+    if (cluster_is_complete(self, node))
+        return json_string("complete");
+    if (self->leader == NO_NODE)
+        return json_string("incomplete; cannot lead");
+    return self->nodes[node].left == 0
+        ? json_string("catching up; cannot lead yet")
+        : json_sprintf("catching up, %" PRIu64 " changes left; cannot lead yet",
+              self->nodes[node].left);
+}
+
+static void
+print_nodes(const struct run *self, bool wants_json)
+{
+    const struct cluster *cluster = &self->cluster;
+    json_t *nodes = json_array();
+    json_t *all = json_pack("{ss sI so}", "name", self->conf->name, "term",
+        (json_int_t) cluster->record.term, "nodes", nodes);
+    int width = 4;
+
+    for (unsigned node = 0; node < cluster->count; node++)
+        if ((int) strlen(self->conf->nodes[node].name) > width)
+            width = (int) strlen(self->conf->nodes[node].name);
+    if (!wants_json)
+        printf("%-*s  ROLE     STATE\n", width, "NODE");
+    for (unsigned node = 0; node < cluster->count; node++) {
+        const char *name = self->conf->nodes[node].name, *fault = cluster->nodes[node].fault;
+        const char *role = node == cluster->leader ? "leader"
+            : cluster->nodes[node].is_running      ? "standby"
+                                                   : "-";
+        json_t *state = describe_state(cluster, node);
+
+        if (!wants_json)
+            printf("%-*s  %-7s  %s%s%s\n", width, name, role, json_string_value(state),
+                *fault ? "; " : "", fault);
+        json_array_append_new(nodes,
+            json_pack("{ss ss so sb ss}", "name", name, "role", role, "state", state, "complete",
+                cluster_is_complete(cluster, node), "fault", fault));
+    }
+    if (wants_json && json_dumpf(all, stdout, 0) == 0)
+        putchar('\n');
+    fflush(stdout);
+    json_decref(all);
+}
+
+/* ---- another leader ------------------------------------------------------------------------ */
+
+static enum outcome
+name_successor(struct run *self, struct report *report)
+{
+    const char *fault = self->cluster.nodes[self->node].fault;
+
+    if (!cluster_is_complete(&self->cluster, self->node) || *fault)
+        return REFUSE("'%s' cannot lead now: %s. See knarr cluster",
+            self->conf->nodes[self->node].name,
+            *fault ? fault : "the node is missing or incomplete");
+    self->cluster.record.successor = self->node;
+    return DONE;
+}
+
+static enum outcome
+forget_successor(struct run *self, struct report *report)
+{
+    (void) report;
+    self->cluster.record.successor = NO_NODE;
+    return DONE;
+}
+
+static uint64_t
+newest_version(const struct cluster *self)
+{
+    uint64_t version = self->record.version;
+
+    for (unsigned node = 0; node < self->count; node++)
+        version = self->nodes[node].version > version ? self->nodes[node].version : version;
+    return version;
+}
+
+/* Without etcd's record, only all nodes together know the last members. */
+static bool
+loses_nothing(const struct cluster *self, unsigned chosen)
+{
+    if (!cluster_is_set_back(self))
+        return self->record.id == 0 || cluster_is_complete(self, chosen);
+    for (unsigned node = 0; node < self->count; node++)
+        if (!self->nodes[node].is_running)
+            return false;
+    return self->nodes[chosen].was_member && self->nodes[chosen].version == newest_version(self);
+}
+
+static enum outcome
+check_promotion(const struct run *self, struct report *report)
+{
+    const struct cluster *cluster = &self->cluster;
+    const char *name = self->conf->nodes[self->node].name;
+    const struct facts *facts = &cluster->nodes[self->node];
+
+    if (!facts->is_running)
+        return REFUSE("'%s' does not run; start the node first", name);
+    for (unsigned node = 0; node < cluster->count; node++)
+        if (!facts->has_files &&
+            (cluster->nodes[node].has_files || (cluster->record.id && !facts->was_member)))
+            return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run knarr "
+                          "restore there",
+                name);
+    if (self->accepts_loss || loses_nothing(cluster, self->node))
+        return DONE;
+    return REFUSE("'%s' may lack acknowledged changes: all changes since the node was last "
+                  "complete. The other nodes and the backups would set "
+                  "these changes aside. Start the missing nodes, or add --accept-loss",
+        name);
+}
+
+static enum outcome
+promote(struct run *self, struct report *report)
+{
+    struct cluster *cluster = &self->cluster;
+    const struct facts *facts;
+
+    if (cluster->leader_lease != 0)
+        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
+    for (unsigned node = 0; node < cluster->count && self->node == NO_NODE; node++)
+        if (cluster_is_set_back(cluster) && loses_nothing(cluster, node))
+            self->node = node;
+    if (self->node == NO_NODE)
+        return REFUSE("no node is known to have every change. Start all nodes, or name a node: "
+                      "knarr cluster promote NODE");
+    if (check_promotion(self, report) != DONE)
+        return REFUSED;
+    if (!loses_nothing(cluster, self->node))
+        fputs("Changes since this node was last complete may be lost. Other nodes and backups set "
+              "such files aside.\n",
+            stderr);
+    facts = &cluster->nodes[self->node];
+    cluster->record = (struct record){ .id = cluster->record.id ? cluster->record.id
+            : facts->cluster                                    ? facts->cluster
+                                                                : facts->token,
+        .version = newest_version(cluster) + 1,
+        .term = cluster->record.term,
+        .successor = self->node,
+        .is_forced = true };
+    cluster->record.members[self->node] = facts->token;
+    return DONE;
+}
+
+/* After a switch, the operator may stop the old leader. So a further node must be complete. */
+static enum outcome
+await_leader(struct run *self, bool needs_standby, struct report *report)
+{
+    const struct record before = self->cluster.record;
+    const struct cluster *now = &self->cluster;
+
+    for (const uint64_t end_ms = clock_ms() + CHANGE_MS; clock_ms() < end_ms;
+         poll(NULL, 0, LOOK_MS)) {
+        if (ask_etcd(self, NULL, report) != DONE)
+            return RETRY;
+        for (unsigned node = 0; node < now->count && now->leader == self->node; node++)
+            if (!needs_standby || now->record.term == before.term ||
+                (cluster_is_complete(now, node) &&
+                    now->record.members[node] != before.members[node]))
+                return DONE;
+    }
+    ask_etcd(self, forget_successor, report);
+    return REFUSE("'%s' does not serve after %d s; see its log", self->conf->nodes[self->node].name,
+        CHANGE_MS / 1000);
+}
+
+enum outcome
+cluster_command(const struct conf *conf, const char **words, bool accepts_loss, bool wants_json,
+    struct report *report)
+{
+    const bool switches = words[0] && strcmp(words[0], "switch") == 0;
+    const char *name = words[0] ? words[1] : NULL;
+    struct run self = { &conf->cluster, .node = conf_find_node(&conf->cluster, name ? name : ""),
+        .accepts_loss = accepts_loss };
+    enum outcome outcome;
+
+    if (!conf->cluster.name)
+        return REFUSE(
+            "%.200s is for a single server: the section storage.agfs.knarr.cluster is missing",
+            conf->file);
+    if (name && self.node == NO_NODE)
+        return REFUSE("'%.100s' is not among the nodes in %.200s", name, conf->file);
+    self.etcd = etcd_new(self.conf);
+    outcome = ask_etcd(&self, switches ? name_successor : words[0] ? promote : NULL, report);
+    if (outcome == DONE && words[0])
+        outcome = await_leader(&self, switches, report);
+    etcd_free(&self.etcd);
+    if (outcome != DONE)
+        return outcome;
+    print_nodes(&self, wants_json);
+    cluster_explain(&self.cluster, self.conf, NO_NODE, report);
+    return self.cluster.leader == NO_NODE || cluster_is_set_back(&self.cluster) ? RETRY : DONE;
+}

@@ -1,0 +1,12 @@
+#ifndef CLI_KNARRD_CLUSTER_H
+#define CLI_KNARRD_CLUSTER_H
+/*
+ * cluster - the operator's commands. They ask only etcd, and so also work without a leader.
+ */
+#include "conf/conf.h"
+
+/* `words` are none, "switch" NODE, or "promote" and perhaps NODE. Ends with the table of nodes. */
+enum outcome cluster_command(const struct conf *, const char **words, bool accepts_loss,
+    bool wants_json, struct report *);
+
+#endif

@@ -1,0 +1,107 @@
+#!/usr/bin/python3
+"""Random faults under load lose no acknowledged change, and tear no move.
+
+KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them.
+"""
+
+import contextlib
+import os
+import random
+import signal
+import time
+
+import paths  # noqa: F401
+from cluster_support import NAMES, Load, in_cluster
+from support import main
+
+FAULTS = int(os.environ.get("KNARR_FAULTS", 4))
+SEED = int(os.environ.get("KNARR_SEED", 1))
+
+
+@contextlib.contextmanager
+def kill(rig, name):
+    rig.stop(name)
+    yield
+    rig.start_node(name)
+
+
+@contextlib.contextmanager
+def power_cut(rig, name):
+    rig.cut_power(name)
+    rig.stop(name, "etcd")
+    yield
+    rig.start_etcd(name)
+    rig.start_node(name)
+
+
+@contextlib.contextmanager
+def freeze(rig, name):
+    rig.signal(name, signal.SIGSTOP)
+    yield
+    rig.signal(name, signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def cut(rig, links):
+    for link in links:
+        rig.net.cut(*link, one_way=True)
+    yield
+    for link in links:
+        rig.net.heal(*link)
+
+
+def mute(rig, name):
+    return cut(rig, [(name, other) for other in NAMES if other != name])
+
+
+def deaf(rig, name):
+    return cut(rig, [(other, name) for other in NAMES if other != name])
+
+
+def partition(rig, name):
+    return cut(rig, [(one, other) for one in NAMES for other in NAMES if (one == name) != (other == name)])
+
+
+def one_link(rig, name):
+    return cut(rig, [(name, NAMES[NAMES.index(name) - 1])])
+
+
+def strike(rig, load, chance, leader):
+    """One fault, or a second fault soon after the first. Returns their description."""
+    standbys = [name for name in NAMES if name != leader]
+    victims = [leader, chance.choice(standbys)]
+    victims = chance.choice([victims[:1], victims[:1], victims[1:], victims, victims[::-1]])
+    faults = [(chance.choice([kill, kill, power_cut, power_cut, freeze, mute, deaf, partition, one_link]), name) for name in victims]
+    with contextlib.ExitStack() as stack:
+        for fault, name in faults:
+            stack.enter_context(fault(rig, name))
+            time.sleep(chance.choice([0.2, chance.uniform(1.5, 3), chance.uniform(2, 5)]))
+        if len(faults) == 1 and faults[0][0] is not one_link:
+            load.await_changes()
+    return ["%s %s" % (fault.__name__, "leader" if name == leader else "standby") for fault, name in faults]
+
+
+@in_cluster(disks=True)
+def faults(rig):
+    chance = random.Random(SEED)
+    count = changes = 0
+    leader = rig.whole()
+    while count < FAULTS:
+        rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))  # so the standbys differ
+        load = Load(rig, chance.random())
+        load.await_changes(60)
+        struck = strike(rig, load, chance, leader)
+        print("   ", ", then ".join(struck), end=": ", flush=True)
+        load.await_changes()
+        rig.whole()
+        leader = load.judge()
+        print("a pause of %.1f s" % load.longest_pause(), flush=True)
+        rig.knarr("verify", "--content", at=leader)
+        rig.knarr("rm", "-r", "load", at=leader)
+        count += len(struck)
+        changes += len(load.acknowledged)
+    print("    %d faults, %d acknowledged changes" % (count, changes))
+
+
+if __name__ == "__main__":
+    main([("faults under load lose nothing", faults)])

@@ -1,0 +1,246 @@
+"""cluster_support - the cluster of docker/cluster/one_machine.py, with each node and its etcd in a network namespace.
+
+    @in_cluster()
+    def story(rig):
+        rig.stop(rig.whole())           the leader, as soon as all nodes are complete
+        rig.write("a.txt", b"x")        at the next leader
+"""
+
+import contextlib
+import fcntl
+import io
+import json
+import os
+import random
+import shutil
+import struct
+import subprocess
+import threading
+import time
+
+import knarr
+from one_machine import NAMES, Cluster
+from regions import Regions
+from support import LeftOut, content_of, needs_root, tree, until
+
+SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
+
+
+class Rig(Cluster):
+    """The region "out" is for clients and workers. `amend(rig, name, conf)` may change a configuration."""
+
+    def __init__(self, place, net, amend):
+        super().__init__(place.directory, place.programs)
+        self.place, self.net, self.amend = place, net, amend
+        self.mounted = set()
+
+    def host(self, name):
+        return self.net.address(name)
+
+    def conf_of(self, name):
+        conf = super().conf_of(name)
+        conf["storage"]["agfs"]["knarr"].update(http=False, journal_segment_bytes=1 << 20)
+        self.amend(self, name, conf)
+        return conf
+
+    def spawn(self, name, words, **more):
+        with self.net.inside(name):
+            super().spawn(name, words, **more)
+
+    def signal(self, name, number, program="knarrd"):
+        os.killpg(self.processes[program, name].pid, number)
+
+    def running(self):
+        return [name for name in NAMES if ("knarrd", name) in self.processes]
+
+    def log(self, name):
+        return content_of(self.path(name, "knarrd.log")).decode(errors="replace")
+
+    # ---- disks ----------------------------------------------------------------------------
+
+    def mount(self, name, size="256M"):
+        image = self.path(name, "disk.img")
+        os.makedirs(self.path(name, "data"), exist_ok=True)
+        if not os.path.exists(image):
+            subprocess.run(["mkfs.ext4", "-q", "-m0", image, size], check=True, capture_output=True)
+        subprocess.run(["mount", "-o", "loop", image, self.path(name, "data")], check=True)
+        self.mounted.add(name)
+
+    def unmount(self, name):
+        until(lambda: subprocess.run(["umount", self.path(name, "data")], capture_output=True).returncode == 0, "the disk is free")
+        self.mounted.remove(name)
+
+    def cut_power(self, *names):
+        """The disks lose all that is not durable."""
+        for name in names:
+            directory = os.open(self.path(name, "data"), os.O_RDONLY)
+            fcntl.ioctl(directory, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
+            os.close(directory)
+        for name in names:
+            self.stop(name)
+            self.unmount(name)
+            self.mount(name)
+
+    def close(self):
+        super().close()
+        for name in list(self.mounted):
+            self.unmount(name)
+
+    # ---- clients --------------------------------------------------------------------------
+
+    def run(self, *words, at="a", **more):
+        """`knarr` outside of the nodes, with the configuration of a node."""
+        self.place.conf = self.path(at, "ov.conf")
+        with self.net.inside("out"):
+            return self.place.run(*words, **more)
+
+    def knarr(self, *words, code=0, **more):
+        done = self.run(*words, **more)
+        text = (done.stdout + done.stderr).decode(errors="replace")
+        assert done.returncode == code, "%s: exit status %d\n%s" % (" ".join(words), done.returncode, text)
+        return text
+
+    def state(self):
+        return json.loads(self.run("cluster", "--json", name="knarrd").stdout or '{"nodes": []}')
+
+    def client(self, name, timeout=10):
+        return knarr.Client("ipc://" + self.path(name, "data/.knarr/knarr.sock"), timeout=timeout)
+
+    def leader(self):
+        return next((node["name"] for node in self.state()["nodes"] if node["role"] == "leader"), None)
+
+    def write(self, path, content):
+        """Until a leader acknowledges. Returns that leader."""
+        def attempt():
+            time.sleep(0.05)
+            leader = self.leader()
+            with contextlib.suppress(OSError):
+                if leader in self.running():
+                    self.client(leader, 1).put(io.BytesIO(content), path)
+                    leaders.append(leader)
+            return leaders
+
+        leaders = []
+        until(attempt, "a leader takes a write")
+        return leaders[0]
+
+    def whole(self):
+        """Until all running nodes are complete. Returns the leader."""
+        def is_whole():
+            self.write("probe", b"")
+            return [node["name"] for node in self.state()["nodes"] if node["complete"]] == self.running()
+
+        until(is_whole, "all nodes are complete")
+        return self.leader()
+
+    def files(self, name):
+        return tree(self.path(name, "data/viking"))
+
+
+def in_cluster(amend=lambda rig, name, conf: None, disks=False, starts=True):
+    """Turns story(rig) into story(place). With KNARR_KEEP_LOGS=DIRECTORY, the logs of the nodes stay."""
+    def run(story, place):
+        needs_root()
+        if not shutil.which("etcd"):
+            raise LeftOut("etcd is not installed")
+        with Regions(*NAMES, "out", programs=place.programs) as net, contextlib.closing(Rig(place, net, amend)) as rig:
+            try:
+                for name in NAMES if disks else ():
+                    rig.mount(name)
+                if starts:
+                    rig.start()
+                story(rig)
+            finally:
+                lines = sorted(line.replace(" ", " %s " % name, 1) for name in NAMES if os.path.exists(rig.path(name, "knarrd.log"))
+                               for line in rig.log(name).splitlines(True) if " is ready at " not in line)
+                place.log.write("".join(lines).encode())
+                place.log.flush()
+                if "KNARR_KEEP_LOGS" in os.environ:
+                    shutil.copy(place.path("log"), os.environ["KNARR_KEEP_LOGS"])
+
+    return lambda story: lambda place: run(story, place)
+
+
+class Load:
+    """Each client changes a tree of its own. After a change without an answer, two states of that tree are right.
+    The client then leaves the tree, because the change may still happen."""
+
+    def __init__(self, rig, seed, clients=4, rest=0.01):
+        self.rig, self.seed, self.rest = rig, seed, rest
+        self.trees, self.acknowledged, self.errors = {}, [], []
+        self.is_on = True
+        self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in range(clients)]
+        for thread in self.threads:
+            thread.start()
+
+    @staticmethod
+    def draw(chance, top, old):
+        """A change, and the files after the change."""
+        def fresh():
+            return "%s/d%d/f%d" % (top, chance.randrange(4), chance.randrange(6))
+
+        def write(client, mode):
+            with client.open(path, mode) as file:
+                file.write(content)
+
+        kind = chance.choice(["put"] * 6 + ["append", "append", "rm", "mv", "mv", "mv tree", "mv tree", "rm tree"]) if old else "put"
+        content = chance.randbytes(chance.choice([0, 10, 10, 10, 3000, 3000, 70000, 300000]))
+        path = fresh() if kind == "put" else chance.choice(sorted(old))
+        if kind == "put":
+            return lambda client: write(client, "wb"), {**old, path: content}
+        if kind == "append":
+            return lambda client: write(client, "ab"), {**old, path: old[path] + content}
+        source, target = (os.path.dirname(path), "%s/m%x" % (top, chance.getrandbits(48))) if "tree" in kind else (path, fresh())
+        moved = {name: data for name, data in old.items() if (name + "/").startswith(source + "/")}
+        rest = {name: data for name, data in old.items() if name not in moved}
+        if kind.startswith("rm") or source == target:
+            return lambda client: client.rm(source, recursive=True), rest
+        return lambda client: client.mv(source, target), {**rest, **{target + name[len(source):]: data for name, data in moved.items()}}
+
+    def work(self, number):
+        chance = random.Random("%s/%d" % (self.seed, number))
+        client = top = None
+        while self.is_on:
+            time.sleep(self.rest)
+            top = top or "load/%x" % chance.getrandbits(48)
+            states = self.trees.setdefault(top, [{}])
+            change, after = self.draw(chance, top, states[0])
+            try:
+                if not client:
+                    client = self.rig.client(chance.choice(NAMES), 0.5 if number else 10)
+                    client.stat("viking://")
+                states.append(after)
+                change(client)
+                del states[0]
+                self.acknowledged.append(time.monotonic())
+            except OSError as error:
+                if isinstance(error, (FileNotFoundError, FileExistsError, IsADirectoryError)):
+                    self.errors.append(error)
+                client, top = None, top if len(states) == 1 else None
+                time.sleep(0.05)
+
+    def await_changes(self, count=20):
+        goal = len(self.acknowledged) + count
+        until(lambda: len(self.acknowledged) >= goal, "clients get answers")
+
+    def longest_pause(self):
+        return max(later - earlier for earlier, later in zip(self.acknowledged, self.acknowledged[1:]))
+
+    def judge(self):
+        """End the clients. The leader serves every acknowledged change, and all nodes have the same files."""
+        self.is_on = False
+        for thread in self.threads:
+            thread.join()
+        assert not self.errors, "a change was lost: %r" % self.errors
+        leader = self.rig.whole()
+        shutil.rmtree(self.rig.path("served"), ignore_errors=True)
+        self.rig.knarr("get", "-r", "load", "served", at=leader)
+        served = {"load/" + path.decode(): data for path, data in tree(self.rig.path("served")).items() if data is not None}
+        for top, states in self.trees.items():
+            found = {path: data for path, data in served.items() if path.startswith(top + "/")}
+            assert found in states, "a change was lost or torn: %s" % [
+                sorted({path for path, _ in found.items() ^ state.items()}) for state in states]
+        for name in self.rig.running():
+            different = {path for path, _ in self.rig.files(name).items() ^ self.rig.files(leader).items()}
+            assert not different, "%s and the leader %s differ: %s" % (name, leader, sorted(different)[:9])
+        return leader
