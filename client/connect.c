@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 enum {
@@ -19,6 +20,8 @@ enum {
     CONNECT_MS = 3000, /* for the connection, before the ZeroMQ handshake */
     LINGER_MS = 500,   /* for sending a last CANCEL */
     AGAIN_MS = 20,     /* between two attempts */
+    NODE_MS = 200,     /* for one node, in the first round of a search */
+    SEARCH_MS = 8000,  /* longer than a takeover */
     CURVE_KEY_LENGTH = 40,
     /*
      * Most answers arrive within this time. libzmq then waits with the fewest system calls, but
@@ -81,11 +84,12 @@ dial(struct knarr *self, struct report *report)
         return report_errno(report, errno, "%s: no socket", self->endpoint);
     zmq_setsockopt(self->socket, ZMQ_MAXMSGSIZE, &frame_bytes, sizeof frame_bytes);
     set_number(self->socket, ZMQ_IMMEDIATE, 1);
+    set_number(self->socket, ZMQ_IPV6, strchr(self->endpoint, '[') != NULL);
     set_number(self->socket, ZMQ_LINGER, LINGER_MS);
     set_number(self->socket, ZMQ_RCVHWM, SESSION_FRAMES);
     set_number(self->socket, ZMQ_RCVTIMEO, (int) session_sooner(ANSWER_SOON_MS, self->timeout_ms));
     set_number(self->monitor, ZMQ_LINGER, 0);
-    if (!take_keys(self))
+    if (!(self->nodes && view_begins(view_of(self->endpoint), "ipc://")) && !take_keys(self))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "the keys for %s are not three keys of CURVE", self->endpoint);
     zmq_socket_monitor(self->socket, monitor,
@@ -180,6 +184,55 @@ connect_once(struct knarr *self, struct report *report)
     return outcome;
 }
 
+/* Only the leader answers a PING. */
+static enum outcome
+try_node(struct knarr *self, struct view endpoint, struct report *report)
+{
+    struct envelope *envelope = NULL;
+    enum outcome outcome;
+
+    free(self->endpoint);
+    self->endpoint = view_dup(endpoint);
+    outcome = connect_once(self, report);
+    if (outcome != DONE)
+        return outcome;
+    message_send(self->socket, view_of(""), &(struct message){ .tag = PING, .ping = { 0 } }, NULL);
+    outcome = session_receive(self, (struct span){ 0, 0 }, &envelope, report);
+    if (outcome == DONE && envelope_message(envelope)->tag != ANSWER)
+        outcome = session_lost(self, "was stopped", report);
+    if (outcome == DONE && envelope_message(envelope)->answer.outcome != DONE)
+        outcome = report_set(report, RETRY, CAUSE_NOT_LEADER, "%.*s",
+            VIEW(envelope_message(envelope)->answer.reason));
+    envelope_close(&envelope);
+    if (outcome != DONE)
+        session_close(self);
+    return outcome;
+}
+
+/* A dead node must not use up the time. A node that answers knows the best reason for a failure. */
+static enum outcome
+find_leader(struct knarr *self, struct report *report)
+{
+    const uint64_t timeout_ms = self->timeout_ms, began_ms = clock_ms();
+    enum outcome outcome = RETRY;
+    struct report failure;
+
+    report->cause = CAUSE_NONE;
+    while (outcome != DONE && clock_ms() < began_ms + session_sooner(timeout_ms, SEARCH_MS)) {
+        self->timeout_ms = NODE_MS + (clock_ms() - began_ms) / 8;
+        for (const char *at = self->nodes; *at && outcome != DONE; at += *at == ',') {
+            outcome = try_node(self, (struct view){ at, strcspn(at, ",") }, &failure);
+            if (outcome != DONE &&
+                (failure.cause == CAUSE_NOT_LEADER || report->cause != CAUSE_NOT_LEADER))
+                *report = failure;
+            at += strcspn(at, ",");
+        }
+        poll(NULL, 0, outcome == DONE ? 0 : AGAIN_MS);
+    }
+    self->timeout_ms = timeout_ms;
+    return outcome == DONE ? DONE : RETRY;
+}
+
 /*
  * After a clean stop, the old server may still accept connections for a moment, and the next server
  * may start slowly. So repeat the attempt until the timeout.
@@ -198,8 +251,8 @@ session_open(struct knarr *self, struct report *report)
     }
     if (self->socket)
         return DONE;
-    outcome = connect_once(self, report);
-    while (self->is_left && outcome == RETRY && clock_ms() < until_ms) {
+    outcome = self->nodes ? find_leader(self, report) : connect_once(self, report);
+    while (!self->nodes && self->is_left && outcome == RETRY && clock_ms() < until_ms) {
         poll(NULL, 0, AGAIN_MS);
         outcome = connect_once(self, report);
     }

@@ -30,6 +30,9 @@ knarr_open(const char *endpoint, const struct knarr_identity *identity, struct k
     if (!identity)
         identity = &nobody;
     self->endpoint = copy_of(endpoint, "");
+    self->nodes = strchr(self->endpoint, ',') && strstr(strchr(self->endpoint, ','), "://")
+        ? copy_of(endpoint, "")
+        : NULL;
     self->account = copy_of(identity->account, "");
     self->user = copy_of(identity->user, "");
     self->client = copy_of(identity->client, "libknarr " KNARR_VERSION);
@@ -57,6 +60,7 @@ knarr_close(struct knarr **knarr)
     body_clear(&self->said_body);
     context_return(&self->context);
     free(self->endpoint);
+    free(self->nodes);
     free(self->account);
     free(self->user);
     free(self->client);

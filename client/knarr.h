@@ -152,6 +152,10 @@ struct knarr_entry {
     bool has_gap;
 };
 
+/*
+ * For a cluster, `endpoint` lists all nodes: "tcp://a:1934,tcp://b:1934". The connection then finds
+ * the leader, also after a takeover. A change that was under way at a takeover ends with KNARR_RETRY.
+ */
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
     struct knarr_result *);
 void knarr_close(struct knarr **);

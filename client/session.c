@@ -336,10 +336,18 @@ is_forgotten(const struct message *message)
         view_is(message->answer.reason, not_greeted);
 }
 
+/* The request had no effect. */
+static bool
+is_misdirected(const struct message *message)
+{
+    return message->tag == ANSWER && message->answer.cause == CAUSE_NOT_LEADER;
+}
+
 bool
 session_is_answer(const struct message *message, uint64_t id)
 {
-    return message->tag == ANSWER && message->answer.id == id && !is_forgotten(message);
+    return message->tag == ANSWER && message->answer.id == id && !is_forgotten(message) &&
+        !is_misdirected(message);
 }
 
 /*
@@ -354,8 +362,11 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     uint64_t id = request_of(message);
     enum outcome outcome = DONE;
 
-    if (is_in(span, id) && is_forgotten(message)) {
-        outcome = ask_again(self, span, 0, "has given our place to others", report);
+    if (is_in(span, id) &&
+        (is_forgotten(message) || (self->nodes && id > 0 && is_misdirected(message)))) {
+        outcome = ask_again(self, span, 0,
+            is_forgotten(message) ? "has given our place to others" : "is no longer the leader",
+            report);
         *silence = (struct silence){ .since_ms = clock_ms() };
         envelope_close(envelope);
         return outcome;
@@ -371,7 +382,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     }
     if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {
         silence->since_ms = clock_ms();
-        if (message->answer.outcome != DONE)
+        if (message->answer.outcome != DONE && !is_misdirected(message))
             outcome = session_lost(self, "has been started anew meanwhile", report);
     }
     envelope_close(envelope);

@@ -31,6 +31,8 @@ enum {
 struct knarr {
     bool is_confined; /* client/confine.h */
     char *endpoint, *account, *user, *client;
+    char *
+        nodes; /* the endpoints of a cluster, with commas; `endpoint` is then the last tried. Or NULL */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */
     uint64_t timeout_ms;
     struct context *context;

@@ -3,14 +3,15 @@
 /*
  * cluster - the section storage.agfs.knarr.cluster, which is the same on every node.
  *
- * A node is "HOST", "HOST:PORT" or "NAME=HOST:PORT". Standbys connect to the leader's port.
+ * A node is "HOST", "HOST:PORT" or "NAME=HOST:PORT". Standbys connect to the leader's port, and
+ * commands to the next port.
  */
 #include "base/outcome.h"
 #include "conf/invitation.h"
 
 #include <stdint.h>
 
-enum { NODES_MAX = 7, NODE_NAME_BYTES = 64, NODE_PORT = 1936 };
+enum { NODES_MAX = 7, NODE_NAME_BYTES = 64, NODE_PORT = 1936, COMMAND_PORT_OFFSET = 1 };
 
 enum node_role { AS_SINGLE, AS_STANDBY, AS_LEADER };
 

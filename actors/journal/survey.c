@@ -133,6 +133,8 @@ gap_of(struct journal *self, unsigned b)
         return "is not compared until a start reaches the targets of all redirected files";
     if (scan_is_incomplete(self->catalog))
         return "lacks directories that the server may not list; mend their rights, and restart";
+    if (leader_lacks(self, b))
+        return "is a node that cannot lead now";
     if (feed_is_filling(self, b))
         return "is not filled yet";
     if (findings_spoil_copy(self, b))
@@ -181,7 +183,7 @@ state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct
         return findings_spoil_copy(self, b) ? "stalled" : "idle";
     if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
         return "stalled";
-    if (feed_is_filling(self, b))
+    if (feed_is_filling(self, b) || leader_lacks(self, b))
         return "filling";
     return lag_of(self, b, backlog) < BEHIND_MS ? "syncing" : "behind";
 }
@@ -228,7 +230,8 @@ pack_lag(struct packing *p, unsigned b)
     char uri[URI_BYTES_MAX + 1] = "";
     struct message message = { .tag = LAG,
         .lag = { .backup = view_of(self->backups[b].name),
-            .kind = view_of(self->backups[b].kind->name),
+            .kind = view_of(
+                self->conf->backups[b].is_standby ? "standby" : self->backups[b].kind->name),
             .state = view_of(state),
             .pending = backlog->rows,
             .pending_bytes = backlog->bytes,

@@ -23,7 +23,7 @@ add_fates(const struct conf *conf, const struct subject *subject, uint64_t targe
     struct bytes *page)
 {
     for (unsigned b = 0; b < conf->backup_count; b++) {
-        const bool gets = targets >> b & 1;
+        const bool gets = (targets >> b & 1) || conf->backups[b].is_standby;
         const char *rule = conf->backups[b].receives && !gets
             ? plan_rule(conf, b, subject->path, subject->size)
             : "";

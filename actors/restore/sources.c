@@ -64,7 +64,7 @@ sources_open(struct run *self, struct view preferred, struct report *report)
     self->sources[SOURCE_JOURNAL].name = "journal";
     self->source_count = SOURCE_BACKUPS;
     for (const struct conf_backend *backup = all; backup < end; backup++)
-        if (view_is(preferred, backup->name))
+        if (view_is(preferred, backup->name) && !backup->is_standby) /* which has no manifest */
             add_backup(self, backup);
     self->named = self->source_count > SOURCE_BACKUPS ? &self->sources[SOURCE_BACKUPS] : NULL;
     if (preferred.length > 0 && !self->named)
@@ -75,7 +75,7 @@ sources_open(struct run *self, struct view preferred, struct report *report)
         for (const struct conf_backend *backup = all; backup < end; backup++) {
             const unsigned traits = place_kind(backup->kind)->traits;
 
-            if (!view_is(preferred, backup->name) && backup->receives &&
+            if (!view_is(preferred, backup->name) && backup->receives && !backup->is_standby &&
                 (traits & KEEPS_OVER_RESTART) && is_far == !(traits & IS_NEAR))
                 add_backup(self, backup);
         }

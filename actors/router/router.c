@@ -45,7 +45,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
-    else if (envelope_message(envelope)->tag != PING && envelope_message(envelope)->tag != RELOAD)
+    else if (envelope_message(envelope)->tag != RELOAD)
         lease_check(&report);
     if (report.cause != CAUSE_NONE) {
         refuse_peer(self, envelope_peer(envelope), id, &report);
@@ -252,6 +252,8 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     copies_open(self);
     self->next_number = a->run << 32 | 1;
     outcome = host_listen(host, a->endpoint, a->conf->curve_dir, a->connections_max, report);
+    if (outcome == DONE && a->conf->cluster.role != AS_SINGLE)
+        outcome = host_listen_as_node(host, &a->conf->cluster, report);
     if (outcome != DONE) {
         a->primary_kind->close(&self->primary);
         return outcome;

@@ -175,6 +175,13 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     return DONE;
 }
 
+enum outcome
+host_listen_as_node(struct host *host, const struct conf_cluster *cluster, struct report *report)
+{
+    return curve_bind_node(host->clients.socket, cluster, COMMAND_PORT_OFFSET, &host->curve,
+        report);
+}
+
 void
 host_welcome(struct host *host, const struct envelope *envelope)
 {

@@ -77,6 +77,10 @@ bool host_is_stopping(const struct host *);
 enum outcome host_listen(struct host *, const char *endpoint, const char *curve_dir,
     size_t connections_max, struct report *);
 
+/* After host_listen(): also accept the commands of other nodes, with the key of the cluster. */
+struct conf_cluster;
+enum outcome host_listen_as_node(struct host *, const struct conf_cluster *, struct report *);
+
 /* Accept the sender of this envelope: the connection may stay open. */
 void host_welcome(struct host *, const struct envelope *);
 void host_allow(struct host *, size_t connections_max); /* change the limit */

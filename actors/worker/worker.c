@@ -29,7 +29,8 @@ struct line {
     zsock_t *server;               /* or NULL */
     zsock_t *mailbox;              /* from the actor */
     struct outlet actor, follower; /* the follower is the actor, or the journal of a standby */
-    char *endpoint;                /* "": no server */
+    char *endpoints;               /* with commas, the next first; "": no server */
+    unsigned attempts;             /* since the last session */
     struct link link;              /* without a session until the server answers the HAIL */
     uint64_t heard_ms; /* the connect, or the last message from the server; clock_awake_ms() */
     uint64_t beat_ms, dial_ms;
@@ -48,12 +49,39 @@ forget_session(struct line *self)
     link_end(&self->link);
 }
 
+static size_t
+first_length(const struct line *self)
+{
+    const char *comma = strchr(self->endpoints, ',');
+
+    return comma && strstr(comma, "://") ? (size_t) (comma - self->endpoints)
+                                         : strlen(self->endpoints);
+}
+
+/* Only the leader of a cluster listens, so the next node follows. */
 static void
 hang_up(struct line *self)
 {
+    const size_t length = first_length(self);
+    char *old = self->endpoints;
+
+    self->attempts = self->link.session ? 0 : self->attempts + 1;
     forget_session(self);
     zsock_destroy(&self->server);
-    self->dial_ms = clock_ms() + AGAIN_MS;
+    self->dial_ms = clock_ms() + (old[length] ? NODE_AGAIN_MS : AGAIN_MS);
+    if (!old[length])
+        return;
+    self->endpoints = memory_print("%s,%.*s", old + length + 1, (int) length, old);
+    free(old);
+}
+
+/* The first rounds of a search are quick. A far server gets its time in later rounds. */
+static uint64_t
+patience_ms(const struct line *self)
+{
+    const bool searches = !self->link.session && self->endpoints[first_length(self)];
+
+    return searches && self->attempts / NODES_MAX % 4 < 3 ? AGAIN_MS : SILENT_MS;
 }
 
 /*
@@ -117,7 +145,7 @@ dial(struct line *self)
         zsock_set_reconnect_ivl(self->server, NODE_AGAIN_MS);
     }
     self->heard_ms = clock_awake_ms();
-    if (zsock_connect(self->server, "%s", self->endpoint) == 0)
+    if (zsock_connect(self->server, "%.*s", (int) first_length(self), self->endpoints) == 0)
         hail(self);
     else
         hang_up(self);
@@ -129,7 +157,7 @@ static void
 on_admit(struct line *self, const struct message_admit *m)
 {
     if (m->session == 0 && clock_ms() >= self->complain_ms) {
-        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->endpoint, VIEW(m->reason));
+        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->endpoints, VIEW(m->reason));
         self->complain_ms = clock_ms() + COMPLAIN_MS;
     }
     if (m->session == 0) {
@@ -138,7 +166,8 @@ on_admit(struct line *self, const struct message_admit *m)
     }
     self->complain_ms = 0;
     link_begin(&self->link, m->session, self->args->rate);
-    LOG(INFO, "admitted", "server=%s backup=%s", self->endpoint, self->args->backup);
+    LOG(INFO, "admitted", "server=%.*s backup=%s", (int) first_length(self), self->endpoints,
+        self->args->backup);
 }
 
 /* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
@@ -223,11 +252,11 @@ receive_server(struct line *self)
 static void
 change_server(struct line *self, struct view endpoint)
 {
-    if (view_is(endpoint, self->endpoint))
+    if (view_is(endpoint, self->endpoints))
         return;
     hang_up(self);
-    free(self->endpoint);
-    self->endpoint = view_dup(endpoint);
+    free(self->endpoints);
+    self->endpoints = view_dup(endpoint);
     if (endpoint.length > 0)
         dial(self);
 }
@@ -252,12 +281,12 @@ keep_alive(struct line *self)
 {
     const uint64_t now = clock_ms(), silent_ms = clock_awake_ms() - self->heard_ms;
 
-    if (self->server && silent_ms >= SILENT_MS) {
+    if (self->server && silent_ms >= patience_ms(self)) {
         if (self->link.session)
             LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         hang_up(self);
     }
-    if (!self->server && now >= self->dial_ms && self->endpoint[0])
+    if (!self->server && now >= self->dial_ms && self->endpoints[0])
         dial(self);
     if (self->link.session && now >= self->beat_ms + BEAT_MS) {
         self->beat_ms = now;
@@ -327,7 +356,7 @@ worker_run(const struct worker_args *args, struct report *report)
     self.mailbox = mailbox_open(relay);
     outlet_open(&self.actor, name);
     outlet_open(&self.follower, args->node_key ? "journal" : name);
-    self.endpoint = view_dup(view_of(args->server));
+    self.endpoints = view_dup(view_of(args->server));
     run(&self);
     actor_stop(&actor);
     pass_answers(&self);
@@ -336,7 +365,7 @@ worker_run(const struct worker_args *args, struct report *report)
     zsock_destroy(&self.server);
     outlet_close(&self.actor);
     outlet_close(&self.follower);
-    free(self.endpoint);
+    free(self.endpoints);
     mailbox_close(&self.mailbox);
     return DONE;
 }

@@ -15,7 +15,7 @@
 #include "conf/cluster.h"
 
 struct worker_args {
-    const char *server; /* "tcp://knarr.example.com:1935" */
+    const char *server; /* "tcp://knarr.example.com:1935"; for a cluster, a list with commas */
     const char *backup; /* name in the server's configuration */
     const struct backend_kind *kind;
     struct backend_args backend;

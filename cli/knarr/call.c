@@ -1,3 +1,4 @@
+#include "base/bytes.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarr/commands/keys.h"
@@ -152,20 +153,50 @@ keys_from(const struct conf *conf)
     options.key = memory_print("%s/server", conf->curve_dir);
 }
 
+static struct cluster_key node_key; /* of the endpoints from cluster_endpoints() */
+
+/* NULL: a single server; or this user lacks the key, and so reaches only this node. */
+static char *
+cluster_endpoints(const struct conf *conf)
+{
+    const struct conf_cluster *cluster = &conf->cluster;
+    struct bytes list = { NULL, 0, 0 };
+    struct report untold;
+
+    if (!cluster->name || conf_read_cluster_key(cluster, &node_key, &untold) != DONE)
+        return NULL;
+    if (view_begins(view_of(conf->endpoint), "ipc://"))
+        bytes_add_text(&list, conf->endpoint);
+    for (const struct conf_node *node = cluster->nodes; node < cluster->nodes + cluster->node_count;
+         node++) {
+        char *endpoint = memory_print(",tcp://%s:%u", node->host, node->port + COMMAND_PORT_OFFSET);
+
+        bytes_add_text(&list, endpoint + (list.length == 0));
+        free(endpoint);
+    }
+    return bytes_text(&list);
+}
+
 /*
  * The server's endpoint, from the shared configuration.  Also sets the default account, user and
  * keys.
  */
 static char *
-configured_endpoint(void)
+configured_endpoint(const struct call *call)
 {
     struct conf *conf = call_conf(true);
     char *endpoint;
 
     if (!conf)
         return NULL;
-    endpoint = strdup(conf->endpoint);
-    keys_from(conf);
+    /* Each node reads its own ov.conf. */
+    endpoint = call->command && strcmp(call->command->name, "reload") == 0
+        ? NULL
+        : cluster_endpoints(conf);
+    if (!endpoint) {
+        endpoint = strdup(conf->endpoint);
+        keys_from(conf);
+    }
     if (!options.account)
         options.account = strdup(conf->default_account);
     if (!options.user)
@@ -235,7 +266,7 @@ call_connect(struct call *call)
     if (call->knarr)
         return true;
     if (!options.endpoint)
-        options.endpoint = configured_endpoint();
+        options.endpoint = configured_endpoint(call);
     if (!options.endpoint) {
         call->status = EXIT_USAGE;
         return false;
@@ -244,6 +275,10 @@ call_connect(struct call *call)
     identity.account = options.account;
     identity.user = options.user;
     call->status = keys_load(call, &keys, &identity);
+    if (node_key.secret[0]) {
+        identity.server_key = identity.public_key = node_key.public;
+        identity.secret_key = node_key.secret;
+    }
     if (call->status == EXIT_DONE)
         watch_delay(call, &identity);
     if (call->status == EXIT_DONE)

@@ -96,6 +96,25 @@ print_nodes(const struct run *self, bool wants_json)
     json_decref(all);
 }
 
+enum outcome
+cluster_check(const struct conf_cluster *conf, struct report *report)
+{
+    struct run self = { conf, .etcd = etcd_new(conf) };
+    struct cluster_key key;
+    const enum outcome outcome =
+        conf_read_cluster_key(conf, &key, report) == DONE ? ask_etcd(&self, NULL, report) : REFUSED;
+
+    etcd_free(&self.etcd);
+    if (outcome != DONE)
+        return outcome;
+    cluster_explain(&self.cluster, conf, NO_NODE, report);
+    for (unsigned node = 0; node < conf->node_count && self.cluster.leader != NO_NODE; node++)
+        if (!cluster_is_complete(&self.cluster, node))
+            return REFUSE("the node '%s' is %s", conf->nodes[node].name,
+                self.cluster.nodes[node].is_running ? "incomplete" : "missing");
+    return self.cluster.leader == NO_NODE ? RETRY : DONE;
+}
+
 /* ---- another leader ------------------------------------------------------------------------ */
 
 static enum outcome

@@ -58,7 +58,8 @@ ready(struct request *request)
 
     if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
         answer_ready(request, false, result.reason, "error");
-    else if (watch_is_late(request->gateway->watch, late))
+    else if (!conf->cluster.name &&
+        watch_is_late(request->gateway->watch, late)) /* no other node serves */
         answer_ready(request, false, "ok", late);
     else
         answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");

@@ -42,6 +42,8 @@ node_open(struct journal *self, bool is_forced, struct report *report)
     }
     self->node.leader = role == AS_LEADER ? leader_new() : NULL;
     self->node.standby = role == AS_STANDBY ? standby_new(self) : NULL;
+    if (self->node.leader) /* the last leader may have had the same epoch */
+        self->assignments = self->scans = node_draw_token() >> 33;
     if (!leaves && !is_forced)
         return DONE;
     journal_note_restore(self->catalog);

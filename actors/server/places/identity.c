@@ -116,7 +116,7 @@ static const struct conf_backend *
 find_backup(const struct conf *conf, const char *name, struct report *report)
 {
     for (size_t i = 0; i < conf->backup_count; i++)
-        if (strcmp(conf->backups[i].name, name) == 0)
+        if (strcmp(conf->backups[i].name, name) == 0 && !conf->backups[i].is_standby)
             return &conf->backups[i];
     report_set(report, REFUSED, CAUSE_NOT_FOUND, "the configuration has no backup '%s'", name);
     return NULL;

@@ -5,6 +5,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
+#include "cli/knarrd/cluster.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include <errno.h>
@@ -133,6 +134,18 @@ look_as_client(const struct conf *conf, struct checks *checks)
     return true;
 }
 
+static void
+look_at_cluster(const struct conf_cluster *cluster, struct checks *checks)
+{
+    struct report report;
+
+    if (cluster_check(cluster, &report) == DONE)
+        check_pass(checks, "Cluster", "%s, and all nodes are complete", report.text);
+    else
+        check_fail(checks, "Cluster", "see knarr cluster, and the log of each node", "%s",
+            report.text);
+}
+
 bool
 doctor(const char *config, bool is_json)
 {
@@ -141,6 +154,8 @@ doctor(const char *config, bool is_json)
 
     checks_begin(&checks, is_json);
     conf = look_at_config(config, &checks);
+    if (conf && conf->cluster.name)
+        look_at_cluster(&conf->cluster, &checks);
     if (conf && look_for_workspace(conf, &checks) && !look_as_client(conf, &checks) &&
         look_at_key(conf, &checks))
         look_at_all(conf, &checks);

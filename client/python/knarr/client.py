@@ -12,7 +12,7 @@ import subprocess
 
 import zmq.auth
 
-from .connection import UNKNOWN, Connection, NotHeard, unpack
+from .connection import UNKNOWN, NotHeard, connect, unpack
 from .files import READ_BYTES, READS_IN_FLIGHT, Reader, TextWriter, Writer, receipt_of
 
 SCHEME, S3_SCHEME = "viking://", "s3://"
@@ -64,7 +64,7 @@ def load_keys(server_key, key):
 class Client:
     """The files of an account.  Threads may share a client.
 
-    endpoint          "ipc:///..." or "tcp://..."; None: as the knarr command finds the server
+    endpoint          "ipc:///..." or "tcp://..."; a list for the nodes of a cluster; None: as the knarr command finds the server
     account, user     "": the server's defaults
     server_key, key   files from `knarr keygen`, for an encrypted connection
     timeout           seconds of silence until the server counts as lost
@@ -98,7 +98,7 @@ class Client:
                 if connection.is_usable():
                     return connection
                 connection.close()
-        return Connection(*self._arguments)
+        return connect(*self._arguments)
 
     def _give(self, connection):
         self._idle.append(connection)

@@ -1,7 +1,9 @@
 """A connection to the server, as docs/PROTOCOL.md describes it.  For a single thread at a time."""
 
 import errno
+import itertools
 import os
+import re
 import time
 
 import msgpack
@@ -10,6 +12,7 @@ import zmq
 PROTOCOL = 1
 UNKNOWN = 2**64 - 1  # a size; for `acks`: as configured
 PING_SECONDS = 2
+NODE_SECONDS, SEARCH_SECONDS = 0.2, 8  # for one node at first; longer than a takeover
 NOT_GREETED = "GREET must come first"
 
 CAUSES = {
@@ -53,6 +56,8 @@ def unpack(data):
 
 class Connection:
     """`keys`: the server's public key, and the client's public and secret key.  `timeout`: seconds of silence."""
+
+    has_peers = False  # in a cluster
 
     def __init__(self, endpoint, account="", user="", keys=None, timeout=30):
         self.endpoint, self.timeout, self.last_id, self.process = endpoint, timeout, 0, os.getpid()
@@ -121,6 +126,10 @@ class Connection:
                 raise NotHeard(errno.ECONNRESET, "the server stops")
             if tag == "ANSWER" and fields[1] != 0:
                 number, outcome, cause, reason, seq = fields[:5]
+                if cause == "not_leader" and not number:
+                    continue
+                if cause == "not_leader" and self.has_peers:
+                    raise NotHeard(errno.ECONNRESET, reason)
                 if reason != NOT_GREETED:
                     raise refusal(cause, reason, outcome == 1, seq)
                 if number:  # the answer to a PING says nothing about the request
@@ -134,3 +143,22 @@ class Connection:
         """A request with a single answer: the answer's fields and body."""
         self.request(tag, *fields, body=body)
         return self.receive(answer)[1:]
+
+
+def connect(endpoint, account, user, keys, timeout):
+    """With a list of endpoints, find the leader: only the leader answers a PING."""
+    nodes = re.split(r",(?=\w+://)", endpoint) if isinstance(endpoint, str) else endpoint
+    if len(nodes) == 1:
+        return Connection(nodes[0], account, user, keys, timeout)
+    began, failure = time.monotonic(), None
+    for node in itertools.cycle(nodes):
+        try:
+            connection = Connection(node, account, user, keys, NODE_SECONDS + (time.monotonic() - began) / 8)
+            connection.call("ANSWER", "PING")
+            connection.timeout, connection.has_peers = timeout, True
+            return connection
+        except OSError as error:
+            failure = failure if isinstance(failure, Error) and not isinstance(error, Error) else error
+        if time.monotonic() > began + min(timeout, SEARCH_SECONDS):
+            raise failure
+        time.sleep(0.01)

@@ -124,6 +124,13 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     return DONE;
 }
 
+enum outcome
+host_listen_as_node(struct host *host, const struct conf_cluster *cluster, struct report *report)
+{
+    (void) host, (void) cluster;
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "a simulated world has one server");
+}
+
 void
 host_welcome(struct host *host, const struct envelope *envelope)
 {

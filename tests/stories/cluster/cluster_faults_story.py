@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Random faults under load lose no acknowledged change, and tear no move.
 
-KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them.
+KNARR_FAULTS is the number of faults, and KNARR_SEED chooses the faults. An even seed turns encryption on.
 """
 
 import contextlib
@@ -11,8 +11,8 @@ import signal
 import time
 
 import paths  # noqa: F401
-from cluster_support import NAMES, Load, in_cluster
-from support import main
+from cluster_support import NAMES, Load, in_cluster, with_encryption, with_worker
+from support import has, main, same
 
 FAULTS = int(os.environ.get("KNARR_FAULTS", 4))
 SEED = int(os.environ.get("KNARR_SEED", 1))
@@ -68,8 +68,7 @@ def one_link(rig, name):
 
 def strike(rig, load, chance, leader):
     """One fault, or a second fault soon after the first. Returns their description."""
-    standbys = [name for name in NAMES if name != leader]
-    victims = [leader, chance.choice(standbys)]
+    victims = [leader, chance.choice(rig.others(leader))]
     victims = chance.choice([victims[:1], victims[:1], victims[1:], victims, victims[::-1]])
     faults = [(chance.choice([kill, kill, power_cut, power_cut, freeze, mute, deaf, partition, one_link]), name) for name in victims]
     with contextlib.ExitStack() as stack:
@@ -81,11 +80,14 @@ def strike(rig, load, chance, leader):
     return ["%s %s" % (fault.__name__, "leader" if name == leader else "standby") for fault, name in faults]
 
 
-@in_cluster(disks=True)
+@in_cluster(with_worker, *[with_encryption] * (SEED % 2 == 0), disks=True)
 def faults(rig):
     chance = random.Random(SEED)
     count = changes = 0
+    rig.start_worker()
     leader = rig.whole()
+    rig.knarr("sync", "wait")
+    rig.knarr("sync", "resume", "far")  # waits for a checkpoint
     while count < FAULTS:
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))  # so the standbys differ
         load = Load(rig, chance.random())
@@ -100,6 +102,8 @@ def faults(rig):
         rig.knarr("rm", "-r", "load", at=leader)
         count += len(struck)
         changes += len(load.acknowledged)
+    has(rig.knarr("drill", "--all"), "a whole point")
+    same(sum(rig.log(name).count("backup_filled backup=far") for name in NAMES), 1, "comparisons of the backup")
     print("    %d faults, %d acknowledged changes" % (count, changes))
 
 

@@ -21,18 +21,19 @@ import time
 import knarr
 from one_machine import NAMES, Cluster
 from regions import Regions
-from support import LeftOut, content_of, needs_root, tree, until
+from support import LeftOut, backup, content_of, needs_root, replace, tree, until
 
 SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
 
 
 class Rig(Cluster):
-    """The region "out" is for clients and workers. `amend(rig, name, conf)` may change a configuration."""
+    """The region "out" is for clients and workers. Each of the `amendments` changes the configuration of a node."""
 
-    def __init__(self, place, net, amend):
+    def __init__(self, place, net, amendments):
         super().__init__(place.directory, place.programs)
-        self.place, self.net, self.amend = place, net, amend
+        self.place, self.net, self.amendments = place, net, amendments
         self.mounted = set()
+        self.as_user = {}  # of the nodes
 
     def host(self, name):
         return self.net.address(name)
@@ -40,18 +41,28 @@ class Rig(Cluster):
     def conf_of(self, name):
         conf = super().conf_of(name)
         conf["storage"]["agfs"]["knarr"].update(http=False, journal_segment_bytes=1 << 20)
-        self.amend(self, name, conf)
+        for amend in self.amendments:
+            amend(self, name, conf)
         return conf
 
     def spawn(self, name, words, **more):
         with self.net.inside(name):
-            super().spawn(name, words, **more)
+            super().spawn(name, words, **more, **(self.as_user if "--node" in words else {}))
 
     def signal(self, name, number, program="knarrd"):
         os.killpg(self.processes[program, name].pid, number)
 
+    def others(self, name):
+        return [other for other in NAMES if other != name]
+
     def running(self):
         return [name for name in NAMES if ("knarrd", name) in self.processes]
+
+    def revive(self):
+        """As systemd does, after a node has ended by itself."""
+        for name in self.running():
+            if self.processes["knarrd", name].poll() is not None:
+                self.start_node(name)
 
     def log(self, name):
         return content_of(self.path(name, "knarrd.log")).decode(errors="replace")
@@ -70,12 +81,15 @@ class Rig(Cluster):
         until(lambda: subprocess.run(["umount", self.path(name, "data")], capture_output=True).returncode == 0, "the disk is free")
         self.mounted.remove(name)
 
+    def fail_disk(self, name):
+        """Every call fails from now on, and the disk loses all that is not durable."""
+        directory = os.open(self.path(name, "data"), os.O_RDONLY)
+        fcntl.ioctl(directory, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
+        os.close(directory)
+
     def cut_power(self, *names):
-        """The disks lose all that is not durable."""
         for name in names:
-            directory = os.open(self.path(name, "data"), os.O_RDONLY)
-            fcntl.ioctl(directory, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
-            os.close(directory)
+            self.fail_disk(name)
         for name in names:
             self.stop(name)
             self.unmount(name)
@@ -101,13 +115,16 @@ class Rig(Cluster):
         return text
 
     def state(self):
-        return json.loads(self.run("cluster", "--json", name="knarrd").stdout or '{"nodes": []}')
+        return json.loads(self.run("cluster", "--json").stdout or '{"nodes": []}')
 
     def client(self, name, timeout=10):
         return knarr.Client("ipc://" + self.path(name, "data/.knarr/knarr.sock"), timeout=timeout)
 
     def leader(self):
         return next((node["name"] for node in self.state()["nodes"] if node["role"] == "leader"), None)
+
+    def is_complete(self, name):
+        return not any(node["name"] == name and not node["complete"] for node in self.state()["nodes"])
 
     def write(self, path, content):
         """Until a leader acknowledges. Returns that leader."""
@@ -133,17 +150,48 @@ class Rig(Cluster):
         until(is_whole, "all nodes are complete")
         return self.leader()
 
+    def file(self, name, path):
+        return self.path(name, "data/viking/default/resources", path)
+
+    def read(self, name, path):
+        """From this node only."""
+        with self.client(name).open(path) as file:
+            return file.read()
+
+    def start_worker(self):
+        """For the configuration of with_worker()."""
+        os.makedirs(self.path("out"), exist_ok=True)
+        replace(self.path("out/worker.conf"), json.dumps({
+            "server": ",".join("ipc://" + self.path(name, "workers.sock") for name in NAMES),
+            "backup": backup("far", self.path("far"))}))
+        self.spawn("out", [os.path.join(self.programs, "knarr-worker"), "--config", self.path("out/worker.conf")])
+
     def files(self, name):
-        return tree(self.path(name, "data/viking"))
+        """Each node encrypts by itself, so `verify --content` must compare encrypted files."""
+        found = tree(self.path("far") if name == "far" else self.path(name, "data/viking"))
+        return {path: data and len(data) for path, data in found.items()} if with_encryption in self.amendments else found
 
 
-def in_cluster(amend=lambda rig, name, conf: None, disks=False, starts=True):
+def with_worker(rig, name, conf):
+    agfs = conf["storage"]["agfs"]
+    agfs["backups"] = {"items": [{"name": "far", "backend": "remote"}]}
+    agfs["knarr"]["worker_endpoint"] = "ipc://" + rig.path(name, "workers.sock")
+
+
+def with_encryption(rig, name, conf):
+    if not os.path.exists(rig.path("master.key")):
+        replace(rig.path("master.key"), os.urandom(32).hex())
+        os.chmod(rig.path("master.key"), 0o600)
+    conf["encryption"] = {"enabled": True, "local": {"key_file": rig.path("master.key")}}
+
+
+def in_cluster(*amendments, disks=False, starts=True):
     """Turns story(rig) into story(place). With KNARR_KEEP_LOGS=DIRECTORY, the logs of the nodes stay."""
     def run(story, place):
         needs_root()
         if not shutil.which("etcd"):
             raise LeftOut("etcd is not installed")
-        with Regions(*NAMES, "out", programs=place.programs) as net, contextlib.closing(Rig(place, net, amend)) as rig:
+        with Regions(*NAMES, "out", programs=place.programs) as net, contextlib.closing(Rig(place, net, amendments)) as rig:
             try:
                 for name in NAMES if disks else ():
                     rig.mount(name)
@@ -240,7 +288,8 @@ class Load:
             found = {path: data for path, data in served.items() if path.startswith(top + "/")}
             assert found in states, "a change was lost or torn: %s" % [
                 sorted({path for path, _ in found.items() ^ state.items()}) for state in states]
-        for name in self.rig.running():
+        self.rig.knarr("sync", "wait", at=leader)
+        for name in self.rig.running() + ["far"] * (with_worker in self.rig.amendments):
             different = {path for path, _ in self.rig.files(name).items() ^ self.rig.files(leader).items()}
             assert not different, "%s and the leader %s differ: %s" % (name, leader, sorted(different)[:9])
         return leader

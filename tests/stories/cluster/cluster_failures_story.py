@@ -1,0 +1,268 @@
+#!/usr/bin/python3
+"""The table of failures in docs/CLUSTER.md, row by row."""
+
+import contextlib
+import glob
+import io
+import os
+import shutil
+import subprocess
+import threading
+import time
+
+import paths  # noqa: F401
+from cluster_faults_story import cut, freeze, kill, partition
+from cluster_support import NAMES, Load, in_cluster, with_worker
+from support import content_of, has, main, same, until
+
+
+def refusal(act):
+    try:
+        act()
+    except OSError as error:
+        return str(error)
+    return ""
+
+
+def put(rig, name, path, content=b"x", timeout=20):
+    rig.client(name, timeout).put(io.BytesIO(content), path)
+
+
+@contextlib.contextmanager
+def full_disk(rig, name):
+    subprocess.run(["cp", "--sparse=never", "/dev/zero", rig.path(name, "data/fill")], capture_output=True)
+    yield
+    os.remove(rig.path(name, "data/fill"))
+
+
+@contextlib.contextmanager
+def hung_disk(rig, name):
+    subprocess.run(["fsfreeze", "--freeze", rig.path(name, "data")], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["fsfreeze", "--unfreeze", rig.path(name, "data")], check=True)
+
+
+@contextlib.contextmanager
+def failed_disk(rig, name):
+    rig.fail_disk(name)
+    yield
+    rig.cut_power(name)
+    rig.start_node(name)
+
+
+def survives(faults, of_leader):
+    @in_cluster(disks=True)
+    def story(rig):
+        for fault in faults:
+            leader = rig.whole()
+            victim = leader if of_leader else rig.others(leader)[0]
+            load = Load(rig, fault.__name__)
+            load.await_changes()
+            with fault(rig, victim):
+                until(lambda: not rig.is_complete(victim), "%s: the node leaves the members" % fault.__name__)
+                load.await_changes()
+                assert rig.leader() != victim
+                if not of_leader:
+                    has(rig.knarr("sync", "status", "--check", code=2), victim)
+            rig.revive()
+            load.judge()
+    return story
+
+
+@in_cluster(with_worker)
+def old_leader(rig):
+    rig.start_worker()
+    old = rig.whole()
+    rig.write("kept", b"acknowledged")
+    rig.write("tree/file", b"stays")
+    rig.knarr("sync", "wait")
+    with partition(rig, old):
+        changes = [threading.Thread(target=lambda act=act: refusals.append(refusal(act))) for act in (
+            lambda: put(rig, old, "kept", b"no answer"), lambda: put(rig, old, "new", b"no answer"),
+            lambda: rig.client(old).mv("tree", "moved"))]
+        refusals = []
+        for change in changes:
+            change.start()
+        for change in changes:
+            change.join()
+        assert all(refusals) and os.path.exists(rig.file(old, "new")), refusals
+        assert not os.path.exists(rig.path("far/default/resources/new")), "a backup has a change that the standbys lack"
+        rig.write("later", b"")
+    rig.whole()
+    aside = rig.path(old, "data/viking/.knarr-aside/*/default/resources/[kn]*")
+    same([content_of(path) for path in glob.glob(aside)], [b"no answer"] * 2)
+    rig.knarr("prune", old, "--yes")
+    until(lambda: not glob.glob(aside), "prune removes these files")
+    rig.knarr("cluster", "switch", old)
+    same(rig.knarr("cat", "kept", "tree/file"), "acknowledgedstays")
+    same(sorted(os.listdir(rig.file(old, ""))), ["kept", "later", "probe", "tree"])
+
+
+@in_cluster()
+def woken_leader(rig):
+    """The requests wait in the sockets of the frozen leader."""
+    for turn in range(int(os.environ.get("KNARR_ROUNDS", 3))):
+        old = rig.whole()
+        rig.write("file", b"old")
+        clients = [rig.client(old) for _ in range(8)]
+        for client in clients:
+            client.stat("file")
+        acts = [lambda client=client: client.open("file").read() for client in clients[:4]]
+        acts += [lambda client=client: client.put(io.BytesIO(b"late"), "file") for client in clients[4:]]
+        refusals = []
+        threads = [threading.Thread(target=lambda act=act: refusals.append(refusal(act))) for act in acts]
+        with freeze(rig, old):
+            rig.write("file", b"new")
+            for thread in threads:
+                thread.start()
+            time.sleep(0.1)
+        for thread in threads:
+            thread.join()
+        assert all(refusals), (turn, refusals)
+        same(rig.knarr("cat", "file"), "new")
+
+
+@in_cluster()
+def one_node(rig):
+    leader = rig.whole()
+    rig.write("file", b"old")
+    last, other = rig.others(leader)
+    rig.stop(leader)
+    rig.stop(other)
+    until(lambda: not refusal(lambda: rig.read(last, "file")), "the last node answers reads")
+    has(refusal(lambda: put(rig, last, "file")), "needs two complete nodes")
+    same(rig.read(last, "file"), b"old")
+    rig.start_node(other)
+    rig.write("file", b"new")
+
+
+@in_cluster()
+def etcd_member(rig):
+    leader = rig.whole()
+    load = Load(rig, 1)
+    for name in NAMES:
+        rig.stop(name, "etcd")
+        load.await_changes(600)
+        same(rig.leader(), leader)
+        rig.start_etcd(name)
+        load.await_changes(400)
+    same((load.judge(), rig.state()["term"]), (leader, 1))
+
+
+@in_cluster()
+def no_majority(rig):
+    leader = rig.whole()
+    for name in "ab":
+        rig.stop(name, "etcd")
+    until(lambda: "no majority" in refusal(lambda: rig.read(leader, "probe")), "reads are refused")
+    has(refusal(lambda: put(rig, leader, "file")), "no majority")
+    rig.start_etcd("a")
+    rig.write("file", b"x")
+
+
+@in_cluster(disks=True)
+def blackout(rig):
+    for seed in range(2):
+        load = Load(rig, seed)
+        load.await_changes(150)
+        rig.cut_power(*NAMES)
+        for name in NAMES:
+            rig.stop(name, "etcd")
+        rig.start()
+        load.judge()
+
+
+@in_cluster(with_worker)
+def only_incomplete(rig):
+    rig.start_worker()
+    same(rig.whole(), "a")
+    rig.write("early", b"1")
+    rig.stop("c")
+    rig.write("late", b"2")
+    rig.knarr("sync", "wait")
+    rig.stop("a")
+    rig.stop("b")
+    shutil.rmtree(rig.path("b/data"))
+    for name in "bc":
+        rig.start_node(name)
+    until(lambda: "Start 'a', 'b'" in refusal(lambda: rig.read("c", "early")), "the reason names the members")
+    has(rig.knarr("cluster", code=1), "missing; has every change", "incomplete")
+    has(rig.knarr("cluster", "promote", "b", "--accept-loss", code=1), "is empty")
+    has(rig.knarr("cluster", "promote", "c", code=1), "may lack acknowledged changes")
+    has(rig.knarr("cluster", "promote", "c", "--accept-loss"), "may be lost")
+    rig.start_node("a")
+    same(rig.whole(), "c")
+    same(rig.files("a"), rig.files("c"))
+    same([content_of(path) for path in glob.glob(rig.path("a/data/viking/.knarr-aside/*/*/*/late"))], [b"2"])
+    rig.knarr("sync", "wait")
+    same(content_of(rig.path("far/default/resources/late")), b"2")
+
+
+def restart_etcd(rig, between):
+    for name in NAMES:
+        rig.stop(name, "etcd")
+    for name in NAMES:
+        between(rig.path(name, "etcd"))
+        rig.start_etcd(name)
+
+
+def etcd_forgets(is_set_back):
+    """The old record still has the member 'a', which lacks a change."""
+    def forget(directory):
+        shutil.rmtree(directory)
+        if is_set_back:
+            os.rename(directory + ".old", directory)
+
+    @in_cluster()
+    def story(rig):
+        rig.whole()
+        restart_etcd(rig, lambda directory: subprocess.run(["cp", "-a", directory, directory + ".old"], check=True))
+        rig.whole()
+        rig.stop("a")
+        rig.write("late", b"x")
+        restart_etcd(rig, forget)
+        rig.start_node("a")
+        for name in NAMES:
+            until(lambda: "etcd has lost its data" in refusal(lambda: rig.client(name).stat("late")), "no node serves")
+        until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
+        has(rig.knarr("cluster", "promote", "a", code=1), "may lack")
+        rig.knarr("cluster", "promote")
+        rig.whole()
+        same(content_of(rig.file("a", "late")), b"x")
+    return story
+
+
+@in_cluster()
+def slow_standby(rig):
+    """If a write waited for any one standby, the slow standby would lead without the last writes."""
+    leader = rig.whole()
+    slow, quick = rig.others(leader)
+    load = Load(rig, 1)
+    load.await_changes()
+    with cut(rig, [(leader, slow)]):
+        time.sleep(0.5)
+        rig.stop(leader)
+        rig.stop(quick)
+        until(lambda: rig.leader() == slow, "the slow standby leads")
+    rig.start_node(quick)
+    load.judge()
+
+
+if __name__ == "__main__":
+    main([
+        ("the leader dies, hangs or is cut off", survives([kill, freeze, partition], True)),
+        ("the old leader returns, and sets its unacknowledged changes aside", old_leader),
+        ("a woken leader answers no request", woken_leader),
+        ("the leader's disk is full, fails or hangs", survives([full_disk, failed_disk, hung_disk], True)),
+        ("a standby dies, hangs or is full", survives([kill, freeze, hung_disk, full_disk], False)),
+        ("only one node is left", one_node),
+        ("one member of etcd dies", etcd_member),
+        ("etcd has no majority", no_majority),
+        ("all nodes lose power", blackout),
+        ("only incomplete nodes are left", only_incomplete),
+        ("etcd has lost its data", etcd_forgets(False)),
+        ("etcd was set back", etcd_forgets(True)),
+        ("a write waits for the slowest member", slow_standby),
+    ])

@@ -1,0 +1,211 @@
+#!/usr/bin/python3
+"""The operator's side of a cluster (docs/CLUSTER.md)."""
+
+import glob
+import io
+import json
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import time
+
+import paths  # noqa: F401
+import knarr
+from cluster_support import NAMES, in_cluster, with_encryption, with_worker
+from repair_story import rot
+from support import backup, content_of, has, main, replace, same, until
+
+LARGE = 3 << 20
+
+
+def alone(rig, name):
+    """A single server on the workspace of the node."""
+    conf = rig.conf_of(name)
+    del conf["storage"]["agfs"]["knarr"]["cluster"]
+    rig.place.conf = rig.path("single.conf")
+    rig.place.write_conf(json.dumps(conf))
+    rig.place.start()
+    return rig.place
+
+
+@in_cluster(starts=False)
+def from_a_single_server(rig):
+    for name in "ab":
+        place = alone(rig, name)
+        place.write("of-" + name, name)
+        same(place.stop(), 0)
+    inode = os.stat(rig.file("b", "of-b")).st_ino
+    rig.configure()
+    for name in NAMES:
+        rig.start_etcd(name)
+    for name in "cb":
+        rig.start_node(name)
+    same((rig.whole(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
+    rig.start_node("a")
+    until(lambda: "not from this cluster" in rig.knarr("cluster"), "a node with other files stays out")
+    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
+    same(os.listdir(rig.file("a", "")), ["of-a"])
+    rig.stop("a")
+    shutil.rmtree(rig.path("a/data"))
+    rig.start_node("a")
+    rig.whole()
+    for name in "ab":
+        has(rig.knarr("doctor", at=name), "all nodes are complete")
+        rig.knarr("reload", at=name)
+    rig.knarr("sync", "status", "--check")
+    rig.knarr("explain", "of-b")
+    has(rig.knarr("sync", "pause", "a", code=1), "no backup 'a'")
+    rig.write("last", b"!")
+    rig.close()
+    same(alone(rig, "a").knarr("cat", "of-b", "last"), "b!")
+    rig.place.knarr("verify", "--content")
+
+
+@in_cluster(with_worker)
+def switch(rig):
+    """An upgrade, node by node. Each append happens exactly once."""
+    def append():
+        while not ends:
+            codes.append(rig.run("write", "log", "--append", "--content", "x"))
+
+    rig.start_worker()
+    rig.whole()
+    rig.knarr("write", "pending", "--content", "x", "--wait")
+    rig.knarr("sync", "pause", "far")
+    rig.knarr("rm", "pending")
+    library = knarr.Client(["ipc://" + rig.path(name, "data/.knarr/knarr.sock") for name in NAMES])
+    codes, ends = [], []
+    writer = threading.Thread(target=append, daemon=True)
+    writer.start()
+    for old, new in zip("abc", "bca"):
+        has(rig.knarr("cluster", "switch", new), new + "     leader")
+        library.put(io.BytesIO(b"x"), "library")
+        rig.whole()
+        same(rig.stop(old, how=signal.SIGTERM), 0)
+        has(rig.knarr("cluster", "switch", old, code=1), "cannot lead now")
+        rig.start_node(old)
+        rig.whole()
+        has(rig.knarr("sync", "status"), "paused")
+    ends.append(True)
+    writer.join()
+    same([done.stderr for done in codes if done.returncode], [])
+    same(rig.knarr("cat", "log"), "x" * len(codes))
+    rig.knarr("cluster", "switch", "b")
+    rig.knarr("sync", "resume", "far")
+    rig.knarr("sync", "wait")
+    same(rig.files("far"), rig.files("b"))
+    assert "backup_filled" not in rig.log("b"), "the backup was compared"
+
+
+@in_cluster(starts=False)
+def catching_up(rig):
+    """The nodes are not root."""
+    rig.configure()
+    subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
+    rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
+    rig.start()
+    rig.whole()
+    for path in "tree/large", "file", "directory/below", "closed/old":
+        rig.write(path, os.urandom(LARGE))
+    inode = os.stat(rig.file("c", "tree/large")).st_ino
+    rig.knarr("write", "tree/large", "--append", "--content", "tail")
+    rig.knarr("chmod", "555", "closed")
+    rig.stop("c", how=signal.SIGTERM)
+    for change in ("mv tree moved", "rm file", "write file/below --content 1", "chmod 700 file", "rm -r directory",
+                   "write directory --content 2", "chmod 755 closed", "rm closed/old", "write closed/new --content 3",
+                   "chmod 555 closed"):
+        rig.knarr(*change.split())
+    rig.start_node("c")
+    rig.whole()
+    same(rig.files("c"), rig.files("a"))
+    same(os.stat(rig.file("c", "moved/large")).st_ino, inode, "an append and a move need no new file")
+    same(os.stat(rig.file("c", "closed")).st_mode & 0o777, 0o555)
+    rig.knarr("verify", "--content")
+
+
+@in_cluster()
+def damage(rig):
+    rig.whole()
+    for path in "abc":
+        rig.write(path, path.encode() * LARGE)
+    rot(rig.file("a", "a"))
+    rot(rig.file("b", "b"))
+    os.remove(rig.file("c", "b"))
+    has(rig.knarr("verify", "--content", code=1), "damaged", "missing")
+    same(rig.read("a", "a") == b"a" * LARGE, True)
+    rig.knarr("verify", "--content", "--repair")
+    rig.stop("c")
+    shutil.rmtree(rig.path("c/data"))
+    for name in "ab":
+        rot(rig.file(name, "c"))
+    rig.start_node("c")
+    rig.whole()  # although no node has a right copy of this file
+    assert rig.run("sync", "status", "--check").returncode != 0 and not os.path.exists(rig.file("c", "c"))
+    rig.write("c", b"new")
+    until(lambda: rig.run("sync", "status", "--check").returncode == 0, "a write mends the file")
+
+
+@in_cluster(with_encryption)
+def encrypted(rig):
+    secret = b"a secret text. "
+    rig.whole()
+    rig.stop("c")
+    for path, count in ("small", 1), ("large", 1 << 20):
+        rig.write(path + "0", secret * count)
+        rig.knarr("mv", path + "0", path)
+    rig.knarr("key", "rotate")
+    for name in "ab":
+        rig.knarr("reload", at=name)
+    rig.start_node("c")
+    rig.whole()
+    rig.knarr("plan", "--apply")
+    rig.knarr("sync", "wait", "--backup", "b")
+    print(rig.knarr("key", "audit"))
+    same(subprocess.run(["grep", "-rl", secret, rig.directory], capture_output=True).stdout, b"")
+    rig.knarr("cluster", "switch", "b")
+    same(rig.read("b", "large") == secret * (1 << 20), True)
+
+
+@in_cluster()
+def strangers(rig):
+    rig.whole()
+    rig.stop("c", how=signal.SIGTERM)
+    rig.write("secret", b"x")
+    replace(rig.path("cluster.key"), "another key, which is long enough for a cluster")
+    rig.start_node("c")
+    rig.knarr("cat", "secret", at="c", code=1)
+    assert not os.path.exists(rig.file("c", "secret"))
+
+
+def refused_settings(place):
+    cluster = {"etcd": ["http://a:2379"], "nodes": ["a", "b", "c"], "key_file": "cluster.key"}
+    remote = [{"name": "far", "backend": "remote"}]
+    for items, own, agfs, reason in (
+            ([backup("b1", place.path("b1"))], {}, {}, "only one node can reach"),
+            ([], {"durability": "process"}, {}, "durability 'power'"),
+            ([], {}, {"backend": "memory"}, "its own disk"),
+            (remote, {}, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["a"], "target": ["far"]}]}, "redirects"),
+            (remote, {"cluster": {**cluster, "nodes": ["a", "far"]}}, {}, "'far' is taken"),
+            ([], {"cluster": {**cluster, "nodes": ["a", "b:port", 3]}}, {}, "NAME=HOST:PORT"),
+            ([], {"cluster": {**cluster, "nodes": list("abcdefghi")}}, {}, "at most 7"),
+            ([], {"cluster": {**cluster, "etcd": ["a:2379"]}}, {}, "no URL"),
+            ([], {"cluster": {}}, {}, "at least two nodes"),
+            ([], {}, {}, "--node")):
+        place.configure(items, {"cluster": cluster, **own}, agfs)
+        has(place.run(name="knarrd").stderr.decode(), reason)
+    has(place.run("--node", "a", name="knarrd").stderr.decode(), "openssl rand")
+    assert not os.path.exists(place.path("data"))
+
+
+if __name__ == "__main__":
+    main([
+        ("a server with files becomes the first leader, and each node can serve alone", from_a_single_server),
+        ("a switch fails no client, and the backup goes on from its cursor", switch),
+        ("a node that returns catches up", catching_up),
+        ("the nodes mend each other, and a lost file stops no node", damage),
+        ("each node encrypts its own disk", encrypted),
+        ("a node with another key gets nothing", strangers),
+        ("settings that a cluster cannot have are refused", refused_settings),
+    ])
