@@ -21,13 +21,13 @@ packages_test="
     python3-fsspec python3-pip python3-setuptools python3-wheel
     mount util-linux mandoc procps
     radosgw ceph-mon ceph-osd ceph-common
-    bindfs exfat-fuse exfatprogs ntfs-3g restic
+    bindfs exfat-fuse exfatprogs ntfs-3g restic etcd-server e2fsprogs
 "
 
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
 # to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, a second S3 service, shells.
 packages_long="
-    g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
+    g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
     s3cmd awscli python3-boto3 s3fs

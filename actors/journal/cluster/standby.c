@@ -388,6 +388,16 @@ send_follow(struct journal *journal)
         NULL);
 }
 
+/* Without the leader's key, this node could not go on with the backups. */
+static bool
+has_key(struct keys *keys, uint64_t id)
+{
+    for (unsigned i = 0; keys && i < keys_count(keys); i++)
+        if (keys_id(keys, i) == id)
+            return true;
+    return id == 0;
+}
+
 static void
 begin_saving(struct journal *journal)
 {
@@ -442,9 +452,12 @@ standby_committed(struct journal *journal)
 }
 
 static void
-take_assign(struct standby *self, const struct message_assign *m)
+take_assign(struct journal *journal, const struct message_assign *m)
 {
-    close_session(self);
+struct standby *self = journal->node.standby;
+
+close_session(self);
+host_post(journal->host, "reader", &(struct message){ .tag = SCAN }, NULL); /* ends a scan */
     self->session = m->session;
     self->marker.length = 0;
     bytes_add(&self->marker, m->marker);
@@ -462,10 +475,12 @@ on_leader_message(void *arg, struct envelope *envelope)
     struct body *body = envelope_body(envelope);
 
     if (m->tag == ASSIGN)
-        take_assign(self, &m->assign);
+        take_assign(journal, &m->assign);
     if (m->tag == PIECE && mirror_of(self, m->piece.ticket))
         mirror_take_piece(mirror_of(self, m->piece.ticket), &m->piece, body_view(body));
-    if (self->phase == CLOSED || m->feed.session != self->session)
+    if (m->tag == SHARED && !has_key(journal->conf->keys, m->shared.key))
+fail(journal, &(struct report){ CAUSE_CONFIG, "this node lacks the leader's root key; copy the key files, and restart the node" });
+if (self->phase == CLOSED || m->feed.session != self->session)
         return;
     if (m->tag == SHARED && self->phase == ASKING)
         begin_saving(journal);

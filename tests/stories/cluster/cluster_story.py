@@ -9,7 +9,6 @@ import shutil
 import signal
 import subprocess
 import threading
-import time
 
 import paths  # noqa: F401
 import knarr
@@ -156,13 +155,17 @@ def encrypted(rig):
         rig.write(path + "0", secret * count)
         rig.knarr("mv", path + "0", path)
     rig.knarr("key", "rotate")
-    for name in "ab":
-        rig.knarr("reload", at=name)
     rig.start_node("c")
     rig.whole()
+    rig.knarr("cluster", "switch", "c")
+    until(lambda: "lacks the leader's root key" in rig.knarr("sync", "status"), "a node without the new key stays out")
+    rig.stop("b")
+    rig.start_node("b")
+    rig.whole()
+    has(rig.knarr("key", "audit"), "retired")
     rig.knarr("plan", "--apply")
-    rig.knarr("sync", "wait", "--backup", "b")
-    print(rig.knarr("key", "audit"))
+    for path in glob.glob(rig.path("master.key?*")):
+        shutil.rmtree(path) if os.path.isdir(path) else os.remove(path)
     same(subprocess.run(["grep", "-rl", secret, rig.directory], capture_output=True).stdout, b"")
     rig.knarr("cluster", "switch", "b")
     same(rig.read("b", "large") == secret * (1 << 20), True)
