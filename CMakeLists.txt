@@ -69,7 +69,7 @@ function(layer name)
 endfunction()
 
 layer(base PkgConfig::XXHASH PkgConfig::CRYPTO PkgConfig::EXPAT)
-layer(conf knarr_base PkgConfig::JANSSON PkgConfig::CZMQ)
+layer(conf knarr_base PkgConfig::JANSSON PkgConfig::CZMQ PkgConfig::ZMQ)
 layer(transport knarr_base PkgConfig::ZMQ ${MSGPACK_LIBRARY})
 layer(backends knarr_base PkgConfig::CURL PkgConfig::JANSSON)
 layer(actors knarr_transport knarr_backends knarr_conf knarr_base

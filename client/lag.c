@@ -11,8 +11,8 @@ is_in(const struct knarr_lag *lag, const char *state)
 bool
 lag_is_well(const struct knarr_lag *lag, uint64_t max_lag_ms)
 {
-if (strcmp(lag->kind, "standby") == 0 && *lag->gap)
-return false;
+    if (lag->kind && strcmp(lag->kind, "standby") == 0 && *lag->gap)
+        return false;
     if (is_in(lag, "down") || is_in(lag, "stalled") || lag->quarantined + lag->dead > 0 ||
         (lag->findings && *lag->findings))
         return false;

@@ -200,8 +200,10 @@ keyring_open(struct conf *conf, struct report *report)
     if (!conf->encrypts || conf->keys)
         return DONE;
     if (conf->cluster.name)
-return report_set(report, REFUSED, CAUSE_CONFIG, "the root key is missing, and all nodes need the same key. Copy the key from another node; for a new cluster, run knarr key init once");
-outcome = make_first(conf, false, report);
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the root key is missing, and all nodes need the same key. Copy the key from another "
+            "node; for a new cluster, run knarr key init once");
+    outcome = make_first(conf, false, report);
     if (outcome == DONE)
         outcome = read_keys(conf, report);
     if (outcome != DONE)

@@ -21,56 +21,58 @@ describe(struct cluster *cluster, unsigned node, char letter)
     if (letter == 'S')
         cluster->record.successor = node;
     if (!strchr("D-", letter))
-        cluster->nodes[node] = (struct facts){ true, is_new ? 0 : ID, is_new ? 0 : VERSION + (letter == 'n'),
-            .token = (is_new ? 20 : 10) + node, .has_files = !strchr("We", letter), .fault = { letter == 'F' ? 'x' : 0 } };
+        cluster->nodes[node] = (struct facts){ true, is_new ? 0 : ID,
+            is_new ? 0 : VERSION + (letter == 'n'), .token = (is_new ? 20 : 10) + node,
+            .has_files = !strchr("We", letter), .fault = { letter == 'F' ? 'x' : 0 } };
 }
 
-    enum { NO_RECORD = 1, LEADS = 2, OLD_LEASE = 4, HAS_WAITED = 8 };
-    static const struct {
-        const char *nodes; /* the first node decides */
-        unsigned leader, flags;
-        enum move move;
-    } rows[] = {
-        { "eee", NO_NODE, NO_RECORD, MOVE_FOUND },
-        { "ee-", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
-        { "efe", NO_NODE, NO_RECORD, MOVE_WAIT },
-        { "f--", NO_NODE, NO_RECORD, MOVE_FOUND },
-        { "ffe", NO_NODE, NO_RECORD, MOVE_WAIT },
-        { "Mee", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
-        { "MDM", NO_NODE, 0, MOVE_STAND },
-        { "iDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
-        { "WDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
-        { "FMM", NO_NODE, 0, MOVE_WAIT },
-        { "FDD", NO_NODE, HAS_WAITED, MOVE_STAND },
-        { "MSM", NO_NODE, 0, MOVE_WAIT },
-        { "MSM", NO_NODE, HAS_WAITED, MOVE_STAND },
-        { "SMM", NO_NODE, 0, MOVE_STAND },
-        { "Mn-", NO_NODE, HAS_WAITED, MOVE_WAIT },
-        { "MMM", B, 0, MOVE_FOLLOW },
-        { "eMM", B, 0, MOVE_FOLLOW },
-        { "fMM", B, 0, MOVE_WAIT },
-        { "nMM", B, 0, MOVE_WAIT },
-        { "DMM", B, 0, MOVE_WAIT },
-        { "MMM", A, OLD_LEASE, MOVE_WAIT },
-        { "MMM", A, 0, MOVE_LEAD },
-        { "MDD", A, LEADS, MOVE_LEAD },
-        { "FFi", A, LEADS, MOVE_LEAD },
-        { "FiM", A, LEADS, MOVE_HAND_OVER },
-        { "MSM", A, LEADS, MOVE_HAND_OVER },
-        { "MMn", A, LEADS, MOVE_STEP_DOWN },
-        { "MMM", A, LEADS | OLD_LEASE, MOVE_STEP_DOWN },
-        { "MMM", B, LEADS, MOVE_STEP_DOWN },
-        { "MMM", NO_NODE, LEADS, MOVE_STEP_DOWN },
-    };
+enum { NO_RECORD = 1, LEADS = 2, OLD_LEASE = 4, HAS_WAITED = 8 };
+static const struct {
+    const char *nodes; /* the first node decides */
+    unsigned leader, flags;
+    enum move move;
+} rows[] = {
+    { "eee", NO_NODE, NO_RECORD, MOVE_FOUND },
+    { "ee-", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
+    { "efe", NO_NODE, NO_RECORD, MOVE_WAIT },
+    { "f--", NO_NODE, NO_RECORD, MOVE_FOUND },
+    { "ffe", NO_NODE, NO_RECORD, MOVE_WAIT },
+    { "Mee", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
+    { "MDM", NO_NODE, 0, MOVE_STAND },
+    { "iDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
+    { "WDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
+    { "FMM", NO_NODE, 0, MOVE_WAIT },
+    { "FDD", NO_NODE, HAS_WAITED, MOVE_STAND },
+    { "MSM", NO_NODE, 0, MOVE_WAIT },
+    { "MSM", NO_NODE, HAS_WAITED, MOVE_STAND },
+    { "SMM", NO_NODE, 0, MOVE_STAND },
+    { "Mn-", NO_NODE, HAS_WAITED, MOVE_WAIT },
+    { "MMM", B, 0, MOVE_FOLLOW },
+    { "eMM", B, 0, MOVE_FOLLOW },
+    { "fMM", B, 0, MOVE_WAIT },
+    { "nMM", B, 0, MOVE_WAIT },
+    { "DMM", B, 0, MOVE_WAIT },
+    { "MMM", A, OLD_LEASE, MOVE_WAIT },
+    { "MMM", A, 0, MOVE_LEAD },
+    { "MDD", A, LEADS, MOVE_LEAD },
+    { "FFi", A, LEADS, MOVE_LEAD },
+    { "FiM", A, LEADS, MOVE_HAND_OVER },
+    { "MSM", A, LEADS, MOVE_HAND_OVER },
+    { "MMn", A, LEADS, MOVE_STEP_DOWN },
+    { "MMM", A, LEADS | OLD_LEASE, MOVE_STEP_DOWN },
+    { "MMM", B, LEADS, MOVE_STEP_DOWN },
+    { "MMM", NO_NODE, LEADS, MOVE_STEP_DOWN },
+};
 
 static void
 each_state_has_its_move(void)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const unsigned flags = rows[i].flags, leader = rows[i].leader;
-        const struct stance own = { A, LEASE - !!(flags & OLD_LEASE), flags & LEADS, flags & HAS_WAITED ? 60000 : 0 };
-        struct cluster cluster = { 3, { flags & NO_RECORD ? 0 : ID, VERSION, .successor = NO_NODE }, .leader = leader,
-            .leader_lease = leader == NO_NODE ? 0 : LEASE + leader };
+        const struct stance own = { A, LEASE - !!(flags & OLD_LEASE), flags & LEADS,
+            flags & HAS_WAITED ? 60000 : 0 };
+        struct cluster cluster = { 3, { flags & NO_RECORD ? 0 : ID, VERSION, .successor = NO_NODE },
+            .leader = leader, .leader_lease = leader == NO_NODE ? 0 : LEASE + leader };
 
         for (unsigned node = 0; node < cluster.count; node++)
             describe(&cluster, node, rows[i].nodes[node]);

@@ -152,7 +152,7 @@ life_run(void)
     if (world->has_guest)
         guest_run(conf);
     world_tell("m %" PRIu64 " start\n", sim_now_ns());
-    outcome = serve(&conf, "/d0/ov.conf", &report);
+    outcome = serve(&conf, "/d0/ov.conf", NULL, &report);
     conf_free(&conf);
     sim_trace("the server ended: %s", outcome == DONE ? "as told" : report.text);
     if (outcome != DONE && !may_lose_primary())

@@ -454,10 +454,10 @@ standby_committed(struct journal *journal)
 static void
 take_assign(struct journal *journal, const struct message_assign *m)
 {
-struct standby *self = journal->node.standby;
+    struct standby *self = journal->node.standby;
 
-close_session(self);
-host_post(journal->host, "reader", &(struct message){ .tag = SCAN }, NULL); /* ends a scan */
+    close_session(self);
+    host_post(journal->host, "reader", &(struct message){ .tag = SCAN }, NULL); /* ends a scan */
     self->session = m->session;
     self->marker.length = 0;
     bytes_add(&self->marker, m->marker);
@@ -479,8 +479,11 @@ on_leader_message(void *arg, struct envelope *envelope)
     if (m->tag == PIECE && mirror_of(self, m->piece.ticket))
         mirror_take_piece(mirror_of(self, m->piece.ticket), &m->piece, body_view(body));
     if (m->tag == SHARED && !has_key(journal->conf->keys, m->shared.key))
-fail(journal, &(struct report){ CAUSE_CONFIG, "this node lacks the leader's root key; copy the key files, and restart the node" });
-if (self->phase == CLOSED || m->feed.session != self->session)
+        fail(journal,
+            &(struct report){ CAUSE_CONFIG,
+                "this node lacks the leader's root key; copy the key files, and restart the "
+                "node" });
+    if (self->phase == CLOSED || m->feed.session != self->session)
         return;
     if (m->tag == SHARED && self->phase == ASKING)
         begin_saving(journal);

@@ -76,7 +76,8 @@ add_keeper(void *context, const struct knarr_lag *lag)
     size_t at = past.count;
 
     (void) context;
-    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 || strcmp(lag->kind, "standby") == 0 ||
+    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 ||
+        strcmp(lag->kind, "standby") == 0 ||
         (options.from && strcmp(options.from, lag->backup) != 0))
         return true;
     snprintf(keeper.name, sizeof keeper.name, "%s", lag->backup);
