@@ -1,0 +1,126 @@
+"""N1 and N2: three nodes and three members of etcd, with their default settings."""
+
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import sys
+import threading
+import time
+
+from suite.backups import seconds_of
+from suite.catalog import ROOT
+from suite.pairs import Row, interleave, number, row
+from suite.server import Server
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../docker/cluster'))
+from one_machine import NAMES, Cluster  # noqa: E402
+
+
+class Nodes(Cluster):
+    """`client` has the methods of a Server that need only an endpoint."""
+
+    def __init__(self, bench):
+        super().__init__(bench.image.directory(bench.unique('cluster')), os.path.join(bench.programs.build, 'bin'))
+        self.client = Server(bench.programs, self.directory, backups=0, endpoint=','.join(
+            'ipc://' + self.path(name, 'data/.knarr/knarr.sock') for name in NAMES))
+
+    def __enter__(self):
+        self.start()
+        self.whole()
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def command(self, *words):
+        return subprocess.run([os.path.join(self.programs, 'knarr'), '--config', self.path('a/ov.conf'), *words],
+                              capture_output=True, text=True)
+
+    def write(self):
+        while self.command('write', ROOT + 'probe', '--content', 'x').returncode != 0:
+            time.sleep(0.02)
+
+    def whole(self):
+        """Returns the leader."""
+        self.write()
+        while True:
+            nodes = json.loads(self.command('cluster', '--json').stdout or '{"nodes": []}')['nodes']
+            leaders = [node['name'] for node in nodes if node['role'] == 'leader']
+            if leaders and all(node['complete'] for node in nodes):
+                return leaders[0]
+            time.sleep(0.05)
+
+
+@contextlib.contextmanager
+def with_two_workers(bench):
+    """Over tcp with CURVE, like the nodes."""
+    place, programs = bench.image.directory(bench.unique('workers')), os.path.join(bench.programs.build, 'bin')
+    endpoint, keys = 'tcp://127.0.0.1:19399', os.path.join(place, 'keys')
+    os.mkdir(keys)
+    for name in 'server', 'b', 'c':
+        subprocess.run([f'{programs}/knarr', 'keygen', f'{keys}/{name}'], check=True, capture_output=True)
+    with contextlib.ExitStack() as stack:
+        for name in 'bc':
+            with open(f'{place}/{name}.conf', 'w') as out:
+                json.dump({'server': endpoint, 'key': f'{keys}/{name}', 'server_key': f'{keys}/server', 'log_level': 'error',
+                           'backup': {'name': name, 'backend': 'local', 'local': {'local_dir': f'{place}/{name}'}}}, out)
+            worker = subprocess.Popen([f'{programs}/knarr-worker', '--config', out.name], stdout=subprocess.DEVNULL)
+            stack.callback(stack.enter_context(worker).kill)
+        yield stack.enter_context(Server(
+            bench.programs, place, backups=0, sync={'sync_type': 'sync'},
+            knarr={'worker_endpoint': endpoint, 'worker_curve_dir': keys},
+            items=[{'name': name, 'backend': 'remote'} for name in 'bc']))
+
+
+def n1(bench):
+    def writes(server, threads):
+        return lambda _: server.load('write', bench.unique('n1'), threads=threads, seconds=bench.seconds)
+
+    with Nodes(bench) as nodes, with_two_workers(bench) as base:
+        for threads in 1, 32:
+            results = interleave(bench.pairs, bench.image.settle, writes(nodes.client, threads), writes(base, threads))
+            yield row('N1', f'write 1 KiB, {threads} client{"s" * (threads > 1)}, cluster ÷ a server that waits for two workers',
+                      results, number('rate'), 0.9)
+
+
+def lose_leader(bench, nodes, with_etcd):
+    """The seconds until the next write, and until the old leader is complete again."""
+    old = nodes.whole()
+    nodes.client.load('fill', bench.unique('before'), threads=32, count=100)
+    nodes.stop(old)
+    if with_etcd:
+        nodes.stop(old, 'etcd')
+    pause = seconds_of(nodes.write)
+    nodes.client.load('fill', 'missed', threads=32, count=1000)
+    if with_etcd:
+        nodes.start_etcd(old)
+    nodes.start_node(old)
+    return pause, seconds_of(nodes.whole)
+
+
+def switch(nodes):
+    """The longest write."""
+    command = threading.Thread(target=nodes.command, args=('cluster', 'switch', NAMES[NAMES.index(nodes.whole()) - 1]))
+    command.start()
+    times = [seconds_of(nodes.write)]
+    while command.is_alive():
+        times.append(seconds_of(nodes.write))
+    return max(times)
+
+
+def n2(bench):
+    def seconds(what, values, target):
+        return Row('N2', f'{files:,} files, {what}', values, target, at_most=True, unit=' s', ours=statistics.median(values))
+
+    with Nodes(bench) as nodes:
+        for files in 1000, bench.many(1_000_000):
+            nodes.client.load('fill', f'{files}', threads=32, count=files, size=0)
+            bench.image.settle()
+            for what, with_etcd in ('the leader', False), ('the leader and its member of etcd', True):
+                pauses, returns = zip(*(lose_leader(bench, nodes, with_etcd) for _ in range(bench.rounds(7))))
+                yield seconds(f'from the death of {what} to the next write', pauses, 4)
+                yield seconds('the longest of these', [max(pauses)], 5)
+            yield seconds('a node returns after 1,000 changes, until it is complete', returns, 10)
+            yield seconds('the longest write during `cluster switch`', [switch(nodes) for _ in range(bench.rounds(7))], 1)
