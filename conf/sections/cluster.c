@@ -97,6 +97,9 @@ check_places(struct reader *self, const struct spot *spot)
         complain(self, spot, "each node needs its own disk: set storage.agfs.backend to 'local'");
     if (conf->redirect_count > 0)
         complain(self, spot, "a cluster cannot have redirects; remove storage.agfs.redirects");
+    if (conf->folder_count > 0)
+        complain(self, spot,
+            "each node has other folders; run knarr import --watch instead of `folders`");
     if (conf->durability != DURABILITY_POWER)
         complain(self, spot, "a cluster needs the durability 'power'");
     if (conf->backup_count + conf->cluster.node_count > BACKUPS_MAX)

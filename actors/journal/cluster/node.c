@@ -133,7 +133,7 @@ node_work(struct journal *self)
 
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, "place/", "limit/", "accepted/",
-    "unplaced/", "restores", "lost", "forgotten", "arrange", NULL };
+    "unplaced/", "restores", "lost", "forgotten", "arrange", "folder:", NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;
