@@ -197,7 +197,7 @@ try_node(struct knarr *self, struct view endpoint, struct report *report)
     if (outcome != DONE)
         return outcome;
     message_send(self->socket, view_of(""), &(struct message){ .tag = PING, .ping = { 0 } }, NULL);
-    outcome = session_receive(self, (struct span){ 0, 0 }, &envelope, report);
+    outcome = session_receive_message(self, (struct span){ 0, 0 }, &envelope, report);
     if (outcome == DONE && envelope_message(envelope)->tag != ANSWER)
         outcome = session_lost(self, "was stopped", report);
     if (outcome == DONE && envelope_message(envelope)->answer.outcome != DONE)

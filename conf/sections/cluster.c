@@ -100,6 +100,8 @@ check_places(struct reader *self, const struct spot *spot)
     if (conf->folder_count > 0)
         complain(self, spot,
             "each node has other folders; run knarr import --watch instead of `folders`");
+    if (conf->openviking_workspace)
+        complain(self, spot, "only one node can reach openviking_workspace; remove that setting");
     if (conf->durability != DURABILITY_POWER)
         complain(self, spot, "a cluster needs the durability 'power'");
     if (conf->backup_count + conf->cluster.node_count > BACKUPS_MAX)
