@@ -107,6 +107,8 @@ story(interchange quick)
 story(real_openviking long)
 story(move quick)
 story(move_real long)
+set_tests_properties(${KNARR_TEST_PREFIX}stories/move ${KNARR_TEST_PREFIX}stories/move_real
+                     PROPERTIES RESOURCE_LOCK move_ports)
 story(export quick)
 story(python quick)
 story(buckets quick)

@@ -11,12 +11,18 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import time
 
 from real_openviking import is_ready
 from services import free_ports
 from support import content_of, replace, same, until
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 class Installation(contextlib.AbstractContextManager):
@@ -46,6 +52,8 @@ class Installation(contextlib.AbstractContextManager):
         done = subprocess.run([self.place.programs + "/knarr", *words], cwd=self.home, env=self.place.environment(), text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.place.as_user)
         self.started.update((name, int(pid)) for name, pid in re.findall(r"Started (\w+) as process (\d+)", done.stdout))
+        if "Started knarr" in done.stdout:
+            self.s3_port = int(json.loads(content_of(self.own))["s3_api"]["listen"].split(":")[1])
         same(done.returncode, code, done.stdout)
         return done.stdout
 
@@ -64,6 +72,8 @@ class Installation(contextlib.AbstractContextManager):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
             until(lambda: not os.path.exists("/proc/%d/exe" % pid), name + " ends")
+            if name == "knarr":
+                until(lambda: not listens(self.s3_port), "its gateway ends")
 
     def await_snapshot(self):
         """Until the backups have the index and OpenViking's snapshots as they are now."""

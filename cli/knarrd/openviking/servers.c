@@ -25,7 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_US = 100000, LOOKS_MAX = 3000 };
+enum { LOOK_US = 100000, LOOKS_MAX = 3000, LOOKS_AFTER_END = 100 };
 
 static char **
 words_of(const struct bytes *texts)
@@ -217,8 +217,11 @@ servers_stop_openviking(struct move *self)
         !stop_process(self,
             holder_of(link_of(self, getpid(), move_text(self, "fd/%d", self->lock)))))
         return false;
-    if (flock(self->lock, LOCK_EX | LOCK_NB) == 0 && !listens(conf->http.host, conf->http.port))
-        return true;
+    for (int i = 0; i < LOOKS_AFTER_END; i++) { /* an ending process closes its files last */
+        if (flock(self->lock, LOCK_EX | LOCK_NB) == 0 && !listens(conf->http.host, conf->http.port))
+            return true;
+        usleep(LOOK_US);
+    }
     self->launch.is_stopped = false;
     return MOVE_FAIL(self,
         "OpenViking still runs, or port %u is in use. Stop the server, and repeat this command",
