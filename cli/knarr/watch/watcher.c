@@ -5,7 +5,7 @@
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
-#include "client/pages.h"
+#include "client/folder.h"
 #include "transport/folder.h"
 
 #include <errno.h>
@@ -134,28 +134,13 @@ keep_comparing(struct watcher *self)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static enum reading
-take_known(void *known, const struct message *message, struct texts *texts)
-{
-    (void) texts;
-    if (message->tag != KNOWN_FOLDER)
-        return READ_GARBLED;
-    *(struct message_known_folder *) known = message->known_folder;
-    return READ_ON;
-}
-
 static bool
 tell(struct knarr *knarr, const char *uri, enum folder_action action, const char *trouble,
     struct message_known_folder *known)
 {
-    struct pages pages = { .session = knarr,
-        .request = { .tag = FOLDER, .folder = { 0, view_of(uri), action, view_of(trouble) } },
-        .each = take_known,
-        .context = known };
     struct knarr_result result;
 
-    *known = (struct message_known_folder){ .is_alive = false };
-    pages_read(&pages, &result);
+    folder_tell(knarr, uri, action, trouble, known, &result);
     return call_end(&result) == EXIT_DONE;
 }
 

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/names/path.h"
+#include "client/folder.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,8 +19,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define LIST "s3://openviking-state/list"
-#define PIECES "s3://openviking-state/pieces/"
+#define BUCKET "s3://openviking-state"
+#define LIST BUCKET "/list"
+#define PIECES BUCKET "/pieces/"
 #define MARK ".knarr-state"
 #define DATABASE_COPY ".knarr-database"
 
@@ -407,6 +409,9 @@ keep_saving(const struct conf *conf)
         else if (strcmp(report.text, told.text) != 0)
             LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(report.text));
         told = report;
+        if (knarr)
+            folder_tell(knarr, BUCKET, *report.text ? FOLDER_RUNS : FOLDER_ENDS, report.text,
+                &(struct message_known_folder){ 0 }, &result);
         knarr_close(&knarr);
         busy_ns = clock_thread_ns() - began_ns;
     }

@@ -156,7 +156,9 @@ def lost_disk(place):
         place.conf = it.own
         place.start()
         until(lambda: "openviking_state_unsaved" in place.said(), "the new workspace is not saved")
+        until(lambda: b"the workspace is new" in place.run("sync", "status", "--check").stdout, "that is a finding")
         it.init()
+        until(lambda: place.run("sync", "status", "--check").returncode == 0, "the finding ends")
         assert content_of(it.data + INDEX) == index
         same(list(sqlite3.connect(database).execute("SELECT * FROM jobs")), [("only in the log",)])
         same(len(glob.glob(it.data + "/vectordb.old-*")), 1)
