@@ -18,6 +18,7 @@
 #include "base/memory.h"
 
 #include <string.h>
+#include <unistd.h>
 #include <utlist.h>
 
 enum { ROOM_LEFT_BYTES = 1 << 20 }; /* on the disk of the workspace */
@@ -275,6 +276,16 @@ lacks_room(struct journal *self, const struct op *op)
     return self->lacks_room && (op->kind == PUT || op->kind == MKDIR);
 }
 
+/* A standby must be able to fetch every file from the leader. */
+static bool
+hides_from_standbys(const struct journal *self, const struct op *op)
+{
+    const uint32_t needed = op->kind == MKDIR || op->inode != 0 ? 0500 : 0400;
+
+    return self->node.leader && (op->kind == PUT || op->kind == MKDIR || op->kind == CHMOD) &&
+        (op->mode & needed) != needed && geteuid() != 0;
+}
+
 static enum outcome
 check(struct journal *self, struct op *op, struct report *report)
 {
@@ -287,6 +298,9 @@ check(struct journal *self, struct op *op, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "a path in the directory would be longer than %d bytes; choose a shorter name",
             PATH_BYTES_MAX);
+    if (hides_from_standbys(self, op))
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "in a cluster, a mode must let the owner read: 400 for a file, 500 for a directory");
     if (op->kind == RELEASE)
         return redirected_check(self, op, report);
     if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))

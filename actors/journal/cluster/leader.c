@@ -24,7 +24,7 @@
 
 enum {
     SILENT_MS = 2000,       /* then a standby is absent, if another standby answers */
-    LAST_SILENT_MS = 10000, /* the same for the last standby */
+    LAST_SILENT_MS = 60000, /* the same for the last standby, which may be in a large move */
     PATIENCE_MS = 4000,     /* changes wait this long for a member, and are then refused */
     RELEASE_MS = 2000,      /* between two members that leave to catch up */
     NEAR_MS = 500,          /* for a standby with this lag, changes pause */

@@ -111,6 +111,7 @@ def catching_up(rig):
     inode = os.stat(rig.file("c", "tree/large")).st_ino
     rig.knarr("write", "tree/large", "--append", "--content", "tail")
     rig.knarr("chmod", "555", "closed")
+    has(rig.knarr("chmod", "200", "file", code=1), "must let the owner read")
     rig.stop("c", how=signal.SIGTERM)
     for change in ("mv tree moved", "rm file", "write file/below --content 1", "chmod 700 file", "rm -r directory",
                    "write directory --content 2", "chmod 755 closed", "rm closed/old", "write closed/new --content 3",
