@@ -211,10 +211,12 @@ take_fact(struct catalog *catalog, const struct message_fact *m)
 
     snprintf(row.name, sizeof row.name, "%s", name);
     snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
-    if (m->is_backup)
+    if (m->is_backup) {
         catalog_backup_put(catalog, &row);
-    else
+        catalog_failed_keep(catalog, row.id, 0); /* from a time as the leader */
+    } else {
         catalog_note_number(catalog, name, m->number);
+    }
     free(name);
 }
 

@@ -58,7 +58,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
-        "older_files", "accepted" };
+        "older_files", "failed", "accepted" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -85,6 +85,7 @@ save_standing(struct journal *self, unsigned b)
 
     if (self->feeds[b].session.is_open)
         self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    self->feeds[b].standing.failed = self->feeds[b].failed;
     memcpy(numbers, &self->feeds[b].standing, sizeof numbers);
     for (size_t i = 0; i < STANDING_NUMBERS; i++)
         catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
@@ -254,6 +255,8 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     }
     feed->failed = catalog_failed_keep(self->catalog, self->ids[b],
         is_valid(self, b, standing->series) && !backup->is_fresh ? EVERY_SESSION : 0);
+    if (feed->failed < standing->failed) /* after a takeover, until the backup reports */
+        standing->cursor = standing->complete = standing->complete_seq = 0;
     if (backup->is_fresh)
         begin_cache(self, b);
     else if (!is_valid(self, b, standing->series))

@@ -98,6 +98,25 @@ def switch(rig):
     assert "backup_filled" not in rig.log("b"), "the backup was compared"
 
 
+@in_cluster(with_worker)
+def failed_path(rig):
+    """Only the backup and the old leader know that the cursor has passed a failed path."""
+    rig.start_worker()
+    rig.whole()
+    rig.knarr("sync", "wait")
+    os.makedirs(rig.path("far/default/resources/file/in the way"))
+    rig.write("file", b"x")
+    until(lambda: "in the way" in rig.knarr("sync", "status"), "the path fails")
+    rig.stop("out", "knarr-worker")
+    rig.knarr("sync", "resume", "far")  # waits for a checkpoint
+    rig.knarr("cluster", "switch", "b")
+    rig.knarr("sync", "wait", "file", "--timeout", "1", code=1)
+    shutil.rmtree(rig.path("far/default/resources/file"))
+    rig.start_worker()
+    rig.knarr("sync", "wait")
+    same(content_of(rig.path("far/default/resources/file")), b"x")
+
+
 @in_cluster(starts=False)
 def catching_up(rig):
     """The nodes are not root."""
@@ -106,7 +125,7 @@ def catching_up(rig):
     rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
     rig.start()
     rig.whole()
-    for path in "tree/large", "file", "directory/below", "closed/old":
+    for path in "tree/large", "file", "directory/below", "closed/old", "twin":
         rig.write(path, os.urandom(LARGE))
     inode = os.stat(rig.file("c", "tree/large")).st_ino
     rig.knarr("write", "tree/large", "--append", "--content", "tail")
@@ -115,11 +134,12 @@ def catching_up(rig):
     rig.stop("c", how=signal.SIGTERM)
     for change in ("mv tree moved", "rm file", "write file/below --content 1", "chmod 700 file", "rm -r directory",
                    "write directory --content 2", "chmod 755 closed", "rm closed/old", "write closed/new --content 3",
-                   "chmod 555 closed"):
+                   "chmod 555 closed", "mv twin first", "cp first twin"):
         rig.knarr(*change.split())
     rig.start_node("c")
     rig.whole()
-    same(rig.files("c"), rig.files("a"))
+    rig.knarr("write", "twin", "--append", "--content", "only here")
+    same(rig.files("c") == rig.files("a"), True)
     same(os.stat(rig.file("c", "moved/large")).st_ino, inode, "an append and a move need no new file")
     same(os.stat(rig.file("c", "closed")).st_mode & 0o777, 0o555)
     rig.knarr("verify", "--content")
@@ -207,6 +227,7 @@ if __name__ == "__main__":
     main([
         ("a server with files becomes the first leader, and each node can serve alone", from_a_single_server),
         ("a switch fails no client, and the backup goes on from its cursor", switch),
+        ("a backup's failed path stays pending after a takeover", failed_path),
         ("a node that returns catches up", catching_up),
         ("the nodes mend each other, and a lost file stops no node", damage),
         ("each node encrypts its own disk", encrypted),
