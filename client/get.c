@@ -191,6 +191,16 @@ step(struct get *self)
     return outcome == DONE && !self->ending.is_told ? hand_on(self) : outcome;
 }
 
+/* Forgets the READs in flight. */
+static void
+step_back(struct get *self)
+{
+    for (; self->count > 0; self->count--) {
+        self->next = ask_at(self, self->count - 1)->offset;
+        envelope_close(&ask_at(self, self->count - 1)->content);
+    }
+}
+
 static enum outcome
 run(struct get *self)
 {
@@ -199,8 +209,7 @@ run(struct get *self)
     while (outcome == DONE && !self->ending.is_told &&
         (!self->is_known || self->count > 0 || self->next < self->end))
         outcome = step(self);
-    for (size_t i = 0; i < self->count; i++)
-        envelope_close(&ask_at(self, i)->content);
+    step_back(self);
     return outcome;
 }
 
@@ -224,7 +233,10 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
     enum outcome outcome;
 
     result_init(result);
-    outcome = run(&self);
+    do { /* a file has the same version at the next leader */
+        offset = self.next;
+        outcome = run(&self);
+    } while (outcome == RETRY && session->nodes && !session->socket && self.next > offset);
     if (outcome == DONE && !self.ending.is_told)
         result->size = self.size;
     return result_end(&self.ending, outcome);

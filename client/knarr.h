@@ -155,6 +155,7 @@ struct knarr_entry {
 /*
  * For a cluster, `endpoint` lists all nodes: "tcp://a:1934,tcp://b:1934". The connection then finds
  * the leader, also after a takeover. A change that was under way at a takeover ends with KNARR_RETRY.
+ * knarr_get goes on at the next leader.
  */
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
     struct knarr_result *);

@@ -18,6 +18,7 @@ enum {
     SOON_MS = 1000,        /* after a shorter life, the next gateway will probably fail, too */
     DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
     DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
+    STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
     LOOK_MS = 10,
 };
 
@@ -109,6 +110,8 @@ keep(struct http *self, const struct conf *conf)
     }
     if (self->gateway > 0)
         return -1;
+    if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->again_ms == 0)
+        self->again_ms = now_ms + STANDBY_MS;
     if (now_ms < self->again_ms)
         return (int) (self->again_ms - now_ms);
     self->began_ms = now_ms;
@@ -173,12 +176,15 @@ http_reap(struct http all[GATEWAYS], pid_t ended, int status)
             note_end(self, status);
 }
 
+/* A load balancer can safely repeat a refused connection, but not a broken connection. */
 void
 http_leave(struct http all[GATEWAYS])
 {
-    for (struct http *self = all; self < all + GATEWAYS; self++)
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        close_listener(self);
         if (self->gateway > 0)
             kill(self->gateway, SIGTERM);
+    }
 }
 
 void
@@ -193,6 +199,5 @@ http_stop(struct http all[GATEWAYS], uint64_t by_ms)
             nanosleep(&pause, NULL);
         }
         self->gateway = 0;
-        close_listener(self);
     }
 }

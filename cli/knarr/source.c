@@ -6,6 +6,7 @@
 #include "base/mtime.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +20,8 @@
 
 enum {
     BLOCK_BYTES = 1 << 16,
-    TICK_MS = 20, /* two writes within a tick of the kernel's clock may get the same time */
+    LEADERS_MAX = 4, /* for one upload */
+    TICK_MS = 20,    /* two writes within a tick of the kernel's clock may get the same time */
     COARSE_TICK_MS = 2000, /* of a file system with whole seconds */
     WRITEBACK_MS = 60000,  /* after this time, a write through mmap() sets the time again */
 };
@@ -186,6 +188,23 @@ source_read_small(struct source *self, size_t *length)
     return got == 0 ? memory_copy(bytes, *length) : NULL;
 }
 
+static void
+start_again(struct source *self)
+{
+    self->offset = lseek(self->fd, self->start, SEEK_SET);
+    self->is_torn = false;
+    XXH3_64bits_reset(self->sum);
+}
+
+/* The old leader may have stored the file, so only a plain replacement can be repeated. */
+static bool
+goes_to_next_leader(const struct source *self, const struct knarr_wish *wish,
+    const struct knarr_result *result)
+{
+    return strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',') &&
+        self->sum && self->offset > self->start && wish->how == KNARR_REPLACE && wish->version == 0;
+}
+
 enum knarr_outcome
 source_put(struct source *self, struct knarr *knarr, const char *uri, const struct knarr_wish *wish,
     struct knarr_result *result)
@@ -196,6 +215,11 @@ source_put(struct source *self, struct knarr *knarr, const char *uri, const stru
     progress_begin(&self->progress, local_name(self->name), left);
     self->progress.whole = self->whole;
     knarr_put(knarr, uri, left, more, self, wish, result);
+    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, wish, result); i++) {
+        knarr_result_clear(result);
+        start_again(self);
+        knarr_put(knarr, uri, left, more, self, wish, result);
+    }
     progress_end(&self->progress);
     if (self->error)
         return local_failed(result, self->name, "read", self->error);
@@ -266,8 +290,6 @@ source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
         progress_add(self->whole, head.size);
     if (is_sent)
         return result->outcome;
-    self->offset = lseek(self->fd, 0, SEEK_SET);
-    self->is_torn = false;
-    XXH3_64bits_reset(self->sum);
+    start_again(self);
     return source_put(self, knarr, uri, wish, result);
 }

@@ -50,10 +50,10 @@ void
 ready(struct request *request)
 {
     const struct conf *conf = request->gateway->conf;
-    const struct identity *who = &request->identity;
     struct sessions *sessions = request->gateway->sessions;
     struct knarr_result result;
-    struct knarr *knarr = session_take(sessions, who->account, who->user, &result);
+    struct knarr *knarr =
+        session_take(sessions, conf->default_account, conf->default_user, &result);
     char late[REPORT_TEXT_BYTES];
 
     if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
@@ -64,7 +64,7 @@ ready(struct request *request)
     else
         answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");
     knarr_result_clear(&result);
-    session_return(sessions, &knarr, who->account, who->user);
+    session_return(sessions, &knarr, conf->default_account, conf->default_user);
 }
 
 void

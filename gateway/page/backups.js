@@ -32,6 +32,8 @@ function ofBad(bad, all) {
         return [`${bad.length} of ${all.length} backups need a hand`, ""];
     if (first.state === "down")
         return [`${first.name} is down`, `${lacks}knarr goes on by itself when the backup is back.`];
+    if (first.kind === "standby" && first.gap && !first.findings)
+        return [`The node ${first.name} cannot lead now`, `${lacks}See knarr cluster.`];
     if (first.findings)
         return [`${first.name} needs a hand`, `${first.name}: ${first.findings}.`];
     return [`${first.name} lacks ${count(refused(first) || first.pending, "file")}`,

@@ -281,11 +281,21 @@ handle(struct request *request)
         call_answer(self);
 }
 
+/* A load balancer has no key. A signed request for this path means the bucket "ready". */
+static bool
+is_probe(const struct call *self)
+{
+    return self->service->gateway->conf->cluster.name &&
+        strcmp(self->request->path, "/ready") == 0 && strcmp(self->head.method, "GET") == 0 &&
+        self->head.target->count == 0 && !call_header(self, "authorization");
+}
+
 static bool
 understand(struct call *self)
 {
     static const struct route with_session = { .handle = handle, .flags = FILE_BODY };
     static const struct route quick = { .handle = handle, .flags = FILE_BODY | QUICK };
+    static const struct route probe = { .handle = ready, .flags = NO_SESSION };
     static const struct route own_session = { .handle = handle, .flags = FILE_BODY | NO_SESSION };
     struct exchange *exchange = self->request->exchange;
     int flags;
@@ -295,6 +305,10 @@ understand(struct call *self)
     MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
     head_add_linked(&self->head);
     self->head.host_bucket = bucket_in_host(self);
+    if (is_probe(self)) {
+        exchange->route = &probe;
+        return true;
+    }
     if (!authenticate(self) || !find_bucket(self) || !find_operation(self))
         return false;
     flags = self->operation->flags;
@@ -327,7 +341,8 @@ admit(struct request *request)
         framing_length(exchange->connection) <= DRAINED_BYTES_MAX;
     exchange->drains = sends_at_once;
     self->is_checked = true;
-    return self->refusal.error || sends_at_once || !(self->operation->flags & HAS_CONTENT);
+    return self->refusal.error || sends_at_once || !self->operation ||
+        !(self->operation->flags & HAS_CONTENT);
 }
 
 static void

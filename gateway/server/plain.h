@@ -5,7 +5,8 @@
  * plain - reads files of the primary without the server.
  *
  * The primary has every change before the client gets the answer.  So a file of a local primary is
- * equal to the server's answer, unless the file is encrypted, redirected or damaged.
+ * equal to the server's answer, unless the file is encrypted, redirected or damaged. In a cluster,
+ * only the server knows whether this node still leads.
  */
 
 #include "conf/conf.h"

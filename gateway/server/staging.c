@@ -9,6 +9,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 #include "base/names/uri.h"
 #include "gateway/gateway.h"
 #include "gateway/server/presence.h"
@@ -16,12 +17,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/random.h>
 
 #define NOTE_PREFIX "staging-"
+/* Of a cluster's notes. No user can forge a note in this account, and no backup gets this directory. */
+#define OWNER "knarr.gateway"
+#define SHARED_NOTES URI_S3 UPLOADS_BUCKET
 
-enum { NOTE_TEXTS = 6, NOTE_BYTES_MAX = 32 << 10 };
+enum { NOTE_TEXTS = 6, NOTE_BYTES_MAX = 32 << 10, AGAIN_MS = 1000 };
 
 /* ---- finishing the work ---------------------------------------------------------------------- */
 
@@ -104,8 +109,26 @@ add_text(struct bytes *note, const char *text)
     bytes_add(note, (struct view){ text, strlen(text) + 1 });
 }
 
+/* Writes a cluster's note; without bytes, removes the note. `result` needs no clearing. */
+static void
+share_note(const struct gateway *gateway, const char *name, struct view note,
+    struct knarr_result *result)
+{
+    struct knarr *knarr =
+        gateway->conf->cluster.name ? session_take(gateway->sessions, OWNER, OWNER, result) : NULL;
+    char *uri = memory_print(SHARED_NOTES "/%s", name);
+
+    if (knarr && note.length > 0)
+        knarr_write(knarr, uri, note.at, note.length, &(struct knarr_wish){ .acks = 0 }, result);
+    else if (knarr)
+        knarr_remove(knarr, uri, false, &(struct knarr_wish){ .acks = 0 }, result);
+    session_return(gateway->sessions, &knarr, OWNER, OWNER);
+    knarr_result_clear(result);
+    free(uri);
+}
+
 static bool
-write_note(struct request *request, struct staging *self)
+write_note(struct request *request, struct staging *self, struct knarr_result *result)
 {
     const int directory = open_uploads(request->gateway);
     struct bytes note = { NULL, 0, 0 };
@@ -123,6 +146,8 @@ write_note(struct request *request, struct staging *self)
         disk->sync(directory) == 0;
     if (directory >= 0)
         disk->close(directory);
+    if (is_written)
+        share_note(request->gateway, self->note, bytes_view(&note), result);
     bytes_free(&note);
     return is_written;
 }
@@ -132,6 +157,7 @@ remove_note(const struct gateway *gateway, const char *name)
 {
     const int directory = open_uploads(gateway);
 
+    share_note(gateway, name, view_of(""), &(struct knarr_result){ .seq = 0 });
     if (directory < 0)
         return;
     disk->unlinkat(directory, name, 0);
@@ -177,9 +203,10 @@ staging_begin(struct request *request, struct staging *self, const char *target,
                           : memory_print("%.*s/%spartial-%016" PRIx64, parent, target, dot, number);
     self->replaced = memory_print("%.*s/%sreplaced-%016" PRIx64, parent, target, dot, number);
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
-    if (write_note(request, self))
+    if (!write_note(request, self, result))
+        no_note(request, target, result);
+    if (result->outcome == KNARR_DONE)
         return KNARR_DONE;
-    no_note(request, target, result);
     remove_note(request->gateway, self->note);
     staging_fini(self);
     return result->outcome;
@@ -225,6 +252,9 @@ staging_move(struct request *request, const char *from, const char *to, struct k
 struct recovery {
     struct job job;
     struct gateway *gateway;
+    int directory;
+    struct knarr *knarr; /* for a cluster's notes; or NULL */
+    bool is_done;
 };
 
 static bool
@@ -264,37 +294,74 @@ settle_note(struct gateway *gateway, const char *const texts[NOTE_TEXTS])
     return is_settled;
 }
 
-/* A lock means that another gateway still works on the tree. */
+/* A lock means that another gateway still works on the tree. `uri`: of a cluster's note, or NULL. */
 static void
-recover_note(struct gateway *gateway, int directory, const char *name)
+recover_note(struct recovery *self, const char *name, const char *uri)
 {
-    const int fd = disk->openat(directory, name, O_RDONLY | O_CLOEXEC, 0);
+    const int fd = disk->openat(self->directory, name, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    struct knarr_file note = { .uri = uri, .length = NOTE_BYTES_MAX };
     const char *texts[NOTE_TEXTS];
-    char *note;
     ssize_t got;
 
     if (fd < 0)
         return;
-    note = memory_new(NOTE_BYTES_MAX);
-    got = disk->lock(fd, LOCK_EX) == 0 ? disk_read_all(fd, note, NOTE_BYTES_MAX, 0) : -1;
-    if (got >= 0 && (!parse_note(note, (size_t) got, texts) || settle_note(gateway, texts)))
-        disk->unlinkat(directory, name, 0);
-    free(note);
+    note.bytes = memory_new(note.length);
+    got = disk->lock(fd, LOCK_EX) == 0 ? disk_read_all(fd, note.bytes, note.length, 0) : -1;
+    if (got >= 0 && uri) {
+        knarr_read_batch(self->knarr, &note, 1, NULL);
+        got = note.result.outcome == KNARR_DONE && note.result.size <= note.length
+            ? (ssize_t) note.result.size
+            : -1;
+        knarr_result_clear(&note.result);
+    } else if (got > 0 && self->gateway->conf->cluster.name) {
+        got = 0; /* another leader has finished the work */
+    }
+    if (got >= 0 &&
+        (!parse_note(note.bytes, (size_t) got, texts) || settle_note(self->gateway, texts)))
+        remove_note(self->gateway, name);
+    else
+        self->is_done = false;
+    free(note.bytes);
     disk->close(fd);
+}
+
+static bool
+on_shared_note(void *self, const struct knarr_entry *entry)
+{
+    if (view_begins(view_of(entry->name), NOTE_PREFIX))
+        recover_note(self, entry->name, entry->uri);
+    return true;
+}
+
+/* Waits until this node leads, and takes changes. */
+static void
+recover_shared(struct recovery *self)
+{
+    for (struct knarr_result result; !self->is_done; poll(NULL, 0, AGAIN_MS)) {
+        self->is_done = true;
+        self->knarr = session_take(self->gateway->sessions, OWNER, OWNER, &result);
+        if (self->knarr)
+            knarr_list_names(self->knarr, SHARED_NOTES, "", 0, on_shared_note, self, &result);
+        self->is_done &= result.outcome == KNARR_DONE || strcmp(result.cause, "not_found") == 0;
+        session_return(self->gateway->sessions, &self->knarr, OWNER, OWNER);
+        knarr_result_clear(&result);
+    }
 }
 
 static void
 run_recovery(struct job *job)
 {
     struct recovery *self = (struct recovery *) job;
-    const int directory = open_uploads(self->gateway);
+    const int directory = self->directory = open_uploads(self->gateway);
     const char *name;
     unsigned char type;
     void *stream = NULL;
 
+    if (self->gateway->conf->cluster.name)
+        recover_shared(self);
     while (directory >= 0 && disk->list(directory, &stream, &name, &type) == 1)
         if (strncmp(name, NOTE_PREFIX, strlen(NOTE_PREFIX)) == 0)
-            recover_note(self->gateway, directory, name);
+            recover_note(self, name, NULL);
     if (directory >= 0)
         disk->close(directory);
     free(self);

@@ -12,6 +12,8 @@
  * During the work, a note in {workspace}/.knarr/gateway/ has the names, and the process holds a
  * lock on the note.  After a crash, the next gateway finds the note without a lock and finishes the
  * work.  The target is then the old tree or the complete new tree.
+ *
+ * In a cluster, the next gateway may run on another node. So the note is also a file on the server.
  */
 
 #include "gateway/request.h"
