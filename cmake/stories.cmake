@@ -60,6 +60,8 @@ story(redirect quick)
 story(read quick)
 story(reload quick)
 story(cluster quick)
+story(cluster_gateways quick)
+story(cluster_clients long)
 story(cluster_failures long)
 story(cluster_faults quick)
 story(cluster_faults_often long ${CMAKE_COMMAND} -E env KNARR_FAULTS=200

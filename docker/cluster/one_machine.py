@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A cluster on one machine, without containers: three nodes, and three members of etcd.
+"""The cluster of compose.yaml without containers: three nodes, three members of etcd, and HAProxy.
 
     docker/cluster/one_machine.py DIRECTORY [--programs build/release/bin] [--port 19400]
 
@@ -12,6 +12,7 @@ import ctypes
 import json
 import os
 import secrets
+import shutil
 import signal
 import subprocess
 import sys
@@ -19,6 +20,9 @@ import time
 
 NAMES = "abc"
 PORTS = {"etcd": 0, "peer": 1, "node": 2, "http": 4, "s3": 5, "workers": 6}  # ten for each node
+BALANCER = 3  # its ports follow those of the nodes
+RESTART_SECONDS = 15
+HERE = os.path.dirname(os.path.abspath(__file__))
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)
 
@@ -54,9 +58,15 @@ class Cluster:
             os.makedirs(self.path(name), exist_ok=True)
             with open(self.path(name, "ov.conf"), "w") as file:
                 json.dump(self.conf_of(name), file, indent=1)
-        if not os.path.exists(self.path("cluster.key")):
-            with open(os.open(self.path("cluster.key"), os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        self.secret("cluster.key")
+
+    def secret(self, name):
+        """The first call makes the file."""
+        if not os.path.exists(self.path(name)):
+            with open(os.open(self.path(name), os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
                 print(secrets.token_hex(32), file=file)
+        with open(self.path(name)) as file:
+            return file.read().strip()
 
     def spawn(self, name, words, **more):
         program = os.path.basename(words[0])
@@ -75,6 +85,22 @@ class Cluster:
     def start_node(self, name):
         self.spawn(name, [os.path.join(self.programs, "knarrd"), "--config", self.path(name, "ov.conf"), "--node", name])
 
+    def balancer_port(self, purpose):
+        return self.first_port + 10 * BALANCER + PORTS[purpose]
+
+    def start_balancer(self):
+        """haproxy.cfg with the addresses of this cluster. The nodes need with_gateways()."""
+        with open(os.path.join(HERE, "haproxy.cfg")) as file:
+            text = file.read()
+        for purpose, port in ("http", 1933), ("s3", 9000):
+            text = text.replace("bind :%d" % port, "bind 127.0.0.1:%d" % self.balancer_port(purpose))
+            for name in NAMES:
+                text = text.replace("%s:%d" % (name, port), self.address(name, purpose))
+        os.makedirs(self.path("out"), exist_ok=True)
+        with open(self.path("out/haproxy.cfg"), "w") as file:
+            file.write(text)
+        self.spawn("out", [shutil.which("haproxy") or "/usr/sbin/haproxy", "-f", self.path("out/haproxy.cfg")])
+
     def start(self):
         self.configure()
         for name in NAMES:
@@ -83,6 +109,8 @@ class Cluster:
 
     def stop(self, name, program="knarrd", how=signal.SIGKILL):
         process = self.processes.pop((program, name))
+        if how == signal.SIGKILL and process.returncode is None:
+            os.killpg(process.pid, how)  # with the gateways
         process.send_signal(how)
         return process.wait()
 
@@ -91,20 +119,66 @@ class Cluster:
             self.stop(name, program)
 
 
+def with_gateways(cluster, name, conf):
+    secret = cluster.secret("client.key")
+    conf["storage"]["agfs"]["knarr"]["http"] = True
+    conf["server"].update(host=cluster.host(name), root_api_key=secret)
+    conf["s3_api"] = {"listen": cluster.address(name, "s3"),
+                      "keys": [{"access_key": "knarr", "secret_key": secret, "buckets": ["*"]}]}
+    return conf
+
+
+class Trial(Cluster):
+    """For a person at a terminal."""
+
+    def conf_of(self, name):
+        return with_gateways(self, name, super().conf_of(name))
+
+    def start_node(self, name):
+        super().start_node(name)
+        print("Node %s runs. To kill the node: kill -9 %d" % (name, self.processes["knarrd", name].pid), flush=True)
+
+    def introduce(self):
+        print(f"""
+In another terminal:
+
+    export PATH={self.programs}:$PATH OPENVIKING_CONFIG_FILE={self.path("a/ov.conf")}
+    export AWS_ACCESS_KEY_ID=knarr AWS_SECRET_ACCESS_KEY=$(cat {self.path("client.key")})
+    knarr write hello.txt --content hello
+    aws --endpoint-url http://127.0.0.1:{self.balancer_port("s3")} s3 ls
+    knarr cluster
+
+The page is at http://127.0.0.1:{self.balancer_port("http")}/; `knarr-gateway key ann --admin` prints a key.
+Now kill the leader, and repeat the commands. A killed node starts again after {RESTART_SECONDS} s.""", flush=True)
+
+    def watch(self):
+        while True:
+            time.sleep(0.2)
+            for (program, name), process in list(self.processes.items()):
+                if process.poll() is None:
+                    continue
+                print("%s has ended; see %s" % (program, self.path(name, program + ".log")), flush=True)
+                del self.processes[program, name]
+                if program == "knarrd":
+                    time.sleep(RESTART_SECONDS)
+                    self.start_node(name)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("directory")
-    parser.add_argument("--programs", default=os.path.join(os.path.dirname(__file__), "../../build/release/bin"))
-    parser.add_argument("--port", type=int, default=19400, help="the first of 30 ports")
+    parser.add_argument("--programs", default=os.path.join(HERE, "../../build/release/bin"))
+    parser.add_argument("--port", type=int, default=19400, help="the first of 40 ports")
     options = parser.parse_args()
-    cluster = Cluster(options.directory, options.programs, options.port)
+    os.umask(0o077)  # each ov.conf has the key of the clients
+    cluster = Trial(options.directory, options.programs, options.port)
     try:
         cluster.start()
-        print("export OPENVIKING_CONFIG_FILE=%s   # then try: knarr cluster" % cluster.path("a", "ov.conf"), flush=True)
-        while True:
-            time.sleep(3600)
+        cluster.start_balancer()
+        cluster.introduce()
+        cluster.watch()
     except FileNotFoundError as error:
-        sys.exit("%s is missing. Run ./quickstart, and install the package etcd-server." % error.filename)
+        sys.exit("%s is missing. Run ./quickstart, and install the packages etcd-server and haproxy." % error.filename)
     except KeyboardInterrupt:
         pass
     finally:

@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BASE = "debian:bookworm-slim"
 OWN_BASE = "knarr-rig/debian"
 STAGES = {"packages": "knarr-rig/packages", "build": "knarr-rig/build", "build-tools": "knarr-rig/build-tools",
-          "tools": "knarr-rig/tools", "knarr": "knarr-rig/knarr"}
+          "tools": "knarr-rig/tools", "knarr": "knarr-rig/knarr", "cluster-tools": "knarr-rig/cluster-tools"}
 START_SECONDS = 60
 PULL_SECONDS = 60
 
@@ -123,8 +123,9 @@ tar -C "$1/root" -c . | docker import - "$3"
 
 def build_stage(stage, image):
     proxies = [word for name in ("http_proxy", "https_proxy") if name in os.environ for word in ("--build-arg", name)]
+    file = "docker/cluster/Dockerfile" if stage == "cluster-tools" else "docker/Dockerfile"
     must("docker", "build", "--network", "host", "--build-arg", "BASE=" + base(), *proxies, "--target", stage, "-t", image,
-         "-f", os.path.join(ROOT, "docker/Dockerfile"), ROOT, env={"DOCKER_BUILDKIT": "0", **os.environ})
+         "-f", os.path.join(ROOT, file), ROOT, env={"DOCKER_BUILDKIT": "0", **os.environ})
 
 
 def build():

@@ -5,6 +5,7 @@ After each, every acknowledged write is on every backup that policy names, by co
 
 import time
 
+from cluster import cluster
 from engine import must
 from single import single
 from world import until
@@ -108,6 +109,7 @@ def turned(world, pace):
 SCENARIOS = [
     ("the image is small, and tells that it is well", imaged),
     ("the image runs with one command, and with the short compose file", single),
+    ("the cluster's compose file survives the leader", cluster),
     ("a steady load", steady),
     ("both regions are cut off, and come back", partitioned),
     ("kill -9 of each part", killed),

@@ -12,6 +12,7 @@ import subprocess
 import yaml
 
 import paths  # noqa: F401
+from cluster_support import NAMES, in_cluster
 from services import free_ports
 from support import content_of, has, main, same, until
 
@@ -31,25 +32,26 @@ kubectl() # create secret generic NAME [--from-file PATH]...
 """
 
 
-def make_secrets(place):
+def make_secrets(place, number=1):
     """By the commands of the README's paragraph on keys."""
     with open(os.path.join(EXAMPLE, "README.md")) as file:
-        paragraph = file.read().split("**Keys**")[1].split("**Run**")[0]
+        paragraph = file.read().split("**Keys**")[number].split("**Run**")[0]
     commands = [line for line in paragraph.splitlines() if line.startswith("    ")]
-    has(paragraph, "knarr keygen", "kubectl create secret")
+    has(paragraph, "knarr keygen" if number == 1 else "openssl rand", "kubectl create secret")
     subprocess.run(["sh", "-euc", SECRETS + "\n".join(commands)], cwd=place.directory, env=place.environment(),
                    stdout=subprocess.DEVNULL, check=True)
 
 
 class Pod:
-    """The first one of a manifest's set; `elsewhere` says what stands here for what."""
+    """A pod of a manifest's set; `elsewhere` says what stands here for what."""
 
-    def __init__(self, place, manifest, elsewhere):
+    def __init__(self, place, manifest, elsewhere, number=0):
         self.place, self.elsewhere = place, elsewhere
-        self.path = place.path(manifest)
+        self.path = place.path("%s-%d" % (manifest, number))
         with open(os.path.join(EXAMPLE, manifest + ".yaml")) as file:
             objects = {one["kind"]: one for one in yaml.safe_load_all(file)}
         self.conf = objects["ConfigMap"]
+        self.name = "%s-%d" % (objects["StatefulSet"]["metadata"]["name"], number)
         claims = objects["StatefulSet"]["spec"].get("volumeClaimTemplates", [])
         self.spec = objects["StatefulSet"]["spec"]["template"]["spec"]
         self.volumes = {one["name"]: one for one in self.spec["volumes"] + [claim["metadata"] for claim in claims]}
@@ -77,15 +79,17 @@ class Pod:
         return [self.here(container, word) for word in container.get("command", IMAGE_COMMAND)]
 
     def environment(self):
-        return {**self.place.environment(), "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
+        secrets = {one["name"]: content_of(self.place.path("secrets", "%(name)s/%(key)s" % one["valueFrom"]["secretKeyRef"]))
+                   for one in self.container.get("env", [])}
+        return {**self.place.environment(), **secrets, "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
 
-    def start(self):
+    def start(self, *wrapper):
         for name, text in self.conf["data"].items():
             with open(os.path.join(self.directory("conf"), name), "w") as file:
                 file.write(self.here(self.container, text))
         self.place.servers.insert(0, subprocess.Popen(
-            self.command(self.container), cwd=self.place.directory, env=self.environment(), stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=self.place.log))
+            [*wrapper, *self.command(self.container)], cwd=self.place.directory, env=self.environment(),
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.place.log))
 
     def run(self, *words):
         return subprocess.run(words, env=self.environment(), cwd=self.place.directory, stdin=subprocess.DEVNULL,
@@ -106,4 +110,32 @@ def example(place):
     same(content_of(os.path.join(worker.directory("data"), "region-b/default/resources/a")), b"hello")
 
 
-main([("the example for Kubernetes runs as its manifests say", example)])
+@in_cluster(starts=False)
+def cluster(rig):
+    def ready(**other):
+        probe = {**pods["a"].container["readinessProbe"]["httpGet"], **other}
+        return [name for name, pod in pods.items() if pod.run(
+            "curl", "-f", "--noproxy", "*", "http://{}:{port}{path}".format(rig.host(name), **probe)).returncode == 0]
+
+    elsewhere = {}
+    for number, name in enumerate(NAMES):
+        elsewhere.update({"ETCD-%d:2379" % number: rig.address(name, "etcd"), "knarr-%d.knarr-nodes" % number: rig.host(name)})
+    make_secrets(rig.place, 2)
+    pods = {name: Pod(rig.place, "cluster", elsewhere, number) for number, name in enumerate(NAMES)}
+    for name, pod in pods.items():
+        os.mkdir(rig.path(name))
+        rig.start_etcd(name)
+        with rig.net.inside(name):
+            pod.start("setsid", "unshare", "--uts", "sh", "-ec", 'hostname $0; exec "$@"', pod.name)
+        rig.processes["knarrd", name] = rig.place.servers.pop(0)
+    with rig.net.inside("out"):
+        until(lambda: pods["b"].run("knarr", "cluster").stdout.count("standby  complete") == 2, "all nodes are complete")
+        same(pods["b"].run("knarr", "write", "a", "--content", "hello").returncode, 0)
+        until(lambda: ready() == ready(port=9000) == ["a"], "only the leader is ready")
+        rig.stop("a")
+        until(lambda: ready() in (["b"], ["c"]), "the next leader is ready")
+        same(pods["b"].run("knarr", "cat", "a").stdout, "hello")
+
+
+main([("the example for Kubernetes runs as its manifests say", example),
+      ("the pods of the cluster find each other, and only the leader is ready", cluster)])

@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""HTTP and S3 on the nodes of a cluster."""
+
+import contextlib
+import glob
+import http.client
+import json
+import os
+import re
+import signal
+
+import paths  # noqa: F401
+from cluster_support import in_cluster
+from one_machine import with_gateways
+from services import Service
+from support import PATIENCE_SECONDS, has, main, same, until
+
+DAV = "/webdav/resources/"
+
+
+class Gateway(Service):
+    """Of one node. `purpose` is "http" or "s3"."""
+
+    key = "knarr"
+
+    def __init__(self, rig, name, purpose):
+        self.rig, self.purpose, self.secret = rig, purpose, rig.secret("client.key")
+        self.host, self.port = rig.host(name), rig.port(name, purpose)
+        self.user_key = rig.run("key", "ann", name="knarr-gateway").stdout.strip()
+        until(self.readiness, "the gateway listens")
+
+    def send(self, method, path, query="", body=None, has_key=True, **headers):
+        if has_key:
+            headers.update(self.signed(method, path, query) if self.purpose == "s3" else {"X-API-Key": self.user_key})
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
+        with self.rig.net.inside("out"):
+            connection.request(method, path + "?" * bool(query) + query, body, headers)
+        return connection
+
+    def expect(self, status, *request, **more):
+        answer = self.send(*request, **more).getresponse()
+        answer.body = answer.read()
+        same(answer.status, status, "%s: %s" % (request[:3], answer.body[:400]))
+        return answer
+
+    def readiness(self):
+        with contextlib.suppress(ConnectionError):
+            return self.send("GET", "/ready", has_key=False).getresponse().status
+
+
+def gateways(rig, name):
+    return Gateway(rig, name, "http"), Gateway(rig, name, "s3")
+
+
+def send_reads(api, s3):
+    return [api.send("GET", DAV + "file"), api.send("HEAD", DAV + "file"), api.send("PROPFIND", DAV, Depth="1"),
+            *(api.send("GET", "/api/v1/" + route, "uri=viking://resources/file")
+              for route in ("content/read", "content/download", "fs/stat")),
+            s3.send("GET", "/ready/file"), s3.send("HEAD", "/ready/file"), s3.send("GET", "/ready"), s3.send("GET", "/"),
+            api.send("GET", "/ready", has_key=False), s3.send("GET", "/ready", has_key=False)]
+
+
+def status_of(connection):
+    with contextlib.suppress(ConnectionError):
+        return connection.getresponse().status
+
+
+@in_cluster(with_gateways)
+def only_the_leader(rig):
+    leader = rig.whole()
+    api, s3 = gateways(rig, leader)
+    api.expect(201, "PUT", DAV + "file", body=b"old")
+    s3.expect(200, "PUT", "/ready")
+    s3.expect(200, "PUT", "/ready/file", body=b"old")
+    has(s3.expect(200, "GET", "/ready").body.decode(), "<Key>file</Key>")
+    same(set(map(status_of, send_reads(api, s3))), {200, 207})
+    other_api, other_s3 = gateways(rig, rig.others(leader)[0])
+    same(list(map(status_of, send_reads(other_api, other_s3))), [503] * 12)
+    other_api.expect(503, "PUT", DAV + "file", body=b"x")
+    other_s3.expect(503, "DELETE", "/ready/absent")
+    has(other_s3.expect(503, "PUT", "/ready/file", body=b"x").body.decode(), "ServiceUnavailable", "is the leader")
+
+    rig.signal(leader, signal.SIGSTOP)
+    api_now = Gateway(rig, rig.write("file", b"new"), "http")
+    until(lambda: 'knarr_place_well{place="%s"} 0' % leader in api_now.expect(200, "GET", "/metrics").body.decode(),
+          "the metrics show the missing node")
+    shown = json.loads(api_now.expect(200, "GET", "/api/v1/observer/backups").body)["result"]["backups"]
+    same([(node["kind"], node["is_well"]) for node in shown if node["name"] == leader], [("standby", False)])
+    waiting = send_reads(api, s3)
+    rig.signal(leader, signal.SIGCONT)
+    same(set(map(status_of, waiting)) - {503, None}, set(), "answers of the woken leader")
+
+
+@in_cluster(with_gateways)
+def unfinished_work(rig):
+    def send_part(number):
+        answer = s3.expect(200, "PUT", "/photos/large", "partNumber=%d&%s" % (number, upload), parts[number - 1])
+        return "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % (number, answer.headers["ETag"])
+
+    def leftovers(name):
+        return glob.glob(rig.file(name, ".partial-*")) + glob.glob(rig.path(name, "data/viking/*/buckets/.uploads/*"))
+
+    leader = rig.whole()
+    api, s3 = gateways(rig, leader)
+    parts = [os.urandom(5 << 20), b"end"]
+    s3.expect(200, "PUT", "/photos")
+    upload = "uploadId=" + re.search(r"<UploadId>(\w+)", s3.expect(200, "POST", "/photos/large", "uploads=").body.decode())[1]
+    first = send_part(1)
+    for number in range(300):
+        os.makedirs(rig.path("tree/%d" % number))
+    rig.knarr("import", "tree", "tree")
+    with contextlib.closing(api.send("COPY", DAV + "tree", Destination=DAV + "copy")):
+        until(lambda: len(glob.glob(rig.file(leader, ".partial-*/*"))) > 1, "the copy has begun")
+        rig.stop(leader)
+    leader = rig.whole()
+    s3 = Gateway(rig, leader, "s3")
+    s3.expect(200, "POST", "/photos/large", upload, "<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % (first + send_part(2)))
+    assert s3.expect(200, "GET", "/photos/large").body == b"".join(parts)
+    until(lambda: not leftovers(leader), "the half copy, its note and the parts are gone")
+    has(rig.log(leader), "http_recovered")
+    Gateway(rig, leader, "http").expect(204, "MOVE", DAV + "tree/1", Destination=DAV + "tree/2")
+    same(leftovers(leader), [])
+
+
+if __name__ == "__main__":
+    main([
+        ("only the leader answers: no standby, and no woken leader", only_the_leader),
+        ("the next leader completes an upload in parts, and undoes half a copy", unfinished_work),
+    ])
