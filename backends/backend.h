@@ -220,6 +220,7 @@ struct backend_args {
     bool is_reader;     /* only lookup, read and list will be called */
     bool is_trial;      /* open() leaves no files and removes no files */
     bool is_primary;    /* backups copy this place: a failed change must not take effect later */
+    bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
     bool skips_syncs;   /* "durable" covers only the end of the process, not a power cut */
     bool keeps_flushed; /* a power cut leaves a replaced file old or new, never torn */
     uint64_t keep_days; /* of old versions, under the paths of base/names/past.h; or 0 */

@@ -133,12 +133,12 @@ struct claim {
     struct backup *backup;
     struct fiber *fiber; /* of the judgement */
     struct known_places places;
-    unsigned index;               /* of this backup in `places` */
-    struct bytes accounts, guard; /* each account with a NUL */
-    struct marker marker;         /* as last written; no id: not judged yet */
-    uint64_t highest;             /* for the next marker */
-    uint64_t read_ms, written_ms; /* of the marker */
-    bool is_foreign, was_empty;   /* at the last judgement */
+    unsigned index;                          /* of this backup in `places` */
+    struct bytes accounts, guard;            /* each account with a NUL */
+    struct marker marker;                    /* as last written; no id: not judged yet */
+    uint64_t highest;                        /* for the next marker */
+    uint64_t read_ms, written_ms;            /* of the marker */
+    bool is_foreign, is_promoted, was_empty; /* at the last judgement */
 };
 
 struct pulls {

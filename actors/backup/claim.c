@@ -199,8 +199,9 @@ judge(struct backup *self, struct report *report)
         return outcome;
     verdict = judge_backup(&claim->places, claim->index, self->args.backend.place, &place,
         search.has_others, report);
-    claim->is_foreign = verdict == IS_AWAY;
-    outcome = verdict == IS_AWAY || verdict == IS_AHEAD ? RETRY : take_place(self, &place, report);
+    claim->is_promoted = verdict == IS_PROMOTED;
+    claim->is_foreign = verdict == IS_AWAY || claim->is_promoted;
+    outcome = claim->is_foreign || verdict == IS_AHEAD ? RETRY : take_place(self, &place, report);
     if (outcome != DONE)
         return outcome;
     claim->marker = place.marker;
@@ -215,8 +216,8 @@ is_same(const struct marker *one, const struct marker *other)
 {
     const struct life *last = marker_last_life(one), *other_last = marker_last_life(other);
 
-    return strcmp(one->id, other->id) == 0 && !last == !other_last &&
-        (!last || last->id == other_last->id);
+    return strcmp(one->id, other->id) == 0 && one->promoted_s == other->promoted_s &&
+        !last == !other_last && (!last || last->id == other_last->id);
 }
 
 enum outcome
@@ -236,7 +237,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
         !is_same(&claim->marker, &found))
         return judge(self, report);
     claim->marker = found;
-    claim->is_foreign = false;
+    claim->is_foreign = claim->is_promoted = false;
     return DONE;
 }
 
@@ -320,6 +321,7 @@ is_our_marker(const struct claim *self, const struct marker *found)
     const struct life *last = marker_last_life(found);
 
     return strcmp(self->marker.id, found->id) == 0 && found->seq >= self->marker.seq &&
+        found->promoted_s <= self->marker.promoted_s &&
         (!last || marker_find_life(&self->marker, last->id));
 }
 

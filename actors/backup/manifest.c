@@ -234,7 +234,8 @@ bool
 manifest_has_news(const struct manifest *self)
 {
     return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 || self->has_gap ||
-        (self->has_secrets && self->has_segments) || manifest_wants_save(self);
+        ((self->has_secrets || self->is_doubted) && self->has_segments) ||
+        manifest_wants_save(self);
 }
 
 /* ---- segments ------------------------------------------------------------------------------ */
@@ -250,11 +251,11 @@ bool
 manifest_begin_sweep(struct manifest *self)
 {
     if (self->sweep.first > 0 || !self->has_segments ||
-        (!self->has_gap && !self->has_secrets &&
+        (!self->has_gap && !self->has_secrets && !self->is_doubted &&
             self->bytes < SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes))
         return false;
     self->is_erasing |= self->has_secrets;
-    self->has_secrets = false;
+    self->has_secrets = self->is_doubted = false;
     self->sweep = (struct sweep){ .first = self->head.number + 1, .after = memory_new(1) };
     return true;
 }

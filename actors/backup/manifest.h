@@ -27,6 +27,7 @@ struct manifest {
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
+    bool is_doubted;  /* set by the owner: a late request may have replaced a segment */
     bool
         had_plain; /* after the opening: the segments or the index may tell about former plain copies */
 

@@ -64,13 +64,22 @@ prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
     note_prior(self, until);
 }
 
+/* A lookup costs a bucket two requests. The first attempt of a removal can have made no link. */
+static enum outcome
+find_link(struct job *job, const char *path, struct item *known, struct report *report)
+{
+    if (!backup_has(job->backup, IS_NEAR) && job->item.row.kind == REMOVE &&
+        job->old.row.state == ITEM_APPLIED && !manifest_get(&job->backup->manifest, path, known))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the prior is new");
+    return blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
+}
+
 /* After a crash, the job's path may already have its new file. So the first link stays. */
 static enum outcome
 link_content(struct job *job, struct item *prior, struct report *report)
 {
     struct item known = { .path = NULL };
-    enum outcome outcome =
-        blocking_lookup(job_place(job), &(struct lookup){ .path = prior->path }, report);
+    enum outcome outcome = find_link(job, prior->path, &known, report);
 
     if (manifest_get(&job->backup->manifest, prior->path, &known)) {
         prior->copy = outcome == DONE ? known.copy : prior->copy;

@@ -51,6 +51,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .probe_ms = self->open_ms > now_ms ? self->open_ms - now_ms : 0,
                 .keep_days = self->versions.is_counted ? self->args.backend.keep_days : 0,
                 .versions_bytes = self->versions.is_counted ? self->versions.bytes : 0,
+                .promoted = self->claim && self->claim->is_promoted,
                 .cursor = cursor->position,
                 .saved = self->rounds.saved,
                 .complete = cursor->complete.position,

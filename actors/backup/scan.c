@@ -136,6 +136,7 @@ on_scan(void *arg, struct envelope *envelope)
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scans_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS && (backup_has(self, IS_NEAR) || self->manifest.read_until_ms > 0));
+    self->manifest.is_doubted |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
         self->claim->read_ms = 0; /* the check of the marker is due */
     if (claim_check_path(self, &report) != DONE)

@@ -291,6 +291,8 @@ check(struct journal *self, struct op *op, struct report *report)
 {
     if (self->is_broken)
         return report_set(report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
+    if (feeds_check_promoted(self, report) != DONE)
+        return REFUSED;
     if (lacks_room(self, op))
         return report_set(report, RETRY, CAUSE_NO_SPACE,
             "no space left on the disk of the workspace. Remove files, or enlarge the disk");

@@ -96,6 +96,7 @@ trace_catalog(struct run *self)
     while (own->life_count > 0 && marker_last_life(own)->id != known->life)
         own->life_count--;
     own->seq = known->last_seq;
+    own->promoted_s = self->target->place.marker.promoted_s;
 }
 
 static const struct source *
@@ -340,6 +341,7 @@ history_conclude(struct run *self)
          source++)
         if (source->has_rows && source->limit == UINT64_MAX && are_related(self->line, source)) {
             add_lives(&target->marker, source, restored_seq);
+            target->marker.promoted_s = MAX(target->marker.promoted_s, source->marker.promoted_s);
             if (source->marker.workspace[0])
                 memcpy(target->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
         }

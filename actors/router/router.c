@@ -45,7 +45,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
-    else if (envelope_message(envelope)->tag != RELOAD)
+    else if (envelope_message(envelope)->tag != RELOAD && self->conf->cluster.role != AS_SINGLE)
         lease_check(&report);
     if (report.cause != CAUSE_NONE) {
         refuse_peer(self, envelope_peer(envelope), id, &report);

@@ -20,9 +20,9 @@
 #include "base/memory.h"
 
 #include <czmq.h>
-#include <poll.h>
+#include <sys/param.h>
 
-enum { STOP_MS = 1000, LEASE_MS = 5000, LEASE_TRIES = 6 };
+enum { STOP_MS = 1000 };
 
 struct rescuing {
     struct restore_target target; /* first: the actor hands back a pointer to it */
@@ -110,12 +110,8 @@ open_target(struct rescuing *self, struct report *report)
     struct restore_target *target = &self->target;
     struct server *s = &self->server;
     const struct conf_backend *primary = &s->conf->primary;
-    enum outcome outcome = server_take_lease(s, report);
+    enum outcome outcome = server_take_lease(s, true, report);
 
-    for (int i = 1; outcome == RETRY && i < LEASE_TRIES; i++) {
-        poll(NULL, 0, LEASE_MS);
-        outcome = server_take_lease(s, report);
-    }
     if (!place_is_kept(primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in memory. Configure a directory or a bucket first");
@@ -168,6 +164,26 @@ check_key(const struct conf *conf, struct report *report)
     return REFUSED;
 }
 
+/* Before the first read: the old server may return at any time, and must not change the place. */
+static enum outcome
+mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct backend_args args;
+    struct marker marker;
+    struct place place;
+
+    backend_args_of(conf, backup, &args);
+    if (place_look_at(conf, backup, NULL, PRIMARY_PATIENCE_MS, &place, report) != DONE ||
+        place_check_shape(&place, &args, report) != DONE)
+        return REFUSED;
+    if (!place.marker.name[0])
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "%.200s has no marker of a backup. Is its disk mounted?", backup->place);
+    marker = place.marker;
+    marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
+    return place_look_at(conf, backup, &marker, SCAN_PATIENCE_MS, &place, report);
+}
+
 /* A drill needs no workspace, so its disk may be dead. */
 static enum outcome
 start(struct rescuing *self, struct report *report)
@@ -185,6 +201,8 @@ start(struct rescuing *self, struct report *report)
         outcome = open_target(self, report);
     if (outcome == DONE)
         outcome = workers_reach(&s->workers, s->conf, false, report);
+    if (outcome == DONE && self->wish->promoted)
+        outcome = mark_promoted(s->conf, self->wish->promoted, report);
     if (outcome == DONE)
         outcome = replication_start_backups(s, report);
     if (outcome != DONE)

@@ -207,11 +207,15 @@ server_check_descriptors(const struct conf *conf, struct report *report)
 
 /* Renews the lease from now on, because the check of the primary's marker may take long. */
 enum outcome
-server_take_lease(struct server *s, struct report *report)
+server_take_lease(struct server *s, bool takes_over, struct report *report)
 {
-    enum outcome outcome = s->renewer ? DONE : bucket_lease_take(&s->lease, s->conf, report);
+    enum outcome outcome;
 
-    if (outcome != DONE || s->renewer || !s->lease)
+    if (s->renewer)
+        return DONE;
+    outcome = takes_over ? bucket_lease_take_over(&s->lease, s->conf, report)
+                         : bucket_lease_take(&s->lease, s->conf, &s->workspace, report);
+    if (outcome != DONE || !s->lease)
         return outcome;
     s->renewer = actor_start(&bucket_lease_actor, "lease", s->lease, report);
     return s->renewer ? DONE : REFUSED;
@@ -220,7 +224,7 @@ server_take_lease(struct server *s, struct report *report)
 static enum outcome
 try_primary(struct server *s, struct report *report)
 {
-    const enum outcome outcome = server_take_lease(s, report);
+    const enum outcome outcome = server_take_lease(s, false, report);
 
     return outcome == DONE
         ? primary_begin(s->conf, &s->workspace, &s->places.primary, &s->since, report)

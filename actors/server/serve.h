@@ -22,6 +22,7 @@ struct rescue {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
     bool is_whole, takes_unlisted;
+    const struct conf_backend *promoted;           /* is taken from its server first; or NULL */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;
     bool has_hung; /* a result: a thread is left behind, so end the program with _exit() */

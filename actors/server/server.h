@@ -76,7 +76,8 @@ struct server {
  * reason.
  */
 enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
-enum outcome server_take_lease(struct server *, struct report *); /* of a primary in a bucket */
+/* Of a primary in a bucket. Only an operator's command `takes_over` from another server. */
+enum outcome server_take_lease(struct server *, bool takes_over, struct report *);
 void server_forbid_dumps(void);
 size_t server_connections_max(const struct conf *);
 /* The file descriptors for all places, without those for clients. */

@@ -134,6 +134,16 @@ is_other_disk(const struct known_places *known, const char *id)
     return false;
 }
 
+enum outcome
+judge_replaced(const char *backup, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
+        "server. To return to this machine, stop both servers, and say: knarr restore %.100s. To "
+        "give up the new server's changes: knarr accept %.100s",
+        backup, backup, backup);
+}
+
 /* The marker is from this workspace. */
 static enum verdict
 judge_marked(const struct question *q, struct report *report)
@@ -143,6 +153,10 @@ judge_marked(const struct question *q, struct report *report)
 
     if (strcmp(found->id, q->known->primary.id) == 0 || !found->name[0])
         return AWAY("%.200s is the place of the primary", q->where);
+    if (found->promoted_s > q->known->primary.promoted_s) {
+        judge_replaced(backup->name, report);
+        return IS_PROMOTED;
+    }
     owner = find_by_id(q->known, found->id);
     if (owner && owner != backup)
         return AWAY("%.200s is the place of '%s'", q->where, owner->name);

@@ -31,15 +31,19 @@ struct known_places {
 };
 
 enum verdict {
-    IS_OURS,  /* use the place */
-    IS_NEW,   /* take the place: write the marker and inform the journal */
-    IS_AWAY,  /* do not read or write the place; the report has the reason */
-    IS_AHEAD, /* like IS_AWAY, but the primary may get the newer files */
+    IS_OURS,     /* use the place */
+    IS_NEW,      /* take the place: write the marker and inform the journal */
+    IS_AWAY,     /* do not read or write the place; the report has the reason */
+    IS_AHEAD,    /* like IS_AWAY, but the primary may get the newer files */
+    IS_PROMOTED, /* like IS_AWAY, and this server must take no more changes */
 };
 
 /* `has_others`: the place has files that belong neither to knarr nor to a mirror of the primary. */
 enum verdict judge_backup(const struct known_places *, unsigned backup, const char *where,
     const struct place *, bool has_others, struct report *);
+
+/* Returns REFUSED, with the sentence for IS_PROMOTED. */
+enum outcome judge_replaced(const char *backup, struct report *);
 
 /* The facts about the primary that a start knows. */
 struct known_primary {

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define PROMOTED_LIMIT_S (UINT64_C(1) << 62)
+
 enum { LINE_BYTES = 512 };
 
 static void
@@ -51,6 +53,8 @@ take_line(struct marker *marker, const char *line)
         take_text(marker->name, sizeof marker->name, line + sizeof role - 1);
     else if (strncmp(line, "seq ", 4) == 0)
         marker->seq = strtoull(line + 4, NULL, 10);
+    else if (strncmp(line, "promoted ", 9) == 0)
+        marker->promoted_s = strtoull(line + 9, NULL, 10) % PROMOTED_LIMIT_S;
     else if (strncmp(line, "used ", 5) == 0)
         take_used(marker, line + 5);
     else if (strncmp(line, "life ", 5) == 0)
@@ -88,6 +92,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
         marker->workspace, marker->name[0] ? "backup " : "primary", marker->name, marker->seq,
         marker->used_s, marker->used_by);
 
+    if (marker->promoted_s > 0)
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
+            "promoted %" PRIu64 "\n", marker->promoted_s);
     for (const struct life *life = marker->lives; life < marker->lives + marker->life_count;
          life++) {
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,

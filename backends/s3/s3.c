@@ -47,6 +47,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->opened_ns = clock_wall_ns();
     self->is_encrypted = is_encrypting(&args->encrypted);
     self->is_primary = args->is_primary;
+    self->renews_lease = args->renews_lease;
     self->locks = path_locks_new();
     self->keep_days = args->keep_days;
     if (self->keep_days > 0 && !args->is_reader &&

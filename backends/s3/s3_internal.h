@@ -62,7 +62,7 @@ struct backend {
     struct bucket *bucket;
     char *host;         /* for the Host header */
     uint64_t opened_ns; /* since the epoch */
-    bool is_primary;
+    bool is_primary, renews_lease;
     bool is_encrypted; /* all files are encrypted, by a higher layer */
     uint64_t keep_days;
     struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */

@@ -6,6 +6,7 @@
  *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd restore [NAME] [--whole]           bring the files of all backups back
+ *     knarrd promote NAME [WORKER.conf]         the same, in place of a lost server
  *     knarrd drill [NAME] [--all]               prove that a restore would work
  *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
  *     knarrd export                             prepare the workspace for OpenViking
@@ -18,6 +19,7 @@
  */
 
 #include "actors/server/keyring.h"
+#include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/workers.h"
@@ -34,6 +36,7 @@
 #include "cli/knarrd/openviking/state.h"
 #include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan.h"
+#include "cli/knarrd/promote.h"
 #include "conf/text/guess.h"
 
 #include <limits.h>
@@ -58,7 +61,8 @@ struct options {
 struct run {
     const struct options *options;
     struct conf *conf;
-    const char **arguments; /* after the name of the command; ends with NULL */
+    const char **arguments;              /* after the name of the command; ends with NULL */
+    const struct conf_backend *promoted; /* by `promote` */
     struct report report;
 };
 
@@ -100,8 +104,11 @@ do_accept(struct run *run)
     const bool is_primary = strcmp(name, "primary") == 0;
     struct workspace workspace = { .lock = -1, .primary = -1 };
     struct workers workers = { NULL, NULL };
+    struct bucket_lease *lease = NULL;
     enum outcome outcome = workspace_open(&workspace, run->conf, &run->report);
 
+    if (outcome == DONE && is_primary)
+        outcome = bucket_lease_take_over(&lease, run->conf, &run->report);
     if (outcome == DONE && is_primary)
         outcome = primary_accept(run->conf, &workspace, &run->report);
     if (outcome == DONE && !is_primary)
@@ -109,6 +116,7 @@ do_accept(struct run *run)
     if (outcome == DONE && !is_primary)
         outcome = identity_accept(run->conf, workspace.directory, name, run->options->is_forced,
             &run->report);
+    bucket_lease_free(&lease);
     workers_leave(&workers);
     workspace_close(&workspace);
     return finish(outcome, &run->report);
@@ -166,6 +174,7 @@ rescue(struct run *run, const char *workspace)
         .reads_all = run->options->reads_all,
         .is_whole = run->options->is_whole,
         .takes_unlisted = run->options->takes_unlisted,
+        .promoted = run->promoted,
         .show = restored_show,
         .context = &restored };
     enum outcome outcome = owner_become(run->conf, workspace != NULL, &run->report);
@@ -203,6 +212,15 @@ do_restore(struct run *run)
     signal(SIGINT, on_interrupt);
     signal(SIGTERM, on_interrupt);
     return rescue(run, run->conf->workspace);
+}
+
+static int
+do_promote(struct run *run)
+{
+    if (promote_prepare(&run->conf, run->arguments[0], run->arguments[1], &run->report) != DONE)
+        return finish(REFUSED, &run->report);
+    run->promoted = place_find_backup(run->conf, run->arguments[0], &run->report);
+    return do_restore(run);
 }
 
 static int
@@ -261,6 +279,7 @@ static const struct command {
     { "key", "rotate", 0, 0, do_key_rotate, key_usage },
     { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
     { "restore", NULL, 0, 1, do_restore, "[NAME] [--whole | --unlisted] [--json]" },
+    { "promote", NULL, 1, 2, do_promote, "NAME [WORKER.conf] [--whole] [--json]" },
     { "drill", NULL, 0, 1, do_drill, "[NAME] [--all] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
@@ -335,13 +354,13 @@ main(int argc, const char **argv)
         { "node", 0, POPT_ARG_STRING, &options.node, 0,
             "this node of a cluster; else the host name", "NAME" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (cluster, doctor, drill, plan, restore)", NULL },
+            "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
             "give up redirected files that the old place alone has (accept)", NULL },
         { "accept-loss", 0, POPT_ARG_NONE, &options.accepts_loss, 0,
             "let an incomplete node lead (cluster promote)", NULL },
         { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,
-            "give exactly the newest whole point (restore)", NULL },
+            "give exactly the newest whole point (promote, restore)", NULL },
         { "unlisted", 0, POPT_ARG_NONE, &options.takes_unlisted, 0,
             "also take files that no manifest lists (restore)", NULL },
         { "all", 0, POPT_ARG_NONE, &options.reads_all, 0, "read every file, not a sample (drill)",
@@ -355,7 +374,7 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [init | doctor | key init | key rotate | plan NEW.conf | "
-        "restore | drill | cluster | export | accept NAME|primary [--force] | "
+        "restore | promote NAME | drill | cluster | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();

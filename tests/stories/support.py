@@ -27,7 +27,7 @@ import traceback
 # How long one step may take.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
-LINK_PROTOCOL = 9  # as in transport/link.h
+LINK_PROTOCOL = 10  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")

@@ -57,6 +57,7 @@ struct standing {
     uint64_t seen_s;                 /* the last time with an open place */
     uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
     uint64_t failed; /* paths at the last checkpoint; a standby gets only this number */
+    uint64_t promoted_s;             /* the marker of the place has at least this number */
 };
 
 struct backlog {
@@ -159,6 +160,8 @@ bool feed_lacks(struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_pending(struct journal *, unsigned backup, const char *path);
 bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);
+bool feed_is_promoted(const struct journal *, unsigned backup);       /* for another server */
+enum outcome feeds_check_promoted(struct journal *, struct report *); /* REFUSED: take no change */
 const char *feed_down_by(struct journal *, unsigned backup); /* NULL: the backup is not down */
 bool feed_counts(const struct journal *, unsigned backup, const struct catalog_row *);
 const struct backlog *feed_backlog(struct journal *, unsigned backup);

@@ -6,6 +6,7 @@
  */
 #include "actors/journal/journal_internal.h"
 
+#include "backends/place/judge.h"
 #include "base/clock.h"
 
 #include <inttypes.h>
@@ -82,6 +83,8 @@ feed_down_by(struct journal *self, unsigned b)
             self->backups[b].args.place, (clock_ms() - due_ms) / 1000);
         feed_log_state(self, b);
     }
+    if (feed_is_promoted(self, b))
+        judge_replaced(self->backups[b].name, &feed->down);
     return feed->down.text[0] ? feed->down.text : NULL;
 }
 

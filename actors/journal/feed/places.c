@@ -58,7 +58,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "accepted" };
+        "older_files", "failed", "promoted", "accepted" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -245,6 +245,8 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     catalog_backup_find(self->catalog, backup->name, &row);
     *standing = load_standing(self->catalog, self->ids[b]);
     is_new = row.retired || standing->series == 0;
+    if (row.retired)
+        standing->promoted_s = 0;
     if (is_new || !backup->receives || (standing->older_seq > 0 && !leaves_older))
         renew(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name));
     if (is_new || !leaves_older)
@@ -515,6 +517,7 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     struct catalog_backup *other)
 {
     struct feed *feed = &self->feeds[b];
+    const uint64_t promoted_s = feed->standing.promoted_s;
     struct report report;
 
     save_standing(self, b);
@@ -530,6 +533,7 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
         limits_save(self, b);
     if (feed_load(self, b, &report) != DONE)
         journal_break(self, &report);
+    feed->standing.promoted_s = promoted_s;
     limits_send(self, b);
     offload_change_disk(self, b);
 }

@@ -1,10 +1,12 @@
 /*
  * progress - takes a backup's report: results of rows, failed paths, and the cursor.
  *
- * A worker may be hostile. Its report concerns only its own place, and every path is checked.
+ * A worker may be hostile. Its report concerns only its own place, and every path is checked. The
+ * exception is `promoted`, which stops all changes, but costs no file.
  */
 #include "actors/journal/journal_internal.h"
 
+#include "backends/place/judge.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -261,6 +263,32 @@ take_results(struct journal *self, unsigned b, struct view results)
     }
 }
 
+bool
+feed_is_promoted(const struct journal *self, unsigned b)
+{
+    return self->marker && self->feeds[b].standing.promoted_s > self->marker->promoted_s;
+}
+
+enum outcome
+feeds_check_promoted(struct journal *self, struct report *report)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (feed_is_promoted(self, b))
+            return judge_replaced(self->backups[b].name, report);
+    return DONE;
+}
+
+/* The catalog remembers, because the backup may not answer after the next start. */
+static void
+note_promoted(struct journal *self, unsigned b)
+{
+    if (!self->marker || feed_is_promoted(self, b))
+        return;
+    self->feeds[b].standing.promoted_s = self->marker->promoted_s + 1;
+    journal_commit_soon(self);
+    LOG(ERROR, "server_replaced", "reason=%s", log_quote(self->feeds[b].down.text));
+}
+
 void
 on_progress(void *arg, struct envelope *envelope)
 {
@@ -277,6 +305,8 @@ on_progress(void *arg, struct envelope *envelope)
     feed->keep_days = m->keep_days;
     feed->versions_bytes = m->versions_bytes;
     report_set(&feed->down, RETRY, CAUSE_IO, "%.*s", VIEW(m->reason));
+    if (m->promoted)
+        note_promoted(self, b);
     if (m->state == PLACE_CLOSED) {
         feed->counts.failures +=
             m->reason.length > 0 && (feed->session.number > 0 || m->probe_ms > 0);

@@ -5,6 +5,7 @@
  *     ---------   ------------------------------------   ----------------------   ----------------
  *     first       after the first pass of a backup       paths without a row      the fill is over
  *     scheduled   scan_interval_s after the last scan    all content, gently      remedies
+ *     takeover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
  *
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart.  Downloads
@@ -20,6 +21,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum {
     SILENT_MS = 30000,
@@ -130,7 +132,8 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .ticket = (self->epoch << 32) + ++self->scans,
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
-            .gently = purpose == SCHEDULED_SCAN };
+            .gently = purpose == SCHEDULED_SCAN,
+            .rewrites = purpose == TAKEOVER_SCAN };
     strcpy(scan->after, after);
     send_order(self, place);
 }
@@ -183,6 +186,31 @@ follow_schedule(struct journal *self, unsigned place)
     return scan->due_ms;
 }
 
+/*
+ * A request of the last leader may still be in the network, and its signature is valid for 15
+ * minutes. Returns the time of the scan that mends the effects.
+ */
+static uint64_t
+follow_takeover(struct journal *self, unsigned place)
+{
+    const uint64_t delay_ms = 1000 * self->conf->settings.takeover_scan_s;
+    struct scanning *scan = scanning_of(self, place);
+
+    if (self->conf->cluster.role != AS_LEADER || delay_ms == 0 || scan_skipped_by(self, place) ||
+        !self->backups[place - 1].args.bucket)
+        return UINT64_MAX;
+    if (scan->takeover_ms == 0)
+        scan->takeover_ms = clock_ms() + delay_ms;
+    if (clock_ms() < scan->takeover_ms)
+        return scan->takeover_ms;
+    if (!self->feeds[place - 1].session.is_open ||
+        (scan->running && scan->running != SCHEDULED_SCAN))
+        return UINT64_MAX;
+    begin(self, place, TAKEOVER_SCAN, SCAN_ENTRIES, "");
+    scan->takeover_ms = clock_ms() + MIN(delay_ms, AGAIN_MS); /* if the scan fails */
+    return scan->takeover_ms;
+}
+
 /* Only a client needs to hear of a place that hangs.  The other scans wait. */
 static uint64_t
 scan_work(struct journal *self, unsigned place)
@@ -218,8 +246,9 @@ scans_work(struct journal *self)
         return UINT64_MAX;
     for (unsigned place = 0; place <= self->backup_count; place++) {
         const uint64_t due_ms = scan_work(self, place);
+        const uint64_t takeover_ms = place > 0 ? follow_takeover(self, place) : UINT64_MAX;
 
-        first_ms = due_ms < first_ms ? due_ms : first_ms;
+        first_ms = MIN(first_ms, MIN(due_ms, takeover_ms));
     }
     remedies_work(self);
     return first_ms;
@@ -357,7 +386,12 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         save_progress(self, place, NULL);
         LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);
     }
-    if (scan->running == SCHEDULED_SCAN && !scan->wanted)
+    if (scan->running == TAKEOVER_SCAN) {
+        scan->takeover_ms = UINT64_MAX;
+        LOG(INFO, "takeover_scan_done", "place=%s files=%" PRIu64, place_name(self, place),
+            m->files);
+    }
+    if ((scan->running == SCHEDULED_SCAN || scan->running == TAKEOVER_SCAN) && !scan->wanted)
         scan->wanted = OWN_REMEDIES;
     scan->asked.is_open &= scan->running != ASKED_SCAN;
     scan->running = NO_SCAN;

@@ -8,10 +8,12 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/lease.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
 #include <openssl/rand.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,6 +23,7 @@
 enum {
     RENEW_MS = 5000,
     AGAIN_MS = 1000, /* after a failed renewal */
+    VALID_MS = 12000,
     SILENT_MS = 15000,
     TRIES = 3,
     BOOT_BYTES = 37,
@@ -33,7 +36,8 @@ struct bucket_lease {
     char *place;
     char workspace[TEXT_BYTES]; /* the beginning of every lease of this workspace */
     char run[TEXT_BYTES];       /* the beginning of every lease of this run */
-    uint64_t count;
+    char user[MARKER_USER_BYTES];
+    uint64_t count, valid_until_ms;
     bool is_held;
 
     char seen[TEXT_BYTES]; /* the last lease of another workspace */
@@ -94,17 +98,17 @@ static enum outcome
 lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *report)
 {
     struct bucket_lease *self = memory_new(sizeof *self);
-    char user[MARKER_USER_BYTES], boot[BOOT_BYTES];
+    char boot[BOOT_BYTES];
     struct stat workspace = { .st_ino = 0 };
     struct backend_args args;
     uint64_t run;
 
     if (RAND_bytes((unsigned char *) &run, sizeof run) != 1)
         memory_exhausted();
-    primary_print_user(conf, user);
+    primary_print_user(conf, self->user);
     workspace_read_text("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
     disk->statat(AT_FDCWD, conf->workspace, &workspace);
-    snprintf(self->workspace, sizeof self->workspace, "%s\n%s %" PRIu64 "\n", user, boot,
+    snprintf(self->workspace, sizeof self->workspace, "%s\n%s %" PRIu64 "\n", self->user, boot,
         (uint64_t) workspace.st_ino);
     snprintf(self->run, sizeof self->run, "%.*s%016" PRIx64 "\n", TEXT_BYTES - 32, self->workspace,
         run);
@@ -112,6 +116,7 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     self->kind = place_kind(conf->primary.kind);
     backend_args_of(conf, &conf->primary, &args);
     args.is_primary = false; /* do not wait for late requests: the next renewal comes soon */
+    args.renews_lease = true;
     *lease = self;
     return self->kind->open(&self->backend, &args, report);
 }
@@ -134,9 +139,32 @@ watch_other(struct bucket_lease *self, const char *text, struct report *report)
     return DONE;
 }
 
-enum outcome
-bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct report *report)
+/* A container may return with another host name, but its catalog knows the last life. */
+static enum outcome
+check_last_user(struct bucket_lease *self, const struct conf *conf, struct workspace *workspace,
+    struct report *report)
 {
+    struct known_primary known = { .life = 0 };
+    struct marker marker;
+    const enum outcome outcome = marker_read(self->kind, self->backend, &marker, report);
+    const struct life *last = marker_last_life(&marker);
+
+    if (outcome != DONE || !last || strcmp(marker.used_by, self->user) == 0)
+        return outcome;
+    if (workspace && primary_know(conf, workspace, &known, report) != DONE)
+        return REFUSED;
+    if (last->until == 0 && (last->id == known.life || last->id == known.next_life))
+        return DONE;
+    return report_to_user(self, marker.used_by, REFUSED,
+        ". To take over, make sure that the other server has ended, and say: knarr accept primary",
+        report);
+}
+
+enum outcome
+bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct workspace *workspace,
+    struct report *report)
+{
+    const uint64_t began_ms = clock_awake_ms();
     char text[TEXT_BYTES];
     struct bucket_lease *self;
     enum outcome outcome = DONE;
@@ -146,6 +174,8 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct r
     if (!*lease)
         outcome = lease_new(lease, conf, report);
     self = *lease;
+    if (outcome == DONE && workspace)
+        outcome = check_last_user(self, conf, workspace, report);
     if (outcome == DONE)
         outcome = read_lease(self, text, report);
     if (outcome == DONE && text[0] && !begins(text, self->workspace))
@@ -155,6 +185,19 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct r
     if (outcome == DONE)
         outcome = write_lease(self, report);
     self->is_held = outcome == DONE;
+    self->valid_until_ms = began_ms + VALID_MS;
+    return outcome;
+}
+
+enum outcome
+bucket_lease_take_over(struct bucket_lease **lease, const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = bucket_lease_take(lease, conf, NULL, report);
+
+    for (int ms = 0; outcome == RETRY && ms <= SILENT_MS + RENEW_MS; ms += RENEW_MS) {
+        poll(NULL, 0, RENEW_MS);
+        outcome = bucket_lease_take(lease, conf, NULL, report);
+    }
     return outcome;
 }
 
@@ -163,7 +206,7 @@ give_up(struct bucket_lease *self)
 {
     struct report untold;
 
-    if (self->is_held)
+    if (self->is_held && clock_awake_ms() < self->valid_until_ms)
         remove_lease(self, &untold);
     self->is_held = false;
 }
@@ -184,22 +227,42 @@ bucket_lease_free(struct bucket_lease **lease)
 
 /* ---- while the server runs --------------------------------------------------------------- */
 
-/* REFUSED: another server has the lease. */
+/* REFUSED: another server has the lease, or has come and gone since the last renewal. */
+static enum outcome
+renew_once(struct bucket_lease *self, struct report *report)
+{
+    const uint64_t began_ms = clock_awake_ms();
+    char text[TEXT_BYTES];
+
+    if (read_lease(self, text, report) != DONE)
+        return RETRY;
+    if (text[0] && !begins(text, self->run))
+        return report_to_user(self, text, REFUSED, "", report);
+    if (!text[0] && clock_awake_ms() >= self->valid_until_ms) {
+        const enum outcome outcome = check_last_user(self, NULL, NULL, report);
+
+        if (outcome != DONE)
+            return report->cause == CAUSE_CONFLICT ? outcome : RETRY;
+    }
+    if (write_lease(self, report) != DONE)
+        return RETRY;
+    self->valid_until_ms = began_ms + VALID_MS;
+    return DONE;
+}
+
 static enum outcome
 renew(struct bucket_lease *self, struct report *report)
 {
-    char text[TEXT_BYTES];
     enum outcome outcome = RETRY;
+    struct report why;
 
-    for (int tries = 0; outcome == RETRY && tries < TRIES; tries++) {
-        outcome = read_lease(self, text, report);
-        if (outcome != DONE)
-            return RETRY;
-        if (text[0] && !begins(text, self->run))
-            return report_to_user(self, text, REFUSED, "", report);
-        outcome = write_lease(self, report);
-    }
-    return outcome == DONE ? DONE : RETRY;
+    for (int tries = 0; outcome == RETRY && tries < TRIES; tries++)
+        outcome = renew_once(self, report);
+    report_set(&why, RETRY, CAUSE_NETWORK, "the lease of the primary is not renewed: %.300s",
+        outcome == DONE ? "the bucket has not answered yet" : report->text);
+    lease_explain(why.text);
+    lease_hold_until(self->valid_until_ms);
+    return outcome;
 }
 
 struct renewer {

@@ -112,8 +112,8 @@ places_know(const struct conf *conf, const char *directory, struct known_places 
     return DONE;
 }
 
-static const struct conf_backend *
-find_backup(const struct conf *conf, const char *name, struct report *report)
+const struct conf_backend *
+place_find_backup(const struct conf *conf, const char *name, struct report *report)
 {
     for (size_t i = 0; i < conf->backup_count; i++)
         if (strcmp(conf->backups[i].name, name) == 0 && !conf->backups[i].is_standby)
@@ -130,7 +130,7 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
     struct catalog_backup row, other;
     enum outcome outcome = REFUSED;
 
-    if (find_backup(conf, to, report))
+    if (place_find_backup(conf, to, report))
         outcome = catalog_open(&catalog, directory, report);
     if (outcome != DONE)
         return outcome;
@@ -239,7 +239,7 @@ is_in_use(const struct acceptance *self, const struct marker *primary, const str
     const struct life *ours = marker_last_life(primary), *last = marker_last_life(found);
 
     return self->is_served && ours && last && ours->id == last->id &&
-        strcmp(found->name, self->name) == 0;
+        found->promoted_s <= primary->promoted_s && strcmp(found->name, self->name) == 0;
 }
 
 /* A known place keeps its id, so the catalog's data about the place stay valid. */
@@ -247,7 +247,7 @@ enum outcome
 acceptance_mark(struct acceptance *self, const struct conf *conf, const struct known_places *places,
     struct report *report)
 {
-    const struct conf_backend *backend = find_backup(conf, self->name, report);
+    const struct conf_backend *backend = place_find_backup(conf, self->name, report);
     struct marker wanted = places->primary;
     struct place place;
     enum outcome outcome =

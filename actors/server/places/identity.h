@@ -21,6 +21,9 @@ bool place_is_kept(const struct conf_backend *);
 
 /* Place 0 is the primary, and the backups follow. */
 const struct conf_backend *place_at(const struct conf *, size_t number);
+/* NULL, with a report: no backup has the name. */
+const struct conf_backend *place_find_backup(const struct conf *, const char *name,
+    struct report *);
 
 /* Opens a configured place for lookups, reads and listings. */
 enum outcome place_open_reader(const struct conf *, const struct conf_backend *,

@@ -498,6 +498,7 @@ primary_note_restored(const struct conf *conf, struct restore_target *target, st
     const struct life *last = marker_last_life(marker);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
+    primary_print_user(conf, marker->used_by);
     catalog_note_number(target->catalog, name, 1);
     catalog_note_number(target->catalog, LIFE, last ? last->id : 0);
     catalog_note_number(target->catalog, NEXT_LIFE, last ? last->id : 0);

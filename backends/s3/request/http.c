@@ -1,5 +1,6 @@
 #include "backends/s3/request/http.h"
 
+#include "base/system/lease.h"
 #include "base/system/thread.h"
 
 #include <curl/curl.h>
@@ -23,6 +24,7 @@ struct transfer {
     struct http_call *call;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
+    struct report no_lease;
     bool is_too_long; /* the response exceeds the limit */
     bool is_start;    /* only the start of the response fits, which is enough */
 };
@@ -90,12 +92,21 @@ set_headers(struct transfer *transfer)
     curl_easy_setopt(transfer->easy, CURLOPT_HTTPHEADER, transfer->headers);
 }
 
+/* The last moment for a check: a queue, a retry, a new connection or a freeze may have taken long. */
+static bool
+may_send(struct transfer *transfer)
+{
+    return !transfer->call->needs_lease || lease_check(&transfer->no_lease) == DONE;
+}
+
 static int
 on_sending(void *context, char *to, char *from, int to_port, int from_port)
 {
     struct transfer *transfer = context;
 
     (void) to, (void) from, (void) to_port, (void) from_port;
+    if (!may_send(transfer))
+        return CURL_PREREQFUNC_ABORT;
     transfer->call->sent++;
     return CURL_PREREQFUNC_OK;
 }
@@ -166,6 +177,8 @@ judge(const struct transfer *transfer, CURLcode code, struct report *report)
 
     if (code == CURLE_OK || transfer->is_start)
         return DONE;
+    if (transfer->no_lease.text[0])
+        return report_set(report, RETRY, CAUSE_NETWORK, "%s", transfer->no_lease.text);
     if (transfer->is_too_long)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%.*s: the answer is longer than it should be", server_length(url), url);
@@ -192,9 +205,9 @@ take_head(CURL *easy, struct http_call *call)
 /* ---- the client ----------------------------------------------------------------------------- */
 
 static CURLcode
-perform(struct http *http, const struct http_call *call)
+perform(struct http *http, struct transfer *transfer)
 {
-    while (!atomic_load(&call->is_cancelled)) {
+    while (!atomic_load(&transfer->call->is_cancelled) && may_send(transfer)) {
         const CURLMsg *message;
         int count;
 
@@ -219,7 +232,7 @@ http_do(struct http *http, struct http_call *call, struct report *report)
     set_all(http, &transfer);
     if (curl_multi_add_handle(http->multi, http->easy) != CURLM_OK)
         memory_exhausted();
-    outcome = judge(&transfer, perform(http, call), report);
+    outcome = judge(&transfer, perform(http, &transfer), report);
     if (call->sent > 0) /* else the handle may still have the previous response */
         take_head(http->easy, call);
     curl_multi_remove_handle(http->multi, http->easy);

@@ -41,6 +41,7 @@ struct http_call {
     void *into;
     size_t room;
     bool takes_start;
+    bool needs_lease; /* no byte leaves without a valid lease (base/system/lease.h) */
     size_t answer_max;
     uint64_t stall_ms; /* overrides the setting for this request; 0: use the setting */
 

@@ -160,6 +160,9 @@ write_request(struct backend *self, struct ask *ask)
     ask->http.headers = (const char *const *) ask->lines;
     ask->http.body = ask->body;
     ask->http.answer_max = ANSWER_MAX;
+    ask->http.needs_lease = self->renews_lease
+        ? ask->method == HTTP_DELETE
+        : self->is_primary || (ask->method != HTTP_GET && ask->method != HTTP_HEAD);
     free(path);
 }
 

@@ -304,7 +304,7 @@ look_at_identity(struct tested *self)
     label_of(self, "identity", label);
     if (conf != &patient->conf->primary && patient->has_catalog)
         verdict = judge(self, &report);
-    if (verdict == IS_AWAY || verdict == IS_AHEAD)
+    if (verdict != IS_OURS && verdict != IS_NEW)
         check_fail(patient->checks, label,
             "mend the path if it is wrong; else do as the sentence says", "%s", report.text);
     else if (self->sight->place.marker.id[0])

@@ -96,7 +96,7 @@ def unplugged(place):
 REFERENCE = ("README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md",
              "docs/INTERNALS.md")
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
-SHORT = "plan",  # knarrd only prints its usage
+SHORT = "plan", "promote"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
              "DIR": "photos", "SEQ": "1", "TIME": "1s", "N": "1", "BYTES": "1", "SECONDS": "60", "KEY": "eu-west",
              "tcp://server:1934": "tcp://127.0.0.1:1"}

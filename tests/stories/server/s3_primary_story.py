@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -188,59 +189,95 @@ def leases(service):
     return [key for key in service.objects("") if key.endswith(".knarr-lease")]
 
 
-def another(place, service, host=None):
-    """A server with a workspace of its own for the same primary, on this machine or as on another one."""
+def another(place, service):
+    """A server with a workspace of its own for the same primary."""
     other = Place(place.programs, os.path.join(place.directory, "other"))
     other.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
-    if host:
-        rename = "hostname %s && exec \"$@\"" % host
-        other.before = ["unshare", "--uts", "sh", "-c", rename, "sh"]
     return other
 
 
 def one_server(place):
-    """Only one server uses a primary.  Another machine takes over when the first server is dead, and the same machine at once."""
+    """Only one server uses a primary.  Another machine needs the operator, and the same workspace does not."""
     with Ceph() as service:
         place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
         place.start()
         place.write(ROOT + "a", "x")
         os.mkdir(place.path("other"))
-        other = another(place, service, "elsewhere")
+        other = another(place, service)
         try:
             refused = other.spawn()
             same(refused.wait(PATIENCE_SECONDS), 1)
             has(other.said(), "another server (%s:%s) uses" % (socket.gethostname(), place.path("data")))
+            has(other.refused("accept", "primary"), "another server")
             same(place.knarr("read", ROOT + "a"), "x")
             place.stop(signal.SIGKILL)
             same(seconds_of(place.start) < SILENT_SECONDS, True)
             place.stop(signal.SIGKILL)
-            same(SILENT_SECONDS <= seconds_of(other.start) < 25, True)
+            same(other.spawn().wait(PATIENCE_SECONDS), 1)
+            has(other.said(), "knarr accept primary")
+            same(SILENT_SECONDS <= seconds_of(lambda: other.knarr("accept", "primary")), True)
+            other.start()
+            other.stop(signal.SIGKILL)
+            other.before = ["unshare", "--uts", "sh", "-c", 'hostname elsewhere && exec "$@"', "sh"]
+            other.start()
             has(other.said(), "it has 15 s to answer")
             same(other.knarr("read", ROOT + "a"), "x")
             same(other.stop(), 0)
             same(leases(service), [])
-        finally:
-            other.close()
-
-
-def frozen(place):
-    """A server that another one replaced meanwhile ends when it wakes up."""
-    with Ceph() as service:
-        place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
-        first = place.start()
-        os.mkdir(place.path("other"))
-        other = another(place, service, "elsewhere")
-        try:
-            first.send_signal(signal.SIGSTOP)
-            other.start()
-            first.send_signal(signal.SIGCONT)
-            same(first.wait(PATIENCE_SECONDS), 1)
+            same(place.spawn().wait(PATIENCE_SECONDS), 1)
             has(place.said(), "another server (elsewhere:%s) uses" % other.path("data"))
-            other.write(ROOT + "a", "x")
-            same(len(leases(service)), 1)
+        finally:
+            other.close()
+
+
+def frozen(place, successor_stays=True):
+    """The server freezes before the retry of a removal. After that, the lease cannot be read for a while."""
+    def freeze(method, path):
+        if method == "DELETE" and path.endswith("/resources/a"):
+            first.send_signal(signal.SIGSTOP)
+            return "refuse"
+
+    with Ceph() as service, Proxy(service) as proxy:
+        place.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        first = place.start()
+        place.write(ROOT + "a", "old")
+        os.mkdir(place.path("other"))
+        other = another(place, service)
+        try:
+            proxy.judge = freeze
+            place.begin("rm", ROOT + "a")
+            until(lambda: proxy.failed, "the server is frozen")
+            other.knarr("accept", "primary")
+            other.start()
+            other.write(ROOT + "a", "newer")
+            if not successor_stays:
+                same(other.stop(), 0)
+            proxy.judge = lambda method, path: ".knarr-lease" in path and "cut"
+            proxy.count()
+            first.send_signal(signal.SIGCONT)
+            place.refused("write", ROOT + "b", "--content", "x")
+            proxy.judge = lambda method, path: None
+            same(first.wait(PATIENCE_SECONDS), 1)
+            same([request for request in proxy.count() if not re.search(r"^GET .*knarr-(lease|place)", request)], [])
+            has(place.said(), "another server (%s:%s) uses" % (socket.gethostname(), other.path("data")))
+            same((objects(service)["a"], len(leases(service))), (5, successor_stays))
         finally:
             first.send_signal(signal.SIGCONT)
             other.close()
+
+
+def not_renewed(place):
+    with Ceph() as service, Proxy(service) as proxy:
+        place.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        place.start()
+        proxy.judge = lambda method, path: ".knarr-lease" in path and DENIED
+        time.sleep(SILENT_SECONDS)
+        proxy.count()
+        has(place.refused("write", ROOT + "a", "--content", "x"), "the lease of the primary is not renewed")
+        same([request for request in proxy.count() if ".knarr-lease" not in request], [])
+        place.knarr("sync", "status")
+        proxy.judge = lambda method, path: None
+        until(lambda: place.run("write", ROOT + "a", "--content", "x").returncode == 0, "the server goes on")
 
 
 def in_a_bucket(story):
@@ -265,8 +302,10 @@ if __name__ == "__main__":
           ("a listing sends no request to the bucket", listed_from_rows),
           ("a directory that the service does not list holds up nothing else", beside_a_closed_one),
           ("clients read while a backup is filled", beside_a_backlog),
-          ("one server uses a primary, and another machine follows a dead server", one_server),
-          ("a server that was replaced while it was frozen ends", frozen),
+          ("one server uses a primary, and another machine gets the lease only from the operator", one_server),
+          ("a server that was replaced while it was frozen has no lease, and ends", frozen),
+          ("the same if the successor has given up its lease", lambda place: frozen(place, False)),
+          ("a server sends no request while its lease is not renewed", not_renewed),
           ("only an empty directory is removed", in_a_bucket(buckets.only_empty)),
           ("a listing shows every change that was answered", in_a_bucket(listings_are_current)),
           ("a forecast counts the files of a bucket", forecast),

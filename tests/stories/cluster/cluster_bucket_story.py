@@ -1,0 +1,150 @@
+#!/usr/bin/python3
+"""A cluster with a backup in a bucket. Each node reaches Ceph through a proxy of its own."""
+
+import collections
+import contextlib
+import json
+import os
+import signal
+import threading
+import time
+
+import paths  # noqa: F401
+from cluster_support import NAMES, in_cluster
+from proxy import Proxy
+from s3_story import content, objects, store
+from services import Ceph
+from support import main, replace, same, until
+
+FILES, REMOVALS, REQUESTS_MAX = 20000, 50, 500
+READS = "GET", "HEAD"
+
+
+def with_bucket(story, **settings):
+    def run(rig):
+        def amend(_, name, conf):
+            conf["storage"]["agfs"]["backups"] = {"items": [store(proxies[name])]}
+            conf["storage"]["agfs"]["knarr"].update(settings)
+
+        with Ceph() as service, contextlib.ExitStack() as stack:
+            proxies = {}
+            for name in NAMES:
+                with rig.net.inside(name):
+                    proxies[name] = Proxy(service)
+                stack.enter_context(proxies[name])
+            rig.amendments = [amend]
+            rig.start()
+            story(rig, service, proxies)
+
+    return in_cluster(starts=False)(run)
+
+
+def settle(rig, seconds=240):
+    until(lambda: rig.run("sync", "wait", "--timeout", "20").returncode == 0, "the bucket has all changes", seconds)
+    return rig.whole()
+
+
+def woken(rig, service, proxies):
+    """The refusal reaches a frozen leader, which cannot ask etcd afterwards. A retry is due at once."""
+    rig.write("a", b"old")
+    old = settle(rig)
+
+    def freeze(method, path):
+        if method == "DELETE" and path.endswith("/resources/a"):
+            rig.signal(old, signal.SIGSTOP)
+            proxies[old].judge = lambda *_: None
+            return "refuse"
+
+    proxies[old].judge = freeze
+    rig.client(old).rm("a")
+    until(lambda: proxies[old].failed and rig.leader() in rig.others(old), "another node leads")
+    rig.write("a", b"new")
+    until(lambda: service.ask("GET", "/knarr/openviking/default/resources/a")[2] == b"new", "the bucket has the new file")
+    for name in rig.others(old):
+        rig.net.cut(old, name)
+    proxies[old].count()
+    rig.signal(old, signal.SIGCONT)
+    time.sleep(5)
+    same([request for request in proxies[old].count() if not request.startswith(READS)], [])
+    same(content(service, "a"), b"new")
+
+
+def late_requests(rig, service, proxies):
+    """Ceph would refuse a late PUT for its condition. So the old leader meets a service without conditions."""
+    for name in "removed", "replaced":
+        rig.write(name, b"one")
+    old = settle(rig)
+    late = {}
+
+    def hold(method, path):
+        def keep(ask):
+            if "if-match" in ask.headers or "if-none-match" in ask.headers:
+                return 501, [], b"<Error><Code>NotImplemented</Code></Error>"
+            late.setdefault(name, ask)
+            threading.Event().wait()
+
+        name = "segment" if ".knarr-manifest/" in path else os.path.basename(path)
+        if method not in READS and name in wanted:
+            return keep
+
+    proxies[old].judge, wanted = hold, {"removed", "replaced", ".knarr-place"}
+    rig.write("news", b"")
+    until(lambda: ".knarr-place" in late, "a marker is in the network")
+    rig.client(old).rm("removed")
+    until(lambda: "removed" in late, "a removal is in the network")
+    rig.write("replaced", b"two")
+    until(lambda: "replaced" in late, "a file is in the network")
+    wanted.add("segment")
+    rig.write("news", b"more")
+    until(lambda: "segment" in late, "a segment is in the network")
+    rig.stop(old)
+    proxies[old].judge = lambda *_: None
+    rig.start_node(old)
+    for name in "removed", "replaced":
+        rig.write(name, b"new")
+    settle(rig)
+    time.sleep(2)  # a listing has whole seconds
+    same([late[name]()[0] // 100 for name in ("removed", "replaced", "segment")], [2] * 3)
+    same(("removed" in objects(service), content(service, "replaced")), (False, b"two"))
+    until(lambda: "removed" in objects(service) and content(service, "replaced") == b"new", "the leader mends the files")
+    same(content(service, "removed"), b"new")
+    leader = settle(rig)
+    same(json.loads(rig.knarr("drill", "--all", "--json"))["notes"], {})
+    same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
+    until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader mends the marker")
+    rig.knarr("write", "last", "--content", "x", "--wait")
+
+
+def takeover(rig, service, proxies):
+    names = ["d%d/f%d" % (number % 20, number) for number in range(FILES)]
+    for name in names:
+        os.makedirs(os.path.dirname(rig.path("source", name)), exist_ok=True)
+        replace(rig.path("source", name), name)
+    rig.whole()
+    until(lambda: rig.run("import", "source", "many").returncode == 0, "the files are imported")
+    old = settle(rig, 1800)
+    proxies[old].judge = lambda *_: "cut"
+    rig.write("pending", b"x")  # so each removal needs a prior
+    for name in names[:REMOVALS]:
+        rig.client(old).rm("many/" + name)
+
+    def stored():
+        return {name for name, size in objects(service, "openviking/default/resources/many/").items() if size}
+
+    same(len(stored()), FILES)
+    for proxy in proxies.values():
+        proxy.count()
+    rig.stop(old)
+    until(lambda: len(stored()) == FILES - REMOVALS, "the removals arrive")
+    until(lambda: not any(objects(service, "openviking/.knarr-prior/").values()), "the priors are gone")
+    same(stored() ^ set(names[REMOVALS:]), set())
+    requests = [request for name in rig.others(old) for request in proxies[name].count().elements()]
+    kinds = collections.Counter(request.split()[0] + " segment" * (".knarr-manifest" in request) for request in requests)
+    print("    %d requests: %s" % (len(requests), dict(kinds)))
+    assert len(requests) <= REQUESTS_MAX
+
+
+if __name__ == "__main__":
+    main([("a woken leader changes no bucket", with_bucket(woken)),
+          ("the new leader mends a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
+          ("a takeover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(takeover))])
