@@ -261,6 +261,18 @@ granted_truncate(struct request *r)
         upload_begin(r, r->path, r->size, 0, false);
 }
 
+/* In a cluster, the path must be absent on every node that may lead. */
+static void
+answer_absent(struct request *r, enum outcome outcome, const struct report *report)
+{
+    if (outcome == DONE && r->router->conf->cluster.name)
+        send_in_order(r->router,
+            &(struct message){ .tag = AWAIT, .await = { r->number, .backup = view_of("primary") } },
+            NULL);
+    else
+        request_answer(r, outcome, report);
+}
+
 static void
 granted_delete(struct request *r)
 {
@@ -269,7 +281,7 @@ granted_delete(struct request *r)
     enum outcome outcome = look(r, r->path, &old, &report);
 
     if (outcome != DONE && report.cause == CAUSE_NOT_FOUND) {
-        request_answer(r, conditions_hold(r, NULL, &report), &report);
+        answer_absent(r, conditions_hold(r, NULL, &report), &report);
         return;
     }
     if (outcome == DONE && conditions_hold(r, &old, &report) != DONE) {
@@ -303,7 +315,7 @@ is_empty(struct request *r)
                 "Directory is not empty: %.400s", r->uri),
             &report);
     else if (report.cause == CAUSE_NOT_FOUND)
-        request_answer(r, parents_fit(r, r->path, &report), &report);
+        answer_absent(r, parents_fit(r, r->path, &report), &report);
     else
         request_failed(r, outcome, &report);
     return false;

@@ -515,6 +515,8 @@ try_remove(struct call *call, const struct removal *removal, struct knarr_result
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (!object_find(call, &call->bucket, removal->key, &old) || !old.exists ||
         !meets(call, &old, removal)) {
+        if (!call->refusal.error && call->service->gateway->conf->cluster.name)
+            knarr_sync_wait(call->knarr, 0, NULL, "primary", 0, result); /* absent on every node */
         object_fini(&old);
         return;
     }

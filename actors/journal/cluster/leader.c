@@ -156,7 +156,10 @@ admit(struct journal *self, unsigned b, struct peer *peer)
     peer->state = CATCHING_UP;
     feed_post(self, b,
         (struct message){ .tag = FEED,
-            .feed = { .session = peer->session, .series = peer->token, .cursor = peer->base } },
+            .feed = { .session = peer->session,
+                .series = peer->token,
+                .since = catalog_head(self->catalog),
+                .cursor = peer->base } },
         NULL);
     node_share(self, b);
 }
@@ -303,12 +306,14 @@ leader_defers(const struct journal *self)
 
 /* A standby that has come into step after the change has the change, and no open offer. */
 enum outcome
-leader_judge(struct journal *self, uint64_t position, struct report *report)
+leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, struct report *report)
 {
     if (!is_writable(self))
         return report_set(report, is_alone(self->node.leader) ? REFUSED : RETRY, CAUSE_QUORUM,
             "no second node has confirmed the change, so a takeover may undo the change. See knarr "
             "cluster");
+    if (with_all_earlier && self->node.leader->stable < position)
+        return RETRY;
     for (unsigned b = first_standby(self); b < self->backup_count; b++) {
         const struct offer *offer = feed_offer_at(&self->feeds[b], position);
 

@@ -71,7 +71,8 @@ void leader_work(struct journal *, bool is_beat);
 void leader_share(struct journal *); /* before a checkpoint commits */
 bool leader_is_cut_off(const struct leader *);
 /* DONE: every member has the change with this last row. RETRY: wait. REFUSED: the wait is over. */
-enum outcome leader_judge(struct journal *, uint64_t position, struct report *);
+enum outcome leader_judge(struct journal *, uint64_t position, bool with_all_earlier,
+    struct report *);
 
 /* leader.c; for any journal */
 bool leader_defers(const struct journal *); /* new changes must wait */

@@ -98,10 +98,9 @@ advance(struct standby *self)
     const struct message_progress *floor = self->mirrors ? &self->mirrors->floor : &self->read;
     const struct message_progress before = self->told;
 
-    if (self->own < self->own_end)
-        return false;
-    self->told.cursor = floor->cursor;
-    if (self->obstacles == 0 && self->asked == 0) {
+    if (self->own >= self->own_end || floor->cursor < self->feed.since)
+        self->told.cursor = floor->cursor;
+    if (self->own >= self->own_end && self->obstacles == 0 && self->asked == 0) {
         self->told = *floor;
         self->told.saved = before.saved;
     }
@@ -188,13 +187,16 @@ ask_about_own(void *journal, const struct catalog_row *row)
     return true;
 }
 
-/* A new failure moves its path to the end, so every path gets its turn. */
+/*
+ * The own rows follow the backlog, so a moved file is still at its former path. A new failure moves
+ * the path to the end of the lacks, so all paths get a turn.
+ */
 static void
 ask_again(struct journal *journal)
 {
     struct standby *self = journal->node.standby;
 
-    if (self->own < self->own_end) {
+    if (self->own < self->own_end && self->read.cursor >= self->feed.since) {
         catalog_outline_after(journal->catalog, self->own, ask_about_own, journal);
         self->own = self->asked < ASKED_MAX ? self->own_end : self->own;
     } else if (self->lacks && clock_ms() >= self->ask_ms) {

@@ -346,7 +346,8 @@ static bool
 confirm(struct journal *self, struct wait *wait)
 {
     struct report report;
-    const enum outcome outcome = leader_judge(self, wait->unconfirmed, &report);
+    const enum outcome outcome =
+        leader_judge(self, wait->unconfirmed, wait->kind == OF_TREE, &report);
 
     if (outcome == REFUSED) {
         journal_answer(self, wait->request, RETRY, &report);
@@ -545,6 +546,16 @@ named(const struct journal *self, struct view name)
     return name.length > 0 ? set : set & conf_receivers(self->conf);
 }
 
+/* A request that finds nothing to do may rest on a change that a takeover would undo. */
+static void
+await_members(struct journal *self, uint64_t request)
+{
+    struct wait *wait = wait_new(self, request, 0, 0, 0);
+
+    wait->kind = OF_TREE;
+    wait->unconfirmed = self->node.leader ? wait->position : 0;
+}
+
 void
 on_await(void *arg, struct envelope *envelope)
 {
@@ -554,6 +565,10 @@ on_await(void *arg, struct envelope *envelope)
     struct report report;
     char *path;
 
+    if (view_is(m->backup, "primary")) {
+        await_members(self, m->request);
+        return;
+    }
     if (m->backup.length > 0 && set == 0) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'",
             VIEW(m->backup));

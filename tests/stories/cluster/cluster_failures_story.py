@@ -139,6 +139,21 @@ def one_node(rig):
 
 
 @in_cluster()
+def repeated_removal(rig):
+    """The first attempt has removed the file, but only on the leader."""
+    leader = rig.whole()
+    for name in rig.others(leader):
+        rig.stop(name)
+    for _ in range(2):
+        has(refusal(lambda: rig.client(leader, 20).rm("probe")), "no second node")
+        assert not os.path.exists(rig.file(leader, "probe"))
+    rig.knarr("sync", "wait", "--on", "primary", code=1)
+    rig.start_node(name)
+    until(lambda: not refusal(lambda: rig.client(leader).rm("probe")), "the removal holds")
+    assert not os.path.exists(rig.file(name, "probe"))
+
+
+@in_cluster()
 def etcd_member(rig):
     leader = rig.whole()
     load = Load(rig, 1)
@@ -258,6 +273,7 @@ if __name__ == "__main__":
         ("the leader's disk is full, fails or hangs", survives([full_disk, failed_disk, hung_disk], True)),
         ("a standby dies, hangs or is full", survives([kill, freeze, hung_disk, full_disk], False)),
         ("only one node is left", one_node),
+        ("a repeated removal waits for a second node, too", repeated_removal),
         ("one member of etcd dies", etcd_member),
         ("etcd has no majority", no_majority),
         ("all nodes lose power", blackout),

@@ -120,6 +120,11 @@ def unfinished_work(rig):
     has(rig.log(leader), "http_recovered")
     Gateway(rig, leader, "http").expect(204, "MOVE", DAV + "tree/1", Destination=DAV + "tree/2")
     same(leftovers(leader), [])
+    s3.expect(204, "DELETE", "/photos/absent")
+    for name in set(rig.running()) - {leader}:
+        rig.stop(name)
+    for _ in range(2):  # the second request finds no object, but a takeover would bring the object back
+        s3.expect(503, "DELETE", "/photos/large")
 
 
 if __name__ == "__main__":
