@@ -56,8 +56,8 @@ struct standing {
     uint64_t listed;                 /* the series in which the extra files were reported */
     uint64_t seen_s;                 /* the last time with an open place */
     uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
-    uint64_t failed; /* paths at the last checkpoint; a standby gets only this number */
-    uint64_t promoted_s;             /* the marker of the place has at least this number */
+    uint64_t failed;     /* paths at the last checkpoint; a standby gets only this number */
+    uint64_t promoted_s; /* the marker of the place has at least this number */
 };
 
 struct backlog {
