@@ -289,10 +289,10 @@ def plain_priors(place):
     assert shows(digest)
     same(place.stop(), 0)
     encryption_story.begin(place, *items, knarr={"legacy_plaintext": "allow"})
+    until(lambda: not os.path.exists(place.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
     place.say("control", "")
     place.knarr("sync", "retry")
-    until(lambda: not os.path.exists(place.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
-    assert not priors(place) and not shows(digest)
+    until(lambda: not priors(place) and not shows(digest), "the hash goes with the prior")
 
 
 def cut_history(place, seq):
