@@ -47,9 +47,12 @@ def promote(new, *words):
 
 
 def is_replaced(old):
+    """The new server marks all its backups, and the old server may meet any of them first."""
     until(lambda: "server_replaced" in old.said(), "the old server meets the backup")
     for words in ("write", "late", "--content", "x"), ("rm", "a"), ("mv", "a", "b"), ("mkdir", "d"):
-        has(old.refused(*words), "this server takes no changes", "knarr restore eu", "knarr accept eu")
+        refusal = old.refused(*words)
+        name = "nas" if "'nas'" in refusal else "eu"
+        has(refusal, "this server takes no changes", "knarr restore " + name, "knarr accept " + name)
 
 
 def in_a_region(old):
