@@ -116,7 +116,8 @@ def n2(bench):
 
     with Nodes(bench) as nodes:
         for files in 1000, bench.many(1_000_000):
-            nodes.client.load('fill', f'{files}', threads=32, count=files, size=0)
+            for part in range(10):  # each call has a time limit
+                nodes.client.load('fill', f'{files}/{part}', threads=100, count=files // 10, size=0)
             bench.image.settle()
             for what, with_etcd in ('the leader', False), ('the leader and its member of etcd', True):
                 pauses, returns = zip(*(lose_leader(bench, nodes, with_etcd) for _ in range(bench.rounds(7))))
