@@ -51,12 +51,21 @@ find(struct journal *self, struct view path)
 }
 
 static bool
+has_snapshots(const struct journal *self, const struct watched_folder *folder)
+{
+    char uri[URI_BYTES_MAX + 1];
+
+    return self->conf->openviking_workspace && path_to_uri(view_of(path_of(folder)), uri) &&
+        strcmp(uri, URI_S3 FOLDER_OF_SNAPSHOTS) == 0;
+}
+
+static bool
 is_configured(const struct journal *self, const struct watched_folder *folder)
 {
     for (size_t i = 0; i < self->conf->folder_count; i++)
         if (strcmp(self->conf->folders[i].target, path_of(folder)) == 0)
             return true;
-    return false;
+    return has_snapshots(self, folder);
 }
 
 static struct message_known_folder
@@ -122,6 +131,8 @@ trouble_of(struct journal *self, const struct watched_folder *folder)
 {
     if (clock_ms() < folder->alive_until_ms)
         return folder->trouble;
+    if (has_snapshots(self, folder))
+        return "the process that saves OpenViking's index has ended (restart the server)";
     if (is_configured(self, folder))
         return "the watcher has ended or hangs (see the server's log)";
     if (catalog_number(self->catalog, folder->key) == FORGOTTEN)

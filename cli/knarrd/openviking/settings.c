@@ -10,10 +10,13 @@
 #include "base/names/path.h"
 #include "base/system/listener.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define BELOW_OLD_BACKUP "_knarr" /* no account has such a name */
@@ -120,13 +123,25 @@ settings_are_moved(const struct move *self)
 
 /* ---- knarr.conf ---------------------------------------------------------------------------- */
 
+/* A chosen port stays free until knarr starts. The name keeps other moves away, until the exit. */
+static bool
+reserve_port(unsigned port)
+{
+    const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_un name = { .sun_family = AF_UNIX };
+
+    snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "knarr-port-%u", port);
+    return bind(fd, (struct sockaddr *) &name, sizeof name) == 0 || errno != EADDRINUSE;
+}
+
 static int
 free_port(struct move *self, unsigned port)
 {
     for (; port < PORT_MAX; port += PORT_STEP) {
         const int listener = listener_open("127.0.0.1", port, &self->report);
 
-        if (listener >= 0 && close(listener) == 0 && port != self->openviking->http.port)
+        if (listener >= 0 && close(listener) == 0 && port != self->openviking->http.port &&
+            reserve_port(port))
             break;
     }
     return (int) port;

@@ -13,13 +13,14 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <jansson.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define BUCKET "s3://openviking-state"
+#define BUCKET "s3://" FOLDER_OF_SNAPSHOTS
 #define LIST BUCKET "/list"
 #define PIECES BUCKET "/pieces/"
 #define MARK ".knarr-state"
@@ -387,11 +388,46 @@ state_save(struct knarr *knarr, const char *workspace, struct report *report)
     return is_saved;
 }
 
+/* The server takes silence for a crash, so a thread repeats the last result. */
+struct heartbeat {
+    const char *endpoint;
+    pthread_mutex_t mutex;
+    struct report last;
+};
+
+/* `news` may be NULL. */
+static void
+beat(struct heartbeat *self, const struct report *news)
+{
+    struct knarr_result result;
+    struct knarr *knarr = knarr_open(self->endpoint, NULL, &result);
+
+    pthread_mutex_lock(&self->mutex);
+    if (news)
+        self->last = *news;
+    if (knarr)
+        folder_tell(knarr, BUCKET, FOLDER_RUNS, self->last.text,
+            &(struct message_known_folder){ 0 }, &result);
+    pthread_mutex_unlock(&self->mutex);
+    knarr_close(&knarr);
+}
+
+static void *
+keep_beating(void *heartbeat)
+{
+    for (;; sleep(FOLDER_REPORT_MS / 1000))
+        beat(heartbeat, NULL);
+    return NULL;
+}
+
 static noreturn void
 keep_saving(const struct conf *conf)
 {
-    struct report told = { CAUSE_NONE, "" };
+    struct heartbeat heartbeat = { conf->endpoint, .mutex = PTHREAD_MUTEX_INITIALIZER };
+    pthread_t thread;
 
+    if (pthread_create(&thread, NULL, keep_beating, &heartbeat) != 0)
+        memory_exhausted();
     for (uint64_t busy_ns = 0;;) {
         struct report report = { CAUSE_CONFIG,
             "the workspace is new, or has left knarr; see knarr init --openviking" };
@@ -406,12 +442,9 @@ keep_saving(const struct conf *conf)
                     ? state_save(knarr, conf->openviking_workspace, &report)
                     : state_is_absent(knarr)))
             *report.text = '\0';
-        else if (strcmp(report.text, told.text) != 0)
+        else if (strcmp(report.text, heartbeat.last.text) != 0)
             LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(report.text));
-        told = report;
-        if (knarr)
-            folder_tell(knarr, BUCKET, *report.text ? FOLDER_RUNS : FOLDER_ENDS, report.text,
-                &(struct message_known_folder){ 0 }, &result);
+        beat(&heartbeat, &report);
         knarr_close(&knarr);
         busy_ns = clock_thread_ns() - began_ns;
     }

@@ -6,8 +6,11 @@ import fcntl
 import glob
 import json
 import os
+import signal
+import socket
 import sqlite3
 import subprocess
+import time
 
 import paths  # noqa: F401
 from envelope import seal, unseal
@@ -169,7 +172,23 @@ def lost_disk(place):
         assert not os.path.exists(it.home + "/out")
 
 
-main([("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
+def crashed_saver(place):
+    with installed(place) as it, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
+        with contextlib.suppress(OSError):  # a real move may have the name
+            other_move.bind(b"\0knarr-port-1946".ljust(108, b"\0"))
+        it.init()
+        assert it.s3_port != 1946 or not other_move.getsockname()
+        put(it.data + INDEX, b"more")
+        it.await_snapshot()
+        it.knarr("sync", "status", "--check")
+        os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(it.started["knarr"]), "knarrd"])), signal.SIGKILL)
+        place.conf = it.own
+        until(lambda: place.run("sync", "status", "--check").returncode or time.sleep(1), "the check fails")
+        has(it.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
+
+
+main([("a move avoids the port of another move, and a crash of the snapshots' process is a finding", crashed_saver),
+      ("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
       ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
       ("systemctl stops and starts a service", service),
       ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
