@@ -277,7 +277,7 @@ handle(struct request *request)
     }
     reply_clear(&self->reply);
     self->knarr = request->knarr;
-    if (self->operation->run(self) || self->refusal.error)
+    if (service_run(self) || self->refusal.error)
         call_answer(self);
 }
 

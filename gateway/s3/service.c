@@ -1,5 +1,6 @@
 #include "gateway/s3/service.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "gateway/http/protocol.h"
@@ -123,4 +124,40 @@ key_unlock(struct s3_service *self, struct key_lock *lock)
     pthread_cond_broadcast(&self->unlocked);
     pthread_mutex_unlock(&self->mutex);
     free(lock->name);
+}
+
+/* ---- directories of OpenViking ------------------------------------------------------------- */
+
+enum { DISTANCE_MS = 25 };
+
+/* The directory that the call makes or looks up; or NULL. */
+static const char *
+directory_of(const struct call *call)
+{
+    const bool is_lookup = call->bucket.name && strcmp(call_query(call, "max-keys"), "1") == 0;
+    const char *key = is_lookup ? call_query(call, "prefix") : call->key;
+
+    return *key && key[strlen(key) - 1] == '/' ? key : NULL;
+}
+
+bool
+service_run(struct call *call)
+{
+    struct s3_service *self = call->service;
+    const bool may_wait = call->knarr && self->gateway->conf->openviking_workspace;
+    const char *directory = may_wait ? directory_of(call) : NULL;
+    const bool is_put = strcmp(call->head.method, "PUT") == 0;
+    struct key_lock held;
+    bool is_done;
+
+    if (!directory)
+        return call->operation->run(call);
+    key_lock(self, &held, memory_print("/%s/%s", call->bucket.name, directory));
+    if (is_put || clock_ms() < self->directory_made_ms + DISTANCE_MS)
+        usleep(DISTANCE_MS * 1000);
+    is_done = call->operation->run(call);
+    if (is_put)
+        self->directory_made_ms = clock_ms();
+    key_unlock(self, &held);
+    return is_done;
 }

@@ -24,7 +24,8 @@ struct s3_service {
     struct gateway *gateway;
     char **secrets; /* for each key of the configuration; NULL: the key is not usable */
     struct job sweeper;
-    atomic_size_t relays; /* gateway/s3/relay.h */
+    atomic_size_t relays;               /* gateway/s3/relay.h */
+    _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;
     struct key_lock *locks;
@@ -40,5 +41,16 @@ enum outcome s3_start(struct gateway *, struct report *);
  */
 void key_lock(struct s3_service *, struct key_lock *, char *take_name);
 void key_unlock(struct s3_service *, struct key_lock *);
+
+/*
+ * Runs the call's operation.  For an OpenViking on top of knarr, the lookups of a directory keep a
+ * distance in time from the PUT of that directory.
+ *
+ * The S3 client of OpenViking 0.5.2 caches "absent", and drops that entry when its PUT has the answer.
+ * If "absent" arrives after that answer, or "present" before, then a second writer can neither make
+ * nor find the directory.  The answers use separate connections, so only time can order them.
+ */
+struct call;
+bool service_run(struct call *);
 
 #endif

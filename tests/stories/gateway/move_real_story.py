@@ -72,6 +72,15 @@ def waits_for_the_backup(it):
     it.knarr("sync", "resume", "b")
 
 
+def commit_sessions(it):
+    """A commit writes two files into a new directory at once. Without service_run(), a fifth of the commits failed."""
+    for number in range(30):
+        when_free(it, "POST", "sessions", {"session_id": "s%d" % number})
+        when_free(it, "POST", "sessions/s%d/messages" % number, {"role": "user", "content": "hello"})
+        task = when_free(it, "POST", "sessions/s%d/commit" % number, {})["task_id"]
+        until(lambda: when_free(it, "GET", "tasks/" + task)["status"] in ("completed", "failed"), "the commit ends")
+
+
 def journey(it, program):
     it.start(program)
     it.headers = {"X-API-Key": "root"}
@@ -83,6 +92,7 @@ def journey(it, program):
     has(it.init(), "OpenViking runs")
     check(it, "otter")
     waits_for_the_backup(it)
+    commit_sessions(it)
     work(it, "heron")
     check(it, "heron")
     it.await_snapshot()
