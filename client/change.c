@@ -161,7 +161,7 @@ knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes
     struct message message;
 
     wish.attributes = attributes;
-    wish.mtime_ns = wish.mode = 0;
+    wish.mode = 0;
     message = write_message(0, uri, 0, &wish);
     message.write.how = HOW_ATTRIBUTES;
     return pages_ask(self, &message, result);

@@ -234,8 +234,8 @@ enum knarr_outcome knarr_chmod(struct knarr *, const char *uri, uint32_t mode,
     const struct knarr_wish *, struct knarr_result *);
 
 /*
- * Replace the attributes of a file, and set its time to the present. The content of a large file is
- * not copied, unless the file is redirected, has hard links, or a backup is behind.
+ * Replace the attributes of a file, and set its time to the wish's time or the present. The content
+ * of a large file is not copied, unless the file is redirected, has hard links, or a backup lags.
  */
 enum knarr_outcome knarr_set_attributes(struct knarr *, const char *uri, const char *attributes,
     const struct knarr_wish *, struct knarr_result *);

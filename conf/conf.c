@@ -40,6 +40,8 @@ static void
 http_fini(struct conf_http *http)
 {
     free(http->host);
+    free(http->door.certificate_file);
+    free(http->door.key_file);
     free(http->public_url);
     text_list_free(http->origins);
     if (http->root_key)

@@ -104,6 +104,9 @@ struct conf_http {
     char *root_key;   /* or NULL */
     char *public_url; /* the URL for clients, or NULL */
     char **origins;   /* of web pages with access, "*" for all; ends with NULL. NULL: the default */
+    struct conf_door door;
+    bool trusts_role_header;
+    uint64_t package_max_ratio;
 };
 
 /* The connection of a worker to its server; see conf_load_worker(). */

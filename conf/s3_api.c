@@ -36,8 +36,8 @@ conf_s3_fini(struct conf_s3 *self)
     free(self->listen);
     free(self->host);
     free(self->public_url);
-    free(self->tls_certificate_file);
-    free(self->tls_key_file);
+    free(self->door.certificate_file);
+    free(self->door.key_file);
 }
 
 /* The first line of the file. */
@@ -96,7 +96,7 @@ conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
 char *
 conf_s3_url(const struct conf_s3 *self)
 {
-    const char *scheme = self->tls_key_file ? "https" : "http";
+    const char *scheme = door_scheme(&self->door);
     const bool is_any = strcmp(self->host, "0.0.0.0") == 0 || strcmp(self->host, "::") == 0;
     char machine[256] = "";
 
@@ -110,11 +110,4 @@ conf_s3_url(const struct conf_s3 *self)
     if (is_any && gethostname(machine, sizeof machine - 1) == 0)
         return memory_print("%s://%s:%u", scheme, machine, (unsigned) self->port);
     return memory_print("%s://%s", scheme, self->listen);
-}
-
-bool
-conf_s3_is_loopback(const struct conf_s3 *self)
-{
-    return view_begins(view_of(self->host), "127.") || strcmp(self->host, "::1") == 0 ||
-        strcmp(self->host, "localhost") == 0;
 }

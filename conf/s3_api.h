@@ -6,6 +6,7 @@
  */
 
 #include "base/outcome.h"
+#include "conf/door.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -29,8 +30,8 @@ struct conf_s3 {
     char *listen, *host; /* as written: "127.0.0.1:9000"; and the host without brackets */
     uint64_t port;       /* 0: any free port */
     char *public_url;    /* the address for links, or NULL */
-    char *tls_certificate_file, *tls_key_file; /* absolute; both or none */
-    char **domains;                            /* for BUCKET.DOMAIN; ends with NULL. Or NULL */
+    struct conf_door door;
+    char **domains; /* for BUCKET.DOMAIN; ends with NULL. Or NULL */
     struct conf_s3_key *keys;
     size_t key_count;
     struct conf_s3_bucket *buckets;
@@ -55,7 +56,5 @@ const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
  * The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
  */
 char *conf_s3_url(const struct conf_s3 *);
-
-bool conf_s3_is_loopback(const struct conf_s3 *); /* only this machine can connect */
 
 #endif

@@ -83,8 +83,11 @@ char *
 copy_writable(const struct request *request, const char *uri)
 {
     char *canonical = request_canonical(request, uri), *escaped;
+    struct report report;
+    const bool needs_percent =
+        strstr(uri, "%25") && request_may_create(request, canonical, URI_FILE, &report) != DONE;
 
-    if (!strchr(canonical, '?') || strchr(uri, '?'))
+    if ((!strchr(canonical, '?') && !needs_percent) || strchr(uri, '?'))
         return canonical;
     escaped = copy_target("", canonical);
     free(canonical);

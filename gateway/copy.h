@@ -23,7 +23,7 @@ enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_resul
 
 /* Joins a URI and a part of a listed URI, with the escapes that a write needs.  free() the result. */
 char *copy_target(const char *directory, const char *below);
-/* Like request_canonical(), but a "%3F" stays. */
+/* Like request_canonical(), but a "%3F" or "%25" that a write needs stays. */
 char *copy_writable(const struct request *, const char *uri);
 
 #endif

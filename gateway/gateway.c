@@ -78,7 +78,10 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
     *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
-    listener_url(listener, self->url);
+    self->door = is_s3 ? &conf->s3.door : &conf->http.door;
+    listener_url(listener, door_scheme(self->door), self->url);
+    if (tls_init(&self->tls, self->door, report) != DONE)
+        return REFUSED;
     if (own_keys_load(conf, &identity, report) != DONE)
         return REFUSED;
     self->jobs = jobs_new(JOB_THREADS);
@@ -95,10 +98,6 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     for (size_t i = 0; i < HTTP_THREADS; i++) {
         self->loops[i] =
             loop_start(self, listener, (unsigned) self->connections_max / HTTP_THREADS);
-        if (!self->loops[i] && self->tls_key)
-            return report_set(report, REFUSED, CAUSE_CONFIG,
-                "%s and %s are not a certificate and its key in PEM", conf->s3.tls_certificate_file,
-                conf->s3.tls_key_file);
         if (!self->loops[i])
             return report_errno(report, errno, "cannot serve HTTP at %s", self->url);
     }

@@ -30,7 +30,8 @@ struct gateway {
     const struct conf *conf;
     const struct protocol *protocol; /* gateway/http/protocol.h */
     struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
-    char *tls_certificate, *tls_key; /* in PEM; NULL: plain HTTP */
+    const struct conf_door *door;
+    struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */
     struct sessions *sessions;

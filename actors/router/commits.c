@@ -26,7 +26,7 @@ mtime_of_change(const struct request *r, enum change_kind kind)
 {
     if (kind == RELEASE || kind == RENAME)
         return r->old.mtime_ns;
-    if (kind == CHMOD)
+    if (kind == CHMOD && r->how != HOW_ATTRIBUTES)
         return r->old.is_directory ? r->mtime_ns : clock_wall_ns();
     return r->mtime_ns ? r->mtime_ns : clock_wall_ns();
 }

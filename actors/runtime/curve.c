@@ -1,8 +1,8 @@
 #include "actors/runtime/curve.h"
 
-#include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "base/log_budget.h"
 #include "base/memory.h"
 #include "conf/roster.h"
 
@@ -58,7 +58,6 @@ curve_load(const char *directory, struct report *report)
 enum {
     DOMAIN_BYTES_MAX = 255, /* libzmq's limit */
     KIND_BYTES = 1,
-    TOLD_MS = 60000, /* least time between log lines about unknown keys */
 };
 
 /* ---- the porter --------------------------------------------------------------------------- */
@@ -117,12 +116,11 @@ keys_in(zhashx_t *rosters, const char *directory)
 static void
 log_refused(const char *directory, const char *address)
 {
-    static uint64_t quiet_until_ms; /* only the porter's thread uses this variable */
+    static struct log_budget budget;
 
-    if (clock_ms() < quiet_until_ms)
-        return;
-    quiet_until_ms = clock_ms() + TOLD_MS;
-    LOG(WARN, "unknown_key", "address=%s directory=%s", log_quote(address), log_quote(directory));
+    if (log_budget_take(&budget, address, 1))
+        LOG(WARN, "unknown_key", "address=%s directory=%s", log_quote(address),
+            log_quote(directory));
 }
 
 /* ZeroMQ's RFC 27: version, number, domain, address, identity, mechanism, key. */

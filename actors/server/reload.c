@@ -45,6 +45,17 @@ keep_old(struct server *s, const struct report *refused)
     end(s, refused);
 }
 
+/* A renewal that is half done must not replace a working gateway. */
+static enum outcome
+check_tls(const struct conf_door *door, struct report *report)
+{
+    struct tls tls;
+    const enum outcome outcome = tls_init(&tls, door, report);
+
+    tls_fini(&tls);
+    return outcome;
+}
+
 static void
 begin(struct server *s)
 {
@@ -55,6 +66,8 @@ begin(struct server *s)
     if (!next) {
         end(s, NULL);
     } else if (server_check_descriptors(next, &report) != DONE ||
+        (next->http.is_on && check_tls(&next->http.door, &report) != DONE) ||
+        check_tls(&next->s3.door, &report) != DONE ||
         workers_reach(&s->workers, next, false, &report) != DONE ||
         (s->accepted.name[0] && acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
         keep_old(s, &report);

@@ -245,7 +245,8 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     if (!is_allowed && invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
         answer_hail(self, parcel, NULL, report.text);
     else if (!is_allowed)
-        LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
+        LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
+            log_quote(why), log_quote(address_of(parcel)));
     else if (m->protocol != LINK_PROTOCOL)
         refuse_version(self, parcel, backup, m->protocol);
     else

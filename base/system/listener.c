@@ -74,7 +74,7 @@ listener_dial(const char *host, unsigned port)
 }
 
 void
-listener_url(int listener, char url[LISTENER_URL_BYTES])
+listener_url(int listener, const char *scheme, char url[LISTENER_URL_BYTES])
 {
     struct sockaddr_storage bound;
     socklen_t length = sizeof bound;
@@ -83,6 +83,6 @@ listener_url(int listener, char url[LISTENER_URL_BYTES])
     getsockname(listener, (struct sockaddr *) &bound, &length);
     getnameinfo((struct sockaddr *) &bound, length, host, sizeof host, port, sizeof port,
         NI_NUMERICHOST | NI_NUMERICSERV);
-    snprintf(url, LISTENER_URL_BYTES, strchr(host, ':') ? "http://[%s]:%s" : "http://%s:%s", host,
-        port);
+    snprintf(url, LISTENER_URL_BYTES, strchr(host, ':') ? "%s://[%s]:%s" : "%s://%s:%s", scheme,
+        host, port);
 }

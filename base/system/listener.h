@@ -19,6 +19,6 @@ int listener_open(const char *host, unsigned port, struct report *);
 int listener_dial(const char *host, unsigned port);
 
 /* The real address, for example "http://127.0.0.1:1933". */
-void listener_url(int listener, char url[LISTENER_URL_BYTES]);
+void listener_url(int listener, const char *scheme, char url[LISTENER_URL_BYTES]);
 
 #endif

@@ -40,6 +40,11 @@ static const struct key server_keys[] = {
     { ROW_READ("root_api_key", read_root_key), .may_be_null = true },
     { ROW_READ("cors_origins", read_origins) },
     { ROW_TEXT("public_base_url", conf, http.public_url, NULL), .may_be_null = true },
+    { ROW_TEXT("tls_certificate_file", conf, http.door.certificate_file, NULL) },
+    { ROW_TEXT("tls_key_file", conf, http.door.key_file, NULL) },
+    { ROW_FLAG("access_log", conf, http.door.has_access_log, false) },
+    { ROW_FLAG("trust_role_header", conf, http.trusts_role_header, false) },
+    { ROW_NUMBER("package_max_ratio", conf, http.package_max_ratio, 250, 1, UINT32_MAX, "") },
     { ROW_SEEN("observability", KEY_OBJECT), .may_be_null = true },
     { ROW_SEEN("profile_enabled", KEY_FLAG) },
     { ROW_SEEN("temp_upload", KEY_ANY) },
@@ -64,13 +69,6 @@ static const struct key server_keys[] = {
 static const struct object server = { "server", server_keys,
     sizeof server_keys / sizeof *server_keys, .is_open = true };
 
-static bool
-is_loopback(const char *host)
-{
-    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
-        strncmp(host, "127.", 4) == 0;
-}
-
 /* For `json` NULL, all settings keep their defaults. */
 void
 read_server(struct reader *self, json_t *json, const struct spot *spot)
@@ -82,12 +80,13 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
     set_defaults(&server, self->conf);
     if (json)
         read_object(self, json, spot, &server, self->conf);
+    settle_door(self, &http->door, spot);
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
     if (http->auth == AUTH_KEY && !http->root_key)
         complain(self, &(struct spot){ spot, "auth_mode", 0 },
             "'api_key' needs a key: set server.root_api_key");
-    if (http->host && !is_loopback(http->host) &&
+    if (http->host && !host_is_loopback(http->host) &&
         (http->auth == AUTH_DEV || (http->auth == AUTH_TRUSTED && !http->root_key)))
         complain(self, &(struct spot){ spot, "host", 0 },
             "%s can be reached by others: set server.root_api_key, or keep to 127.0.0.1",

@@ -37,6 +37,10 @@ health(struct request *request)
 static void
 answer_ready(struct request *request, bool is_ready, const char *files, const char *backups)
 {
+    if (!is_ready && request->identity.role == ROLE_ANYONE) { /* reasons name places and backups */
+        files = strcmp(files, "ok") == 0 ? "ok" : "error";
+        backups = "error";
+    }
     answer_json(request, is_ready ? 200 : 503,
         json_pack("{s:s, s:{s:{s:s, s:{s:o, s:o}}, s:s, s:s, s:s, s:s}}", "status",
             is_ready ? "ready" : "not_ready", "checks", "agfs", "status", is_ready ? "ok" : "error",

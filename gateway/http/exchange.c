@@ -71,6 +71,8 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     (void) code;
     if (!self)
         return;
+    if (self->has_begun)
+        audit_request(self);
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
     visitor_is_answered(self->visitor);
     if (self->has_begun && self->protocol->has_metrics)
@@ -295,6 +297,7 @@ begin(struct exchange *self, const char *method, const char *version)
     const char *problem = framing_problem(self->connection, method, version);
 
     self->request.method = method;
+    memccpy(self->method, method, 0, sizeof self->method - 1);
     if (problem)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
     if (self->answer.status == 0 && !self->protocol->admit(&self->request)) {

@@ -58,6 +58,11 @@ struct exchange {
     int status;           /* the sent status, or 0 */
     uint64_t began_ns;
     atomic_uint users;
+
+    /* For the log. */
+    char method[16];        /* a copy: after an error, the library reuses its buffer */
+    const char *access_key; /* of S3, once verified */
+    bool has_unknown_key;   /* on a route that needs no key */
 };
 
 #define EXCHANGE_OF(job_) ((struct exchange *) ((char *) (job_) -offsetof(struct exchange, job)))
@@ -78,6 +83,10 @@ void exchange_go_on(struct exchange *);
  * available, and the error is answered.
  */
 bool exchange_act(struct exchange *, void (*act)(void *context), void *context);
+
+/* ---- audit.c ------------------------------------------------------------------------------ */
+
+void audit_request(const struct exchange *); /* at the end of the request */
 
 /* ---- framing.c ---------------------------------------------------------------------------- */
 

@@ -200,13 +200,14 @@ struct loop *
 loop_start(struct gateway *gateway, int listener, unsigned connections_max)
 {
     struct MHD_OptionItem tls[] = {
-        { gateway->tls_key ? MHD_OPTION_HTTPS_MEM_KEY : MHD_OPTION_END, 0, gateway->tls_key },
-        { MHD_OPTION_HTTPS_MEM_CERT, 0, gateway->tls_certificate },
+        { gateway->tls.key ? MHD_OPTION_HTTPS_MEM_KEY : MHD_OPTION_END, 0, gateway->tls.key },
+        { MHD_OPTION_HTTPS_MEM_CERT, 0, gateway->tls.certificate },
+        { MHD_OPTION_HTTPS_PRIORITIES, 0, "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1" },
         { MHD_OPTION_END, 0, NULL },
     };
     struct loop *self = memory_new(sizeof *self);
     struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME |
-            MHD_USE_ERROR_LOG | (gateway->tls_key ? MHD_USE_TLS : 0),
+            MHD_USE_ERROR_LOG | (gateway->tls.key ? MHD_USE_TLS : 0),
         0, NULL, NULL, exchange_continue, gateway, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
         MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, gateway,
         MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION,

@@ -51,9 +51,10 @@ target_decode(char *text)
 static const char *
 path_problem(const char *path)
 {
+    const bool names_file = view_begins(view_of(path), "/webdav/"); /* macOS writes "Icon\r" */
     const char *part = path;
 
-    for (const char *at = path; *at; at++)
+    for (const char *at = path; *at && !names_file; at++)
         if ((unsigned char) *at < 0x20 || *at == 0x7f)
             return "the path has a control character";
     while (*part == '/') {

@@ -312,7 +312,7 @@ open_package(struct import *self, bool is_restore)
         return false;
     }
     if (package_open(&self->package, &self->upload, offset, length, room_of(gateway->conf),
-            &report) != DONE)
+            gateway->conf->http.package_max_ratio, &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
     else if (self->package.manifest.is_backup != is_restore)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,

@@ -4,6 +4,7 @@
  *
  *     the bytes that libzip may read before it knows the members
  *     the packed size of all members together: in a ZIP bomb, members overlap
+ *     the unpacked size of all members together, by the size of the package
  *     the unpacked size of each member, which must equal the size in the manifest
  *     the length and the weight of the manifest, by the number of members: each entry needs a member
  */
@@ -16,7 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { DIRECTORY_BYTES_MAX = 128 << 20, PART_BYTES = 256 << 10 };
+enum { DIRECTORY_BYTES_MAX = 128 << 20, PART_BYTES = 256 << 10, HARMLESS_BYTES = 8 << 20 };
 
 enum {                    /* limits of the manifest */
     HEAD_BYTES = 1 << 20, /* length and weight of everything but the entries */
@@ -137,6 +138,7 @@ struct names { /* of all members, sorted */
     struct name *at;
     size_t count;
     size_t root; /* bytes of "proj/" */
+    uint64_t unpacked_bytes;
 };
 
 static int
@@ -161,6 +163,8 @@ read_names(const struct package *self, uint64_t length, struct names *names, str
         if (stat.comp_size > length - packed)
             return WRONG("members of the archive overlap");
         packed += stat.comp_size;
+        if (__builtin_add_overflow(names->unpacked_bytes, stat.size, &names->unpacked_bytes))
+            names->unpacked_bytes = UINT64_MAX;
         names->at[i] = (struct name){ stat.name, i };
     }
     qsort(names->at, names->count, sizeof *names->at, compare);
@@ -358,7 +362,7 @@ check_files(const struct package *self, struct report *report)
 
 static enum outcome
 check_all(struct package *self, struct names *names, uint64_t length, uint64_t room,
-    struct report *report)
+    uint64_t max_ratio, struct report *report)
 {
     enum outcome outcome = read_names(self, length, names, report);
 
@@ -370,6 +374,11 @@ check_all(struct package *self, struct names *names, uint64_t length, uint64_t r
         outcome = WRONG("the archive's directory is not called '%.200s'", self->manifest.name);
     if (outcome == DONE)
         outcome = find_members(self, names, room, report);
+    if (outcome == DONE && names->unpacked_bytes > HARMLESS_BYTES &&
+        names->unpacked_bytes / length > max_ratio)
+        outcome = WRONG("the package unpacks to %" PRIu64
+                        " times its size, and server.package_max_ratio is %" PRIu64,
+            names->unpacked_bytes / length, max_ratio);
     if (outcome == DONE)
         outcome = check_rest(self, names, report);
     return outcome == DONE ? check_files(self, report) : outcome;
@@ -377,15 +386,15 @@ check_all(struct package *self, struct names *names, uint64_t length, uint64_t r
 
 enum outcome
 package_open(struct package *self, const struct upload *upload, uint64_t offset, uint64_t length,
-    uint64_t room, struct report *report)
+    uint64_t room, uint64_t max_ratio, struct report *report)
 {
-    struct names names = { NULL, 0, 0 };
+    struct names names = { 0 };
     enum outcome outcome;
 
     *self = (struct package){ .zip = NULL };
     outcome = open_archive(self, upload, offset, length, report);
     if (outcome == DONE)
-        outcome = check_all(self, &names, length, room, report);
+        outcome = check_all(self, &names, length, room, max_ratio, report);
     free(names.at);
     if (outcome != DONE)
         package_close(self);

@@ -25,11 +25,11 @@ struct package {
 };
 
 /*
- * `room`: the largest size of all files together.  The upload must stay unchanged until
- * package_close().
+ * `room`: the largest size of all files together.  `max_ratio`: the limit of the unpacked size, as a
+ * multiple of `length`.  The upload must stay unchanged until package_close().
  */
 enum outcome package_open(struct package *, const struct upload *, uint64_t offset, uint64_t length,
-    uint64_t room, struct report *);
+    uint64_t room, uint64_t max_ratio, struct report *);
 void package_close(struct package *);
 
 /* One file of the package.  package_file_more() fits `more` of knarr_put(). */

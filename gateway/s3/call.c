@@ -139,6 +139,19 @@ reply_clear(struct reply *self)
 }
 
 bool
+call_is_outsider(const struct call *self)
+{
+    return self->signature.kind != IN_HEADER || self->signature.given.length == 0;
+}
+
+void
+call_fail(struct call *self, enum cause cause, const char *message)
+{
+    refuse(&self->refusal, s3_error_of(cause), "%s",
+        self->access && call_is_outsider(self) ? cause_name(cause) : message);
+}
+
+bool
 call_succeeded(struct call *self, struct knarr_result *result)
 {
     const bool is_done = result->outcome == KNARR_DONE;
@@ -148,7 +161,7 @@ call_succeeded(struct call *self, struct knarr_result *result)
         char *message = answer_message(result);
 
         cause_find(result->cause, &cause);
-        refuse(&self->refusal, s3_error_of(cause), "%s", message);
+        call_fail(self, cause, message);
         free(message);
     }
     knarr_result_clear(result);

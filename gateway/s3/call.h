@@ -134,6 +134,10 @@ result_is(const struct knarr_result *result, enum cause cause)
     return strcmp(result->cause, cause_name(cause)) == 0;
 }
 
+/* A client with only a link or a form, or with no signature, learns nothing about the backups. */
+bool call_is_outsider(const struct call *);
+/* A refusal with a sentence of the server, which may name backups. */
+void call_fail(struct call *, enum cause, const char *message);
 /* True after KNARR_DONE, else a refusal.  Clears the result. */
 bool call_succeeded(struct call *, struct knarr_result *);
 /* The same for the change that the client asked for.  The reply gets the receipt. */

@@ -169,7 +169,8 @@ read_first(struct call *call, const struct object *object)
         knarr_result_clear(&reader.result);
         return false;
     }
-    reply_header(call, "x-knarr-source", view_of(reader.source));
+    if (!call_is_outsider(call))
+        reply_header(call, "x-knarr-source", view_of(reader.source));
     reply->body.length = length;
     return true;
 }

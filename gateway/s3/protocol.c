@@ -105,6 +105,7 @@ authenticate(struct call *self)
             (int64_t) (self->began_ns / 1000000000), &self->refusal))
         return false;
     self->access = &conf->s3.keys[i];
+    self->request->exchange->access_key = self->access->access_key;
     /* The rights of a key are its buckets, so the limits of users do not apply. */
     self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
         view_dup(view_of(conf->default_user)), ROLE_ROOT };
@@ -368,7 +369,7 @@ fail(struct request *request, enum cause cause, const char *message)
 {
     struct call *self = call_of(request);
 
-    refuse(&self->refusal, s3_error_of(cause), "%s", message);
+    call_fail(self, cause, message);
     call_answer(self);
 }
 

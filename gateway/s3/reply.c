@@ -50,7 +50,7 @@ add_receipt(struct call *self)
 
     if (reply->seq > 0)
         reply_number(self, "x-knarr-seq", reply->seq);
-    if (reply->copies.length > 0)
+    if (reply->copies.length > 0 && !call_is_outsider(self))
         reply_header(self, "x-knarr-copies", bytes_view(&reply->copies));
 }
 

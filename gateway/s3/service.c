@@ -1,45 +1,14 @@
 #include "gateway/s3/service.h"
 
 #include "base/clock.h"
-#include "base/disk.h"
 #include "base/log.h"
 #include "gateway/http/protocol.h"
 #include "gateway/s3/uploads.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 #include <utlist.h>
 
-enum { PEM_BYTES_MAX = 256 << 10, SWEEP_SECONDS = 3600 };
-
-static enum outcome
-read_pem(const char *path, char **text, struct report *report)
-{
-    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    enum outcome outcome = DONE;
-
-    *text = memory_new(PEM_BYTES_MAX + 1);
-    if (fd < 0 || disk_read_all(fd, *text, PEM_BYTES_MAX, 0) < 0)
-        outcome = report_errno_at(report, errno, path, "cannot read %s for TLS", path);
-    if (fd >= 0)
-        disk->close(fd);
-    return outcome;
-}
-
-static enum outcome
-use_tls(struct gateway *gateway, struct report *report)
-{
-    const struct conf_s3 *conf = &gateway->conf->s3;
-    char *address = gateway->url + strlen("http");
-
-    if (read_pem(conf->tls_certificate_file, &gateway->tls_certificate, report) != DONE ||
-        read_pem(conf->tls_key_file, &gateway->tls_key, report) != DONE)
-        return REFUSED;
-    memmove(address + 1, address, strlen(address) + 1);
-    *address = 's';
-    return DONE;
-}
+enum { SWEEP_SECONDS = 3600 };
 
 static void
 sweep_account(struct gateway *gateway, const char *account)
@@ -79,8 +48,6 @@ s3_start(struct gateway *gateway, struct report *report)
     gateway->protocol = &s3_protocol;
     gateway->s3 = self;
     self->gateway = gateway;
-    if (conf->tls_key_file && use_tls(gateway, report) != DONE)
-        return REFUSED;
     pthread_mutex_init(&self->mutex, NULL);
     pthread_cond_init(&self->unlocked, NULL);
     self->secrets = memory_new((conf->key_count + 1) * sizeof *self->secrets);

@@ -31,7 +31,7 @@ struct s3_service {
     struct key_lock *locks;
 };
 
-/* Makes the gateway speak S3.  REFUSED: the files for TLS cannot be read. */
+/* Makes the gateway speak S3. */
 enum outcome s3_start(struct gateway *, struct report *);
 
 /*

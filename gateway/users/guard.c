@@ -45,12 +45,14 @@ is_ours(const struct conf_http *conf, const char *host)
         is_same(name, view_of(conf->host)) || (url && is_same(name, without_port(url + 3)));
 }
 
+/* "*" counts only if a page needs a key. So does "null", the origin that any page can take. */
 static bool
 is_listed(const struct conf_http *conf, const char *origin)
 {
     for (char *const *at = conf->origins; at && *at; at++)
         if (strcmp(*at, "*") == 0 || strcasecmp(*at, origin) == 0)
-            return true;
+            if (conf->auth == AUTH_KEY || strstr(*at, "://"))
+                return true;
     return false;
 }
 
@@ -77,7 +79,8 @@ guard_allows(struct request *request)
     if (!origin || is_own_page(origin, host) || is_listed(conf, origin))
         return true;
     answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-        "pages from %.200s may not use a server without a key; list them in server.cors_origins",
+        "pages from %.200s may not use a server without a key; list them in server.cors_origins"
+        " by name",
         origin);
     return false;
 }

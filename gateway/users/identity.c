@@ -92,20 +92,37 @@ refuse(struct request *request, const char *why)
         answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
 }
 
+static bool
+differs(const char *value, const char *first)
+{
+    return strcmp(value, first) != 0;
+}
+
+/* A proxy may add its header behind the client's. So two different values are no value. */
+static const char *
+proxy_header(const struct request *request, const char *name)
+{
+    const char *first = request_header(request, name);
+
+    return first && *first && !request_any_header(request, name, differs, first) ? first : NULL;
+}
+
 static void
 find_in_trusted(struct request *request)
 {
     const char *root_key = request->gateway->conf->http.root_key;
-    const char *account = request_header(request, "X-OpenViking-Account");
-    const char *user = request_header(request, "X-OpenViking-User");
-    const char *role = header_or(request, "X-OpenViking-Role", "user");
+    const char *account = proxy_header(request, "X-OpenViking-Account");
+    const char *user = proxy_header(request, "X-OpenViking-User");
+    const char *role = proxy_header(request, "X-OpenViking-Role");
     char key[KEY_BYTES_MAX] = "";
 
+    if (!role || !request->gateway->conf->http.trusts_role_header)
+        role = "user";
     if (root_key && (!read_key(request, key) || !keys_are_equal(root_key, key)))
         refuse(request, *key ? "Invalid API Key" : "Missing API Key");
-    else if (!account || !*account || !user || !*user)
+    else if (!account || !user)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
-            "Trusted mode requests must include X-OpenViking-Account and X-OpenViking-User.");
+            "Trusted mode requests must include X-OpenViking-Account and X-OpenViking-User, once.");
     else if (strcasecmp(role, "user") != 0 && strcasecmp(role, "admin") != 0)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "X-OpenViking-Role must be one of: user, admin.");
@@ -200,11 +217,13 @@ static bool
 find_anyone(struct request *request)
 {
     const struct conf *conf = request->gateway->conf;
+    const bool has_key = conf->http.auth == AUTH_KEY && request_header(request, "X-API-Key");
 
     if (conf->http.auth == AUTH_DEV && peer_find(request) == PEER_ALLOWED)
         find_in_dev(request);
-    else if (conf->http.auth == AUTH_KEY && request_header(request, "X-API-Key"))
+    else if (has_key)
         find_by_key(request);
+    request->exchange->has_unknown_key = has_key && !request->identity.account;
     if (!request->identity.account)
         set_identity(request, conf->default_account, conf->default_user, ROLE_ANYONE);
     answer_forget(request);

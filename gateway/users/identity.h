@@ -7,7 +7,7 @@
  *     server.auth_mode    account and user          role
  *     dev                 headers, or the defaults  root; for this machine only
  *     api_key             from the key              from the key; the root key has no single files
- *     trusted             headers, required         user, or from a header
+ *     trusted             headers, required         user; with trust_role_header, from a header
  *
  * A key comes as X-API-Key, as a bearer token, or as the password of basic authentication, for
  * WebDAV clients.

@@ -293,7 +293,7 @@ is_below(const char *uri, const char *directory)
     return strncmp(uri, directory, length) == 0 && (uri[length] == '/' || uri[length] == '\0');
 }
 
-/* Both URIs are canonical. */
+/* Both URIs are from webdav_uri(). */
 static void
 copy_or_move(struct request *request, const char *from, const char *to)
 {

@@ -1,5 +1,5 @@
 /*
- * PROPFIND and PROPPATCH.  The server computes all properties; clients cannot set them.
+ * PROPFIND and PROPPATCH.  The server computes all properties; clients can set only the time.
  *
  * A listing is as long as the directory.  So the answer goes into a spool (struct upload), which
  * keeps only the end in memory.
@@ -13,6 +13,7 @@
 #include "gateway/webdav/webdav.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -292,34 +293,78 @@ webdav_propfind(struct request *request)
     free(uri);
 }
 
-/* False: the error is answered. */
-static bool
-meets_conditions(struct request *request)
-{
-    char *uri = webdav_uri(request, request->path);
-    const enum presence presence = webdav_look(request, uri);
-    const bool is_met = presence != IS_UNKNOWN && webdav_permits(request, uri, presence, NULL);
+/* ---- PROPPATCH --------------------------------------------------------------------------- */
 
-    free(uri);
-    return is_met;
+struct dated {
+    struct knarr_entry entry; /* only the numbers */
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
+};
+
+static bool
+learn(void *context, const struct knarr_entry *entry)
+{
+    struct dated *self = context;
+
+    self->entry = *entry;
+    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
+    return true;
 }
 
+/* An impossible date changes nothing, as in a PUT. False: the error is answered. */
+static bool
+set_time(struct request *request, const char *uri, const char *date, struct knarr_wish *wish)
+{
+    struct knarr_result result;
+    struct tm parts = { 0 };
+    struct dated old;
+
+    if (strptime(date, " %a, %d %b %Y %H:%M:%S GMT", &parts))
+        wish->mtime_ns = webdav_time(timegm(&parts));
+    if (knarr_describe(request->knarr, uri, learn, &old, &result) == KNARR_DONE && wish->mtime_ns &&
+        mtime_seconds(wish->mtime_ns) != mtime_seconds(old.entry.mtime_ns)) {
+        wish->version = wish->version ? wish->version : old.entry.version;
+        if (old.entry.is_directory)
+            knarr_chmod(request->knarr, uri, old.entry.mode, wish, &result);
+        else
+            knarr_set_attributes(request->knarr, uri, old.attributes, wish, &result);
+    }
+    return webdav_succeeded(request, result.outcome, &result, uri);
+}
+
+static void
+answer_patch(struct request *request, const char *uri, const struct webdav_body *body, bool is_done)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
+    webdav_add_href(&text, uri, text_ends_with_slash(request->path));
+    bytes_add_text(&text, "</D:href><D:propstat><D:prop>");
+    for (size_t i = 0; i < body->count; i++)
+        xml_add_element(&text, body->names[i]);
+    bytes_add_text(&text, "</D:prop><D:status>HTTP/1.1 ");
+    bytes_add_text(&text, is_done ? "200 OK" : "403 Forbidden");
+    bytes_add_text(&text, "</D:status></D:propstat></D:response>\n" XML_END);
+    answer_bytes(request, MULTISTATUS, XML_TYPE, &text);
+}
+
+/* A patch is all or nothing. Windows sends more properties with the time, so these pass, too. */
 void
 webdav_proppatch(struct request *request)
 {
-    struct bytes text = { NULL, 0, 0 };
+    char *uri = webdav_uri(request, request->path);
+    const enum presence presence = webdav_look(request, uri);
+    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
     struct webdav_body body;
 
-    if (!meets_conditions(request) || !webdav_body_read(request, &body))
-        return;
-    bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
-    xml_add_text(&text, request->path);
-    bytes_add_text(&text, "</D:href><D:propstat><D:prop>");
-    for (size_t i = 0; i < body.count; i++)
-        xml_add_element(&text, body.names[i]);
-    bytes_add_text(&text,
-        "</D:prop><D:status>HTTP/1.1 403 Forbidden</D:status></D:propstat></D:response>"
-        "\n" XML_END);
-    answer_bytes(request, MULTISTATUS, XML_TYPE, &text);
-    webdav_body_fini(&body);
+    if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &wish) &&
+        webdav_body_read(request, &body)) {
+        bool is_allowed = body.count > 0;
+
+        for (size_t i = 0; i < body.count; i++)
+            is_allowed = is_allowed && view_begins(view_of(body.names[i]), WINDOWS_PROPERTY);
+        if (!is_allowed || set_time(request, uri, bytes_text(&body.time), &wish))
+            answer_patch(request, uri, &body, is_allowed);
+        webdav_body_fini(&body);
+    }
+    free(uri);
 }

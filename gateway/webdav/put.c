@@ -60,19 +60,21 @@ has_checksum(const struct upload *upload, const char *expected)
     return strcasecmp(strchr(expected, ':') + 1, found) == 0;
 }
 
-/*
- * The file's time on the client's disk, with whole seconds; 0: unknown.  The fraction comes from
- * the clock: backups are compared by size and time, so two versions must not have the same time.
- */
+uint64_t
+webdav_time(long long seconds)
+{
+    if (seconds == 0 || seconds < mtime_seconds(MTIME_MIN) || seconds > SECONDS_MAX)
+        return 0;
+    return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
+}
+
+/* The file's time on the client's disk; 0: unknown. */
 static uint64_t
 time_of(const struct request *request)
 {
     const char *text = request_header(request, "X-OC-Mtime");
-    const long long seconds = text ? strtoll(text, NULL, 10) : 0;
 
-    if (seconds == 0 || seconds < mtime_seconds(MTIME_MIN) || seconds > SECONDS_MAX)
-        return 0;
-    return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
+    return text ? webdav_time(strtoll(text, NULL, 10)) : 0;
 }
 
 /* False: the checksum is wrong, and the error is answered. */

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "gateway/copy.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -14,13 +15,14 @@ char *
 webdav_uri(const struct request *request, const char *path)
 {
     const char *rest = path + strlen(WEBDAV_ROOT);
-    char *names = uri_escape(view_of(rest + (*rest == '/')), ESCAPE_PERCENT);
+    char *names = uri_escape(view_of(rest + (*rest == '/')), ESCAPE_TO_WRITE);
     char *uri = memory_print(SCHEME "%s", names);
-    char *canonical = request_canonical(request, uri);
+    char *canonical = request_canonical(request, uri), *writable = copy_target("", canonical);
 
     free(uri);
     free(names);
-    return canonical;
+    free(canonical);
+    return writable;
 }
 
 /* The path of "https://host/path", or the text itself. */

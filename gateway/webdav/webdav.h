@@ -18,7 +18,7 @@
 
 /* ---- webdav/uri.c ------------------------------------------------------------------------- */
 
-/* The canonical URI of a decoded path below /webdav; free() the URI. */
+/* The one URI of a decoded path below /webdav, with the escapes for a write; free() the URI. */
 char *webdav_uri(const struct request *, const char *path);
 /* The same for a URL or an encoded path.  NULL: the address is not below /webdav/. */
 char *webdav_uri_at(const struct request *, const char *address);
@@ -46,9 +46,20 @@ bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result 
  */
 bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_wish *);
 
+/* ---- webdav/put.c ------------------------------------------------------------------------- */
+
+/*
+ * A file's time for the whole seconds of a client; 0: out of range.  The fraction comes from the
+ * clock: backups are compared by size and time, so two versions must not have the same time.
+ */
+uint64_t webdav_time(long long seconds);
+
 /* ---- webdav/xml.c ------------------------------------------------------------------------- */
 
 enum { WEBDAV_NAMES_MAX = 64 };
+
+#define WINDOWS_PROPERTY "urn:schemas-microsoft-com:\nWin32"
+#define WINDOWS_TIME WINDOWS_PROPERTY "LastModifiedTime"
 
 /* The bodies of PROPFIND, PROPPATCH and LOCK. */
 struct webdav_body {
@@ -56,6 +67,7 @@ struct webdav_body {
     size_t count;
     bool wants_names;   /* of all properties, without values */
     struct bytes owner; /* text of <owner>, terminated, or empty */
+    struct bytes time;  /* text of WINDOWS_TIME */
 };
 
 /* An absent body counts as empty.  False: the XML is wrong, and 400 is the answer. */

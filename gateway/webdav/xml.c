@@ -64,8 +64,12 @@ static void
 on_text(void *context, const char *bytes, int length)
 {
     struct reading *self = context;
-    struct bytes *owner = &self->body->owner;
+    struct webdav_body *body = self->body;
+    struct bytes *owner = &body->owner;
 
+    if (self->prop && self->depth > self->prop && !self->problem &&
+        strcmp(body->names[body->count - 1], WINDOWS_TIME) == 0)
+        bytes_add(&body->time, (struct view){ bytes, (size_t) length });
     if (self->owner && owner->length + (size_t) length <= OWNER_BYTES_MAX)
         bytes_add(owner, (struct view){ bytes, (size_t) length });
 }
@@ -130,6 +134,7 @@ webdav_body_fini(struct webdav_body *body)
         free(body->names[i]);
     body->count = 0;
     bytes_free(&body->owner);
+    bytes_free(&body->time);
 }
 
 /* ---- writing -------------------------------------------------------------------------------- */
@@ -154,6 +159,10 @@ xml_add_text(struct bytes *into, const char *text)
     for (const char *at = json_string_value(sound); *at; at++) {
         const char *escape = escape_of(*at);
 
+        if (strncmp(at, "\xef\xbf", 2) == 0 && (unsigned char) at[2] >= 0xbe) {
+            escape = "?"; /* XML has no U+FFFE and U+FFFF */
+            at += 2;
+        }
         bytes_add(into, escape ? view_of(escape) : (struct view){ at, 1 });
     }
     json_decref(sound);

@@ -30,7 +30,7 @@ keys_and_buckets_are_read(void)
 
     expect_problems(&parsed, (const char *const[]){ NULL });
     s3 = &parsed.conf->s3;
-    check(s3->is_on && s3->port == 9000 && conf_s3_is_loopback(s3) && s3->key_count == 2);
+    check(s3->is_on && s3->port == 9000 && host_is_loopback(s3->host) && s3->key_count == 2);
     check(strcmp(s3->keys[0].account, "default") == 0 && !s3->keys[0].is_read_only);
     check(strcmp(s3->keys[1].account, "b") == 0 && s3->keys[1].is_read_only);
     check(s3->keys[1].secret_file[0] == '/');

@@ -72,7 +72,7 @@ try_package(const struct upload *upload)
     struct package package;
     struct report report;
 
-    if (package_open(&package, upload, 0, upload_size(upload), ROOM, &report) != DONE)
+    if (package_open(&package, upload, 0, upload_size(upload), ROOM, 250, &report) != DONE)
         return;
     check_manifest(&package.manifest);
     read_files(&package);

@@ -50,7 +50,7 @@ def gateway_of(place):
 
 
 def addresses(place):
-    return re.findall(r"http_ready url=(http://\S+)", place.said())
+    return re.findall(r"http_ready url=(https?://\S+)", place.said())
 
 
 def found_at(place):

@@ -118,7 +118,7 @@ print_link(const struct sharing *self, const char *url, uint64_t seconds)
             bytes_view(&self->object), clock_wall_ns() / 1000000000, seconds });
     printf("%.*s%s%s%s\n", (int) (strstr(url, "://") + strlen("://") - url), url, host,
         strchrnul(strstr(url, "://") + strlen("://"), '/'), bytes_text(&link));
-    if (!self->conf->s3.public_url && conf_s3_is_loopback(&self->conf->s3))
+    if (!self->conf->s3.public_url && host_is_loopback(self->conf->s3.host))
         call_failed("the link works only on this machine; see listen and public_url in s3_api");
     OPENSSL_cleanse(secret, strlen(secret));
     free(secret);

@@ -6,12 +6,13 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/server/places/child.h"
-#include "base/disk.h"
+#include "base/memory.h"
 #include "base/system/listener.h"
 
+#include <curl/curl.h>
 #include <czmq.h>
 
-enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3 };
+enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, RENEWAL_DAYS = 14 };
 
 static void
 try_endpoint(struct checks *checks, const char *label, const char *endpoint)
@@ -39,33 +40,35 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 static const char http_fix[] = "stop the program that has the port ('ss -ltnp' names it), or set "
                                "server.port; then say: knarr reload";
 
-/* Every answer of a gateway names the program. */
+/* Every answer of a gateway names the program. The certificate is for the public name. */
 static bool
 is_gateway(const struct conf_http *http)
 {
-    const char request[] = "GET /health HTTP/1.0\r\n\r\n";
-    const struct timeval patience = { .tv_sec = ANSWER_SECONDS };
-    char answer[4096] = "";
-    size_t length = 0;
-    ssize_t got = 1;
-    const int fd = listener_dial(http->host, (unsigned) http->port);
+    char *url = memory_print(strchr(http->host, ':') ? "%s://[%s]:%u/health" : "%s://%s:%u/health",
+        door_scheme(&http->door), http->host, (unsigned) http->port);
+    CURL *curl = curl_easy_init();
+    struct curl_header *server;
+    bool is_so;
 
-    if (fd < 0)
-        return false;
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    if (send(fd, request, sizeof request - 1, MSG_NOSIGNAL) > 0)
-        while (got > 0 && length < sizeof answer - 1) {
-            got = recv(fd, answer + length, sizeof answer - 1 - length, 0);
-            length += got > 0 ? (size_t) got : 0;
-        }
-    close(fd);
-    return strstr(answer, "Server: knarr/") != NULL;
+    curl_easy_setopt(curl, CURLOPT_URL, url);
+    curl_easy_setopt(curl, CURLOPT_NOBODY, 1L);
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
+    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long) ANSWER_SECONDS);
+    is_so = curl_easy_perform(curl) == CURLE_OK &&
+        curl_easy_header(curl, "Server", 0, CURLH_HEADER, -1, &server) == CURLHE_OK &&
+        view_begins(view_of(server->value), "knarr/");
+    curl_easy_cleanup(curl);
+    free(url);
+    return is_so;
 }
 
 static void
 try_http(struct patient *patient)
 {
     const struct conf_http *http = &patient->conf->http;
+    const char *scheme = door_scheme(&http->door);
     struct report report;
     int fd;
 
@@ -75,13 +78,13 @@ try_http(struct patient *patient)
     if (fd >= 0)
         close(fd);
     if (patient->is_running && fd < 0 && is_gateway(http))
-        check_pass(patient->checks, "HTTP", "http://%s:%u answers", http->host,
+        check_pass(patient->checks, "HTTP", "%s://%s:%u answers", scheme, http->host,
             (unsigned) http->port);
     else if (patient->is_running && fd >= 0 && http->port > 0)
         check_warn(patient->checks, "HTTP", "see the server's log, at http_off and http_ended",
-            "nobody serves http://%s:%u", http->host, (unsigned) http->port);
+            "nobody serves %s://%s:%u", scheme, http->host, (unsigned) http->port);
     else if (fd >= 0)
-        check_pass(patient->checks, "HTTP", "http://%s:%u is free", http->host,
+        check_pass(patient->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
             (unsigned) http->port);
     else
         check_warn(patient->checks, "HTTP", http_fix, "the server serves without HTTP: %s",
@@ -118,40 +121,27 @@ try_secrets(struct patient *patient)
         check_pass(patient->checks, "S3 keys", "%zu key(s), each with a secret", usable);
 }
 
-static bool
-is_readable(const char *file, struct report *report)
-{
-    const int fd = disk->openat(AT_FDCWD, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
-    char byte;
-    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, &byte, 1, 0);
-
-    if (got < 0)
-        report_errno_at(report, errno, file, "cannot read %s", file);
-    else if (got == 0)
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s is empty", file);
-    if (fd >= 0)
-        disk->close(fd);
-    return got > 0;
-}
-
 static void
-try_tls(struct patient *patient)
+try_tls(struct patient *patient, const char *label, const char *host, const struct conf_door *door)
 {
-    const struct conf_s3 *s3 = &patient->conf->s3;
     struct report report;
+    struct tls tls;
 
-    if (!s3->tls_key_file && !conf_s3_is_loopback(s3))
-        check_warn(patient->checks, "S3 TLS",
-            "set s3_api.tls_certificate_file and tls_key_file, or listen on 127.0.0.1 behind a "
-            "proxy with TLS",
-            "%s serves plain HTTP: the network can read objects and links", s3->listen);
-    if (!s3->tls_key_file)
+    if (!door->key_file && !host_is_loopback(host))
+        check_warn(patient->checks, label,
+            "set tls_certificate_file and tls_key_file, or listen on 127.0.0.1 behind a TLS proxy",
+            "%s serves plain HTTP: the network can read files, keys and links", host);
+    if (!door->key_file)
         return;
-    if (is_readable(s3->tls_certificate_file, &report) && is_readable(s3->tls_key_file, &report))
-        check_pass(patient->checks, "S3 TLS", "the certificate and the key can be read");
+    if (tls_init(&tls, door, &report) != DONE)
+        report_unusable(patient, label, "correct the files, or let the server's user read them",
+            report.text);
+    else if (tls.days_left < RENEWAL_DAYS)
+        check_warn(patient->checks, label, "renew the certificate, and run knarr reload", "%s %s",
+            door->certificate_file, tls.days_left < 0 ? "has expired" : "expires within two weeks");
     else
-        report_unusable(patient, "S3 TLS",
-            "correct the path, or let the server's user read the file", report.text);
+        check_pass(patient->checks, label, "the certificate has %d more days", tls.days_left);
+    tls_fini(&tls);
 }
 
 static void
@@ -191,10 +181,12 @@ try_endpoints(void *context)
         try_endpoint(patient->checks, "Port for workers", patient->conf->worker_endpoint);
     }
     try_http(patient);
+    if (patient->conf->http.is_on)
+        try_tls(patient, "HTTP TLS", patient->conf->http.host, &patient->conf->http.door);
     if (patient->conf->s3.is_on) {
         try_s3_port(patient);
         try_secrets(patient);
-        try_tls(patient);
+        try_tls(patient, "S3 TLS", patient->conf->s3.host, &patient->conf->s3.door);
     }
     return true;
 }

@@ -387,6 +387,8 @@ is_on_time(const struct signature *self, int64_t now_s, struct refusal *refusal)
 {
     if (self->kind != IN_HEADER && now_s > self->expires_s)
         return refuse(refusal, S3_ACCESS_DENIED, "Request has expired");
+    if (self->kind != IN_HEADER && self->expires_s > now_s + SIGV4_LINK_SECONDS_MAX + SKEW_SECONDS)
+        return refuse(refusal, S3_ACCESS_DENIED, "A link must end within 7 days from now.");
     if (self->kind == IN_LINK && now_s < self->time_s - SKEW_SECONDS)
         return refuse(refusal, S3_ACCESS_DENIED, "The link is not valid yet. Check the clocks.");
     if (self->kind != IN_HEADER || llabs(now_s - self->time_s) <= SKEW_SECONDS)

@@ -82,6 +82,11 @@ def trusted(place):
     same(place.knarr("--account", "team", "read", A), "dora's")
     read(place, **{**who, "X-API-Key": "x"}).error(401, "UNAUTHENTICATED")
     read(place, **{**who, "X-OpenViking-User": ""}).error(400, "INVALID_ARGUMENT")
+    same(ask(place, "POST", STATUS, {"uri": A}, headers={**who, "X-OpenViking-Role": "admin"}).status, 403)
+    for name in "x-openviking-user", "x-openviking-account":  # the client's header, then the proxy's
+        read(place, **{name: "other", **who}).error(400, "INVALID_ARGUMENT")
+    place.stop()
+    serve(place, server={"auth_mode": "trusted", "root_api_key": ROOT, "trust_role_header": True})
     for role, status in (("user", 403), ("admin", 200), ("root", 400)):
         same(ask(place, "POST", STATUS, {"uri": A}, headers={**who, "X-OpenViking-Role": role}).status, status, role)
 
@@ -101,7 +106,10 @@ def strangers_pages(place):
              "Access-Control-Request-Headers": "x-api-key"}
     same(ask(place, "OPTIONS", READ, headers=asked).status, 405)
     place.stop()
-    serve(place, server={"cors_origins": ["https://elsewhere.example"]})
+    serve(place, server={"cors_origins": ["*", "null", "https://elsewhere.example"]})
+    for origin in "https://evil.example", "null", "*":
+        answer = read(place, Origin=origin)
+        same((answer.status, answer.headers["Access-Control-Allow-Origin"]), (403, None), origin)
     answer = read(place, Origin="https://elsewhere.example")
     same((answer.result(), answer.headers["Access-Control-Allow-Origin"]), ("mine", "https://elsewhere.example"))
     same(answer.headers["Cross-Origin-Resource-Policy"], None)

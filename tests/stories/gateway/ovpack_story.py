@@ -301,7 +301,26 @@ def modes(place):
     same([os.stat(place.path("data/viking/default/resources/proj", path)).st_mode & 0o777 for path in ("d", "d/f")], [0o744, 0o444])
 
 
+def bombs(place):
+    serve(place)
+    zeros = bytes(12 << 20)
+    manifest = manifest_of("proj", R + "/proj", {"a": b""})
+    manifest["index"]["records"]["sha256"] = hashlib.sha256(zeros).hexdigest()
+    for content, parent in ((package(files={"a": zeros}), R), (package(files={str(i): bytes(1 << 20) for i in range(12)}), R),
+                            (package(files={"a": b""}, manifest=manifest, extra={"proj/_ovpack/index_records.jsonl": zeros}), R),
+                            (backup({"resources/a": zeros}), None)):
+        has(put(place, content, parent).error(400, "INVALID_ARGUMENT")["message"], "server.package_max_ratio is 250")
+    same(on_primary(place), {})
+    place.stop()
+    serve(place, server={"package_max_ratio": 2000})
+    put(place, package(files={"a": zeros}), R).result()
+    place.stop()
+    serve(place)
+    put(place, get(place, R + "/proj"), R + "/own export").result()
+
+
 stories = [
+    ("a package cannot unpack beyond a multiple of its size", bombs),
     ("a directory goes into a package and comes back", there_and_back),
     ("a package with vectors gives its files", with_vectors),
     ("a package of OpenViking's is taken", of_openviking),

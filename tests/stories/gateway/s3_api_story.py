@@ -363,8 +363,9 @@ def a_link_for_a_part_writes_no_object(place):
     s3 = with_bucket(place)
     s3.do("PUT", "/photos/a", b"old")
     target = "/photos/a?partNumber=1&uploadId=" + s3.begin_upload("/photos/a")
-    signature = hmac.digest(ALL["secret_key"].encode(), b"PUT\n\n\n9999999999\n" + target.encode(), "sha1")
-    rest = "&AWSAccessKeyId=all&Expires=9999999999&Signature=" + urllib.parse.quote(base64.b64encode(signature))
+    end = int(time.time()) + 3600
+    signature = hmac.digest(ALL["secret_key"].encode(), b"PUT\n\n\n%d\n" % end + target.encode(), "sha1")
+    rest = "&AWSAccessKeyId=all&Expires=%d&Signature=" % end + urllib.parse.quote(base64.b64encode(signature))
     same(s3.send("PUT", target + rest, b"part").status, 200)
     s3.send("PUT", target.replace("&", "%26") + rest, b"forged").fails(400, "InvalidArgument")
     same(s3.do("GET", "/photos/a").body, b"old")

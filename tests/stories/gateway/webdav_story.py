@@ -4,6 +4,8 @@
 import concurrent.futures
 import os
 import signal
+import urllib.parse
+import xml.etree.ElementTree
 
 import paths  # noqa: F401
 from http_support import ask, connect, dav, destination, gateway_of, on_primary, serve
@@ -209,7 +211,51 @@ def shallow_copy(place):
     same(on_primary(place), {b"d": None, b"d/a": b"a", b"e": None})
 
 
+def any_name(place):
+    serve(place)
+    for name in [text.encode() for text in ("Invoice #12", "why?", "a%20b", "%2F%2e%00", "%3F%25", "..\\a", "C:", "{calendar:today}",
+                                            "Icon\r", "a\nb\t\x7f", " . ", "\uffff", "?" * 254)] + [b"caf\xe9"]:
+        path = name + b"/" + name
+        same([dav(place, "MKCOL", name).status, dav(place, "PUT", path, b"0").status, dav(place, "PUT", path, b"1").status,
+              dav(place, "COPY", path, **destination(place, path + b"c")).status,
+              dav(place, "MOVE", path + b"c", **destination(place, path + b"m")).status,
+              dav(place, "LOCK", path + b"l").status, dav(place, "COPY", name, **destination(place, name + b"d")).status,
+              dav(place, "MOVE", name + b"d", **destination(place, name)).status], [201, 201, 204, 201, 201, 201, 201, 204], name)
+        files = {name: None, path: b"1", path + b"m": b"1", path + b"l": b""}
+        same((on_primary(place), dav(place, "GET", path).body), (files, b"1"))
+        listed = xml.etree.ElementTree.fromstring(dav(place, "PROPFIND", name).body).iter("{DAV:}href")
+        same({urllib.parse.unquote_to_bytes(href.text[len(DAV):].rstrip("/")) for href in listed}, set(files))
+        same(dav(place, "DELETE", name).status, 204)
+
+
+def windows_times(place):
+    def patch(path, date, more=""):
+        return dav(place, "PROPPATCH", path, '<propertyupdate xmlns="DAV:" xmlns:Z="urn:schemas-microsoft-com:"><set><prop>'
+                   "<Z:Win32CreationTime>Sat, 01 Jan 2000 00:00:00 GMT</Z:Win32CreationTime>"
+                   "<Z:Win32LastModifiedTime>%s</Z:Win32LastModifiedTime>%s</prop></set></propertyupdate>" % (date, more))
+
+    serve(place, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
+    date, files = "Fri, 14 Jul 2017 02:40:00 GMT", {"small": b"1", "large": os.urandom(300000), "a.pdf": os.urandom(300000), "d": None}
+    for name, content in files.items():
+        dav(place, "PUT" if content else "MKCOL", name, content)
+        place.knarr("sync", "wait")
+        assert b"200 OK" in patch(name, date).body, name
+        assert b"403 Forbidden" in patch(name, date.replace("2017", "2018"), "<getetag>x</getetag>").body
+        patch(name, "no date")
+        assert date.encode() in dav(place, "PROPFIND", name).body, name
+    same(patch("absent", date).status, 404)
+    place.stop(signal.SIGKILL)
+    place.start()
+    place.knarr("sync", "wait")
+    same(tree(place.path("b1/default/resources")), {name.encode(): content for name, content in files.items()})
+    for top in "data/viking", "b1":
+        same([int(os.stat(place.path(top, "default/resources", name)).st_mtime) for name in ("small", "large")], [1500000000] * 2)
+    place.knarr("verify")
+
+
 stories = [
+    ("every name that the disk takes can be stored, listed, copied and moved", any_name),
+    ("Windows sets the time of a file", windows_times),
     ("each answer has the status that clients expect", statuses),
     ("the same where only the server sees the files", unseen_statuses),
     ("a name with an escape stays as it is", escapes),

@@ -1,0 +1,24 @@
+#ifndef BASE_LOG_BUDGET_H
+#define BASE_LOG_BUDGET_H
+
+/*
+ * log_budget - limits the lines that strangers can cause, so that a flood cannot fill the disk.
+ *
+ * In each minute, the first addresses get a few lines each. So one loud address hides no other.
+ */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { LOG_ADDRESSES_MAX = 100 };
+
+struct log_budget { /* begins with zeros; for any thread */
+    uint64_t until_ms;
+    uint64_t addresses[LOG_ADDRESSES_MAX]; /* hashes */
+    unsigned lines[LOG_ADDRESSES_MAX];
+};
+
+/* True if the address may have another line. */
+bool log_budget_take(struct log_budget *, const char *address, unsigned lines_per_minute);
+
+#endif
