@@ -2,8 +2,8 @@
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "base/log_budget.h"
 #include "base/memory.h"
+#include "base/system/log_budget.h"
 #include "conf/roster.h"
 
 #include <fcntl.h>

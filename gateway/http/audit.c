@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/log_budget.h"
+#include "base/system/log_budget.h"
 #include "gateway/gateway.h"
 #include "gateway/http/exchange.h"
 
@@ -19,13 +19,21 @@ enum verdict { NO_KEY, WRONG_KEY, UNKNOWN_KEY, RIGHT_KEY, VERDICTS };
 
 static const char *const verdict_names[] = { "none", "wrong", "unknown", "right" };
 
+/* The POST of a form has its signature in the body. */
+static bool
+shows_key(const struct request *request)
+{
+    return request_header(request, "X-API-Key") || request_header(request, "Authorization") ||
+        request_query(request, "X-Amz-Signature") || request_query(request, "Signature") ||
+        (request->gateway->s3 && strcmp(request->exchange->method, "POST") == 0);
+}
+
 static enum verdict
 verdict_of(const struct request *request)
 {
     if (request->exchange->has_unknown_key)
         return UNKNOWN_KEY;
-    if (!request_header(request, "X-API-Key") && !request_header(request, "Authorization") &&
-        !request_query(request, "X-Amz-Signature") && !request_query(request, "Signature"))
+    if (!shows_key(request))
         return NO_KEY;
     return request->identity.role != ROLE_ANYONE ? RIGHT_KEY : WRONG_KEY;
 }

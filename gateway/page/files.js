@@ -16,6 +16,7 @@ function here() {
 
 const nameOf = (uri) => uri.slice(uri.lastIndexOf("/") + 1);
 const addressOf = (uri) => `#${encodeURI(uri).replaceAll("#", "%23")}`;
+const escapes = /%(23|3F|5C|3A|7B|25)/gi; /* of a URI; WebDAV has the plain names */
 const rootOf = (uri) => (uri.startsWith(buckets) ? buckets : top);
 const inside = (folder, name) => (folder === rootOf(folder) ? folder + name : `${folder}/${name}`);
 
@@ -145,7 +146,7 @@ function send(uri, file, progress, replaces) {
     return new Promise((done, failed) => {
         const request = new XMLHttpRequest();
 
-        request.open("PUT", `webdav/${uri.slice(top.length).split("/").map(encodeURIComponent).join("/")}`);
+        request.open("PUT", `webdav/${uri.slice(top.length).replace(escapes, decodeURIComponent).split("/").map(encodeURIComponent).join("/")}`);
         for (const [name, value] of Object.entries(headers()))
             request.setRequestHeader(name, value);
         if (!replaces)
@@ -192,7 +193,7 @@ async function uploadInto(folder, files) {
 
         at("transfers").append(line);
         try {
-            const isStored = await store(inside(folder, file.name), file, progress);
+            const isStored = await store(inside(folder, file.name.replace(escapes, "%25$1")), file, progress);
 
             say(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
         } catch (error) {

@@ -1,4 +1,4 @@
-#include "base/log_budget.h"
+#include "base/system/log_budget.h"
 
 #include "base/clock.h"
 #include "base/log.h"

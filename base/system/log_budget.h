@@ -1,5 +1,5 @@
-#ifndef BASE_LOG_BUDGET_H
-#define BASE_LOG_BUDGET_H
+#ifndef BASE_SYSTEM_LOG_BUDGET_H
+#define BASE_SYSTEM_LOG_BUDGET_H
 
 /*
  * log_budget - limits the lines that strangers can cause, so that a flood cannot fill the disk.
