@@ -70,6 +70,7 @@ story(cluster_faults_often long ${CMAKE_COMMAND} -E env KNARR_FAULTS=200
 story(http quick)
 story(http_answers quick)
 story(http_users quick)
+story(access quick)
 story(http_hostile quick)
 story(strangers quick)
 story(internet quick)

@@ -75,6 +75,15 @@ conf_s3_secret(const struct conf_s3_key *key, struct report *report)
     return NULL;
 }
 
+const struct conf_s3_key *
+conf_s3_key_find(const struct conf_s3 *self, struct view name)
+{
+    for (size_t i = 0; i < self->key_count; i++)
+        if (view_is(name, self->keys[i].access_key))
+            return &self->keys[i];
+    return NULL;
+}
+
 bool
 conf_s3_key_allows(const struct conf_s3_key *key, const char *bucket)
 {
@@ -82,6 +91,16 @@ conf_s3_key_allows(const struct conf_s3_key *key, const char *bucket)
         if (strcmp(*at, "*") == 0 || strcmp(*at, bucket) == 0)
             return true;
     return false;
+}
+
+bool
+conf_s3_key_covers(const struct conf_s3_key *key, const struct conf_s3_key *other)
+{
+    for (char *const *at = other->buckets; *at; at++)
+        if (!conf_s3_key_allows(key, *at))
+            return false;
+    return strcmp(key->account, other->account) == 0 &&
+        (other->is_read_only || (!key->is_read_only && (other->is_add_only || !key->is_add_only)));
 }
 
 const char *

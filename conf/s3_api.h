@@ -6,6 +6,7 @@
  */
 
 #include "base/outcome.h"
+#include "base/view.h"
 #include "conf/door.h"
 
 #include <stddef.h>
@@ -17,6 +18,7 @@ struct conf_s3_key {
     char *account;
     char **buckets; /* ends with NULL; "*": all buckets of the account */
     bool is_read_only;
+    bool is_add_only; /* may neither replace nor remove */
 };
 
 /* A bucket that stands for a directory of OpenViking. */
@@ -46,7 +48,10 @@ void conf_s3_fini(struct conf_s3 *);
  */
 char *conf_s3_secret(const struct conf_s3_key *, struct report *);
 
+const struct conf_s3_key *conf_s3_key_find(const struct conf_s3 *, struct view name); /* or NULL */
 bool conf_s3_key_allows(const struct conf_s3_key *, const char *bucket);
+/* True if the first key has every right of the other key. */
+bool conf_s3_key_covers(const struct conf_s3_key *, const struct conf_s3_key *other);
 
 /* The directory for which a bucket stands, or NULL for an ordinary bucket. */
 const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);

@@ -24,6 +24,7 @@
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"
+#include "gateway/users/pass.h"
 
 #include <jansson.h>
 
@@ -43,6 +44,7 @@ struct request {
     const char *rest;   /* the part of the path for the `*` in the pattern, or "" */
     const char *text;   /* the text in the route's row, or NULL */
     struct identity identity;
+    struct pass pass;
     struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */

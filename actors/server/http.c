@@ -70,6 +70,59 @@ listen_as(struct http *self, const struct conf *conf)
     return true;
 }
 
+/* ---- the keys ------------------------------------------------------------------------------ */
+
+static void
+add_key(json_t *keys, char *take_text)
+{
+    json_object_set_new_nocheck(keys, take_text, json_true());
+    free(take_text);
+}
+
+/* Adds a text for each right that a secret gives. */
+static json_t *
+add_keys(json_t *keys, const struct conf *conf, bool is_s3)
+{
+    if (!is_s3 && conf->http.is_on)
+        add_key(keys,
+            memory_print("%d %s", (int) conf->http.auth,
+                conf->http.root_key ? conf->http.root_key : ""));
+    for (size_t i = 0; is_s3 && i < conf->s3.key_count; i++) {
+        const struct conf_s3_key *key = &conf->s3.keys[i];
+        struct report untold;
+        char *secret = conf_s3_secret(key, &untold);
+
+        for (char *const *bucket = key->buckets; secret && *bucket; bucket++)
+            add_key(keys,
+                memory_print("%s %s %s %d%d %s", key->access_key, key->account, *bucket,
+                    key->is_read_only, key->is_add_only, secret));
+        free(secret);
+    }
+    for (size_t i = 0; is_s3 && i < conf->s3.bucket_count; i++)
+        add_key(keys, memory_print("%s %s", conf->s3.buckets[i].name, conf->s3.buckets[i].uri));
+    return keys;
+}
+
+static bool
+loses_key(const struct http *self, const struct conf *conf)
+{
+    json_t *keys = add_keys(json_object(), conf, self->is_s3);
+    const size_t count = json_object_size(keys);
+    const bool is_lost =
+        json_object_update(keys, self->keys) == 0 && json_object_size(keys) > count;
+
+    json_decref(keys);
+    return is_lost;
+}
+
+static void
+note_start(struct http *self, const struct conf *conf)
+{
+    self->living = memory_resize(self->living, (self->living_count + 1) * sizeof *self->living);
+    self->living[self->living_count++] = self->gateway;
+    self->keys = add_keys(self->keys ? self->keys : json_object(), conf, self->is_s3);
+}
+
 /* ---- the process --------------------------------------------------------------------------- */
 
 static void
@@ -117,8 +170,10 @@ keep(struct http *self, const struct conf *conf)
     self->began_ms = now_ms;
     if (listen_as(self, conf))
         start(self, conf);
-    if (self->gateway > 0)
+    if (self->gateway > 0) {
+        note_start(self, conf);
         return -1;
+    }
     self->again_ms = now_ms + DELAY_MOST_MS;
     return DELAY_MOST_MS;
 }
@@ -132,11 +187,16 @@ http_keep(struct http all[GATEWAYS], const struct conf *conf)
 }
 
 void
-http_replace(struct http all[GATEWAYS])
+http_replace(struct http all[GATEWAYS], const struct conf *conf)
 {
     for (struct http *self = all; self < all + GATEWAYS; self++) {
-        if (self->gateway > 0)
+        if (loses_key(self, conf)) {
+            while (self->living_count > 0)
+                kill(self->living[--self->living_count], SIGKILL);
+            json_object_clear(self->keys);
+        } else if (self->gateway > 0) {
             kill(self->gateway, SIGHUP);
+        }
         self->gateway = 0;
         self->again_ms = 0;
         self->is_told = false;
@@ -171,9 +231,13 @@ note_end(struct http *self, int status)
 void
 http_reap(struct http all[GATEWAYS], pid_t ended, int status)
 {
-    for (struct http *self = all; self < all + GATEWAYS; self++)
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        for (size_t i = 0; i < self->living_count; i++)
+            if (ended == self->living[i])
+                self->living[i] = self->living[--self->living_count];
         if (ended == self->gateway)
             note_end(self, status);
+    }
 }
 
 /* A load balancer can safely repeat a refused connection, but not a broken connection. */
@@ -198,6 +262,8 @@ http_stop(struct http all[GATEWAYS], uint64_t by_ms)
                 kill(self->gateway, SIGKILL);
             nanosleep(&pause, NULL);
         }
-        self->gateway = 0;
+        free(self->living);
+        json_decref(self->keys);
+        *self = (struct http){ .listener = -1, .is_s3 = self->is_s3 };
     }
 }

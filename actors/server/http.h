@@ -12,6 +12,7 @@
 
 #include "conf/conf.h"
 
+#include <jansson.h>
 #include <sys/types.h>
 
 enum { HTTP_API, HTTP_S3, GATEWAYS };
@@ -21,7 +22,10 @@ struct http {
     int listener; /* or -1 */
     char *host;   /* address of the listener */
     uint64_t port;
-    pid_t gateway;     /* or 0 */
+    pid_t gateway; /* or 0 */
+    pid_t *living; /* `gateway`, and the gateways that finish their requests */
+    size_t living_count;
+    json_t *keys;      /* a set: the keys of ov.conf that these gateways accept */
     uint64_t began_ms; /* start of the gateway, or of the last attempt to listen */
     uint64_t again_ms; /* earliest time of the next start */
     uint64_t delay_ms; /* delay of the next start */
@@ -37,8 +41,11 @@ void http_init(struct http[GATEWAYS]);
  */
 int http_keep(struct http[GATEWAYS], const struct conf *);
 
-/* After a reload: starts new gateways, while the old gateways finish their requests. */
-void http_replace(struct http[GATEWAYS]);
+/*
+ * After a reload: starts new gateways, while the old gateways finish their requests.  If the reload
+ * removes or changes a key, the old gateways end at once, because they still accept that key.
+ */
+void http_replace(struct http[GATEWAYS], const struct conf *);
 
 /* Call for each child process that has ended. */
 void http_reap(struct http[GATEWAYS], pid_t ended, int status);

@@ -115,9 +115,9 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
     }
     if (replication_follow(s, report) != DONE)
         return REFUSED;
+    http_replace(s->http, s->conf); /* before the answer */
     end(s, NULL);
     log_setup((enum log_level) s->conf->log_level, s->conf->log_json);
-    http_replace(s->http);
     return DONE;
 }
 

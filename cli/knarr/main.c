@@ -27,6 +27,7 @@ const struct section sections[] = {
     { "Names", tree_commands },
     { "Copies", copy_commands },
     { "Links", share_commands },
+    { "Keys for HTTP and S3", access_commands },
     { "Searching", search_commands },
     { "Replication", sync_commands },
     { "Backups", prune_commands },

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "conf/key_list.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 
@@ -77,6 +78,7 @@ static const struct key key_keys[] = {
     { ROW_TEXT("account", conf_s3_key, account, NULL) },
     { ROW_READ("buckets", read_key_buckets) },
     { ROW_FLAG("read_only", conf_s3_key, is_read_only, false) },
+    { ROW_FLAG("add_only", conf_s3_key, is_add_only, false) },
 };
 static const struct object key_object = OBJECT("a key of s3_api", key_keys);
 
@@ -124,6 +126,8 @@ read_s3_key(struct reader *self, json_t *value, const struct spot *spot, void *t
     else if (uri_to_path(view_of("s3://"), view_of(key->account), view_of(""), path, &report) !=
         DONE)
         complain(self, &(struct spot){ spot, "account", 0 }, "%s", report.text);
+    if (strcasecmp(key->account, GATEWAY_ACCOUNT) == 0)
+        complain(self, &(struct spot){ spot, "account", 0 }, "this account is knarr's own");
 }
 
 static void

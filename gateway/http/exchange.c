@@ -55,6 +55,7 @@ exchange_drop(struct exchange *self)
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     upload_fini(&self->request.upload);
     identity_fini(&self->request.identity);
+    pass_drop(&self->request.pass);
     json_decref(self->request.json);
     target_fini(&self->target);
     free(self->rest);
@@ -221,7 +222,7 @@ run_handler(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    if (has_parameters(self))
+    if (pass_admits(&self->request) && has_parameters(self))
         exchange_act(self, handle, self);
     self->is_answered = true;
     loop_resume(self->loop, self->connection);
@@ -242,8 +243,10 @@ static void
 run_look(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
+    const bool is_for_list = self->request.pass.wants_list;
 
-    self->protocol->look(&self->request);
+    if (pass_admits(&self->request) && !is_for_list)
+        self->protocol->look(&self->request);
     loop_resume(self->loop, self->connection);
 }
 
@@ -256,7 +259,7 @@ run_store(struct job *job)
 
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     self->buffered = 0;
-    if (self->protocol->take)
+    if (pass_admits(&self->request) && self->protocol->take)
         self->protocol->take(&self->request);
     if (self->answer.status == 0 && upload->buffer.length > 0 &&
         upload_store(upload, self->request.gateway->uploads, &report) != DONE)
@@ -375,11 +378,12 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         return take_bytes(self, bytes, length);
     if (self->is_answered)
         return respond(self);
-    if (self->route->flags & INLINE) {
+    if (self->route->flags & INLINE && pass_is_sure(&self->request)) {
         handle(self);
         return respond(self);
     }
-    if (self->route->flags & QUICK && upload_size(&self->request.upload) <= QUICK_BYTES_MAX) {
+    if (self->route->flags & QUICK && upload_size(&self->request.upload) <= QUICK_BYTES_MAX &&
+        pass_is_sure(&self->request)) {
         if (has_parameters(self) && access_admits(&self->request))
             self->route->handle(&self->request);
         if (self->answer.status != 0)

@@ -114,9 +114,11 @@ static void
 run_fill(struct job *job)
 {
     struct feed *self = FEED_OF(job);
+    struct report untold;
     bool is_left;
 
-    if (!exchange_act(self->exchange, fill, self))
+    if (pass_check(&self->exchange->request, &untold) != DONE ||
+        !exchange_act(self->exchange, fill, self))
         self->state = HAS_FAILED;
     pthread_mutex_lock(&self->mutex);
     self->is_filling = false;
@@ -169,7 +171,8 @@ take_quickly(struct feed *self, char *into, size_t room)
 {
     ssize_t got;
 
-    if (!self->stream.is_quick || self->state != GOES_ON || self->next.length > 0)
+    if (!self->stream.is_quick || self->state != GOES_ON || self->next.length > 0 ||
+        !pass_is_sure(&self->exchange->request))
         return 0;
     free(self->ready.at);
     free(self->next.at);

@@ -9,6 +9,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+bool
+call_refuse_add_only(struct call *self)
+{
+    return refuse(&self->refusal, S3_ACCESS_DENIED,
+        "The key '%s' may add, but neither replace nor remove.", self->access->access_key);
+}
+
 const char *
 call_query(const struct call *self, const char *name)
 {
@@ -54,7 +61,7 @@ root_init(struct call *self, struct root *root, struct view name)
             "'%.70s' is not the name of a bucket: a name %s.", root->name, flaw);
     if (!conf_s3_key_allows(self->access, root->name))
         return refuse(&self->refusal, S3_ACCESS_DENIED,
-            "The key '%s' may not use the bucket '%s'. See s3_api.keys in ov.conf.",
+            "The key '%s' may not use the bucket '%s'. See: knarr access list",
             self->access->access_key, root->name);
     mapping = conf_s3_mapping(&self->service->gateway->conf->s3, root->name);
     root->is_mapped = mapping;

@@ -17,6 +17,7 @@ enum level { SERVICE, BUCKET, OBJECT };
 
 enum {               /* flags of an operation */
     WRITES = 1,      /* not for read-only keys */
+    ADDS = 1024,     /* with WRITES: for add-only keys, too */
     HAS_CONTENT = 2, /* the body is an object or a part, of any size */
     COPIES = 4,      /* fits only with the header x-amz-copy-source */
     JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
@@ -100,12 +101,15 @@ call_header(const struct call *call, const char *name)
     return head_header(&call->head, name);
 }
 
+/* An add-only key has the condition that the object does not exist. */
 static inline bool
 call_has_condition(const struct call *call)
 {
-    return call_header(call, "if-match") || call_header(call, "if-none-match") ||
-        call_header(call, "if-unmodified-since");
+    return call->access->is_add_only || call_header(call, "if-match") ||
+        call_header(call, "if-none-match") || call_header(call, "if-unmodified-since");
 }
+
+bool call_refuse_add_only(struct call *); /* returns false */
 
 /* "" without the parameter. */
 const char *call_query(const struct call *, const char *name);

@@ -246,7 +246,8 @@ object_may_change(struct call *call, const struct object *self)
         return refuse_missing(call);
     if (match && !etag_matches(match, self->etag))
         return refuse_condition(call, "If-Match");
-    return !self->exists || meets_others(call, self);
+    return !self->exists ||
+        (meets_others(call, self) && (!call->access->is_add_only || call_refuse_add_only(call)));
 }
 
 int

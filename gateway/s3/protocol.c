@@ -86,25 +86,37 @@ bucket_in_host(const struct call *self)
     return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
 }
 
+/* A key of ov.conf, or else a key of the list. */
+static bool
+verify_key(struct call *self)
+{
+    const struct conf_s3 *conf = &self->service->gateway->conf->s3;
+    const struct conf_s3_key *own = conf_s3_key_find(conf, self->signature.access_key);
+    const struct listed_key *listed =
+        own ? NULL : pass_take(self->request, self->signature.access_key);
+    const struct conf_s3_key *parent = listed ? listed_key_parent(listed, conf) : own;
+    const char *secret = parent ? self->service->secrets[parent - conf->keys] : NULL;
+    char derived[KEY_SECRET_DIGITS + 1];
+
+    if (!secret)
+        return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
+            "The access key is unknown, revoked or ended, or the server cannot read its secret.");
+    if (listed)
+        listed_key_secret(listed, secret, derived);
+    if (!signature_verify(&self->signature, &self->head, listed ? derived : secret,
+            (int64_t) (self->began_ns / 1000000000), &self->refusal))
+        return false;
+    self->access = listed ? &listed->s3 : own;
+    return true;
+}
+
 static bool
 authenticate(struct call *self)
 {
     const struct conf *conf = self->service->gateway->conf;
-    size_t i = 0;
 
-    if (!signature_parse(&self->signature, &self->head, &self->refusal))
+    if (!signature_parse(&self->signature, &self->head, &self->refusal) || !verify_key(self))
         return false;
-    while (
-        i < conf->s3.key_count && !view_is(self->signature.access_key, conf->s3.keys[i].access_key))
-        i++;
-    if (!self->service->secrets[i])
-        return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
-            "The access key is not in s3_api.keys of ov.conf, or the server cannot read its "
-            "secret.");
-    if (!signature_verify(&self->signature, &self->head, self->service->secrets[i],
-            (int64_t) (self->began_ns / 1000000000), &self->refusal))
-        return false;
-    self->access = &conf->s3.keys[i];
     self->request->exchange->access_key = self->access->access_key;
     /* The rights of a key are its buckets, so the limits of users do not apply. */
     self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
@@ -170,6 +182,8 @@ find_operation(struct call *self)
     if (self->operation->flags & WRITES && self->access->is_read_only)
         return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
             self->access->access_key);
+    if ((self->operation->flags & (WRITES | ADDS)) == WRITES && self->access->is_add_only)
+        return call_refuse_add_only(self);
     /* In a link of version 2, "partNumber=1%26uploadId=X" has the signature of a part's link. */
     if (self->operation->flags & WRITES && !resource && head_query(&self->head, "partNumber"))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT, "partNumber needs an uploadId.");
@@ -336,8 +350,14 @@ admit(struct request *request)
 
     if (self->is_checked)
         return true;
-    if (!understand(self))
+    if (!understand(self)) {
+        if (!self->access && request->pass.name && pass_asks_for_list(request)) {
+            end(request);
+            request->state = NULL;
+            return false;
+        }
         call_answer(self);
+    }
     sends_at_once = !call_header(self, "expect") && !call_header(self, "transfer-encoding") &&
         framing_length(exchange->connection) <= DRAINED_BYTES_MAX;
     exchange->drains = sends_at_once;

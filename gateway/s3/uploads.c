@@ -99,6 +99,9 @@ multipart_find(struct call *call, struct multipart *self)
     self->attributes = record.attributes;
     if (!record.exists)
         return refuse_missing(call);
+    if (call->access->is_add_only &&
+        !view_is(attributes_get(self->attributes, "adder"), call->access->access_key))
+        return call_refuse_add_only(call); /* the upload of another key */
     algorithm = view_dup(attributes_get(self->attributes, "algorithm"));
     self->sum_kind = checksum_find(algorithm);
     self->is_composite = view_is(attributes_get(self->attributes, "type"), "COMPOSITE");
@@ -155,6 +158,8 @@ create_upload(struct call *call)
     if (!object_key_fits(call) || !metadata_add_headers(call, attributes) ||
         !choose_checksum(call, attributes) || !root_exists(call, &call->bucket))
         return false;
+    if (call->access->is_add_only)
+        metadata_add(attributes, "adder", view_of(call->access->access_key));
     if (getrandom(&number, sizeof number, 0) != sizeof number)
         number = clock_ns();
     snprintf(id, sizeof id, "%016" PRIx64 "%016" PRIx64, call->began_ns, number);

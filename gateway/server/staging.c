@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "conf/key_list.h"
 #include "gateway/gateway.h"
 #include "gateway/server/presence.h"
 
@@ -23,7 +24,7 @@
 
 #define NOTE_PREFIX "staging-"
 /* Of a cluster's notes. No user can forge a note in this account, and no backup gets this directory. */
-#define OWNER "knarr.gateway"
+#define OWNER GATEWAY_ACCOUNT
 #define SHARED_NOTES URI_S3 UPLOADS_BUCKET
 
 enum { NOTE_TEXTS = 6, NOTE_BYTES_MAX = 32 << 10, AGAIN_MS = 1000 };

@@ -84,8 +84,8 @@ find_in_dev(struct request *request)
             header_or(request, "X-OpenViking-User", conf->default_user), ROLE_ROOT);
 }
 
-static void
-refuse(struct request *request, const char *why)
+void
+identity_refuse(struct request *request, const char *why)
 {
     answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
     if (strncmp(request->path, "/webdav", strlen("/webdav")) == 0)
@@ -119,7 +119,7 @@ find_in_trusted(struct request *request)
     if (!role || !request->gateway->conf->http.trusts_role_header)
         role = "user";
     if (root_key && (!read_key(request, key) || !keys_are_equal(root_key, key)))
-        refuse(request, *key ? "Invalid API Key" : "Missing API Key");
+        identity_refuse(request, *key ? "Invalid API Key" : "Missing API Key");
     else if (!account || !user)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "Trusted mode requests must include X-OpenViking-Account and X-OpenViking-User, once.");
@@ -132,6 +132,38 @@ find_in_trusted(struct request *request)
     OPENSSL_cleanse(key, sizeof key);
 }
 
+static enum role
+listed_role(struct request *request, const char *key, const char *name)
+{
+    const struct listed_key *listed = pass_take(request, view_of(name));
+    char *right = listed && listed->user
+        ? listed_key_for_http(listed, request->gateway->conf->http.root_key)
+        : NULL;
+    const bool is_right = right && keys_are_equal(right, key);
+
+    free(right);
+    return !is_right ? ROLE_ANYONE : strcmp(listed->role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
+}
+
+static bool
+find_user(struct request *request, const char *key, const struct user_key *parsed)
+{
+    char name[256];
+    const bool is_listed = user_key_name(key, name);
+    const enum role role = is_listed
+        ? listed_role(request, key, name)
+        : user_key_role(request->gateway->conf->http.root_key, key, parsed);
+
+    if (role != ROLE_ANYONE &&
+        (is_listed || pass_take_for_user(request, parsed->account, parsed->user)))
+        set_identity(request, parsed->account, parsed->user, role);
+    else if ((!is_listed && role == ROLE_ANYONE) || pass_asks_for_list(request))
+        return false;
+    else
+        identity_refuse(request, "Invalid API Key: unknown, revoked or ended");
+    return true;
+}
+
 /* False: the answer depends on files of the primary. */
 static bool
 find_by_key(struct request *request)
@@ -142,17 +174,13 @@ find_by_key(struct request *request)
     bool is_known = true;
 
     if (!read_key(request, key)) {
-        refuse(request, "Missing API Key");
+        identity_refuse(request, "Missing API Key");
     } else if (keys_are_equal(conf->http.root_key, key)) {
         set_identity(request, conf->default_account, conf->default_user, ROLE_ROOT);
     } else if (!user_key_parse(key, &parsed)) {
-        refuse(request, "Invalid API Key");
+        identity_refuse(request, "Invalid API Key");
     } else {
-        const enum role role = user_key_role(conf->http.root_key, key, &parsed);
-
-        is_known = role != ROLE_ANYONE;
-        if (is_known)
-            set_identity(request, parsed.account, parsed.user, role);
+        is_known = find_user(request, key, &parsed);
     }
     OPENSSL_cleanse(key, sizeof key);
     return is_known;
@@ -173,10 +201,10 @@ identity_look(struct request *request)
     }
     if (read_key(request, key) && user_key_parse(key, &parsed))
         *needs_hash = !users_find(conf, key, &parsed, *needs_hash, &role);
-    if (role != ROLE_ANYONE)
+    if (role != ROLE_ANYONE && pass_take_for_user(request, parsed.account, parsed.user))
         set_identity(request, parsed.account, parsed.user, role);
     else if (!*needs_hash)
-        refuse(request, "Invalid API Key");
+        identity_refuse(request, "Invalid API Key");
     OPENSSL_cleanse(key, sizeof key);
 }
 
@@ -202,14 +230,16 @@ check_role(struct request *request, enum role least)
 {
     const enum role role = request->identity.role;
 
-    if (role < least)
+    if (strcasecmp(request->identity.account, GATEWAY_ACCOUNT) == 0)
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "This account is knarr's own");
+    else if (role < least)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "Requires role: %s",
             least == ROLE_ADMIN ? "root, admin" : "root");
     else if (request->gateway->conf->http.auth == AUTH_KEY && role == ROLE_ROOT &&
         !is_for_root(request->path))
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "The root key administers the server. For single files, use the key that "
-            "'knarr-gateway key USER' prints");
+            "'knarr access add USER' or 'knarr-gateway key USER' prints");
 }
 
 /* A route without a role finds the user if possible, and refuses no request. */
@@ -223,6 +253,8 @@ find_anyone(struct request *request)
         find_in_dev(request);
     else if (has_key)
         find_by_key(request);
+    if (request->pass.wants_list)
+        return false;
     request->exchange->has_unknown_key = has_key && !request->identity.account;
     if (!request->identity.account)
         set_identity(request, conf->default_account, conf->default_user, ROLE_ANYONE);

@@ -21,6 +21,7 @@
  */
 bool identity_find(struct request *, enum role least);
 void identity_look(struct request *);
+void identity_refuse(struct request *, const char *why); /* answers 401 */
 
 void identity_fini(struct identity *);
 

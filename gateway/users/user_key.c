@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
+#include "conf/key_list.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -10,19 +11,6 @@
 static const char *const role_names[] = { NULL, "user", "admin", NULL };
 
 /* ---- base64url without padding ----------------------------------------------------------- */
-
-static char *
-encode(const char *text)
-{
-    const size_t length = strlen(text);
-    char *encoded = memory_new(length / 3 * 4 + 5);
-
-    EVP_EncodeBlock((unsigned char *) encoded, (const unsigned char *) text, (int) length);
-    encoded[strcspn(encoded, "=")] = '\0';
-    for (char *at = encoded; *at; at++)
-        *at = *at == '+' ? '-' : *at == '/' ? '_' : *at;
-    return encoded;
-}
 
 static bool
 decode(struct view part, char into[256])
@@ -66,6 +54,18 @@ user_key_parse(const char *key, struct user_key *parsed)
         is_name(parsed->account) && is_name(parsed->user);
 }
 
+bool
+user_key_name(const char *key, char name[256])
+{
+    char secret[256];
+
+    if (!decode(view_of(strrchr(key, '.') + 1), secret) ||
+        strcspn(secret, ":") != KEY_SECRET_DIGITS || !secret[KEY_SECRET_DIGITS])
+        return false;
+    strcpy(name, secret + KEY_SECRET_DIGITS + 1);
+    return true;
+}
+
 char *
 user_key_make(const char *root_key, enum role role, const char *account, const char *user)
 {
@@ -74,20 +74,14 @@ user_key_make(const char *root_key, enum role role, const char *account, const c
     const size_t length =
         strlen("knarr user key 1") + 3 + strlen(role_names[role]) + strlen(account) + strlen(user);
     unsigned char digest[EVP_MAX_MD_SIZE];
-    char secret[2 * EVP_MAX_MD_SIZE + 1], *parts[3], *key;
+    char secret[2 * EVP_MAX_MD_SIZE + 1];
     unsigned digest_length = 0;
 
     HMAC(EVP_sha256(), root_key, (int) strlen(root_key), (const unsigned char *) signed_text,
         length, digest, &digest_length);
     hex_write(secret, digest, digest_length);
-    parts[0] = encode(account);
-    parts[1] = encode(user);
-    parts[2] = encode(secret);
-    key = memory_print("%s.%s.%s", parts[0], parts[1], parts[2]);
-    for (size_t i = 0; i < 3; i++)
-        free(parts[i]);
     free(signed_text);
-    return key;
+    return http_key_join(account, user, secret);
 }
 
 bool

@@ -6,7 +6,7 @@
  *
  *     base64url(account) . base64url(user) . base64url(secret)
  *
- * knarr needs no list of users, because the secret follows from the root key:
+ * `knarr-gateway key` needs no list, because the secret follows from the root key:
  *
  *     HMAC-SHA256(root_api_key, "knarr user key 1" 0 role 0 account 0 user), in hexadecimal
  *
@@ -21,6 +21,9 @@ struct user_key {
 
 /* False: the key has another format. */
 bool user_key_parse(const char *key, struct user_key *);
+
+/* The name in a parsed key of `knarr access add` (conf/key_list.h).  False for other keys. */
+bool user_key_name(const char *key, char name[256]);
 
 /* `role`: ROLE_USER or ROLE_ADMIN.  free() the key. */
 char *user_key_make(const char *root_key, enum role, const char *account, const char *user);

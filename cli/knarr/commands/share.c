@@ -1,7 +1,7 @@
 /*
  * share: prints a presigned link to a file.
  *
- * The command signs the link itself, with a key of s3_api in the configuration. The server only
+ * The command signs the link itself, with a key of `knarr access list`. The server only
  * confirms that the file exists, and keeps no record of the link.
  */
 
@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "cli/knarr/commands/access.h"
 #include "cli/knarr/options.h"
 #include "conf/conf.h"
 
@@ -22,6 +23,7 @@ struct sharing {
     const struct conf *conf;
     const char *account;
     char path[PATH_BYTES_MAX + 1];
+    struct listed_key listed; /* the key of --access-key, if the list has that key */
     bool has_bucket;
     const struct conf_s3_key *key; /* the best key so far, or NULL */
     struct bytes object;           /* "/BUCKET/KEY", for that key */
@@ -35,6 +37,16 @@ find_path(const struct sharing *self, const char *uri, char path[PATH_BYTES_MAX 
     return uri_to_path(view_of(uri), view_of(self->account), view_of(""), path, &report) == DONE;
 }
 
+/* A key of the list stands for its parent. */
+static bool
+is_chosen(const struct sharing *self, const struct conf_s3_key *key, const char *bucket)
+{
+    if (!self->listed.record)
+        return !access_key || strcmp(key->access_key, access_key) == 0;
+    return key == listed_key_parent(&self->listed, &self->conf->s3) &&
+        conf_s3_key_allows(&self->listed.s3, bucket) && !listed_key_has_ended(&self->listed);
+}
+
 /* A link shows the name of its key, so a read-only key is better. `key` begins with a slash. */
 static void
 try_bucket(struct sharing *self, const char *bucket, struct view key)
@@ -44,7 +56,7 @@ try_bucket(struct sharing *self, const char *bucket, struct view key)
     self->has_bucket = true;
     for (const struct conf_s3_key *at = s3->keys; at < s3->keys + s3->key_count; at++) {
         if (strcmp(at->account, self->account) != 0 || !conf_s3_key_allows(at, bucket) ||
-            (access_key && strcmp(at->access_key, access_key) != 0) ||
+            !is_chosen(self, at, bucket) ||
             (self->key && (self->key->is_read_only || !at->is_read_only)))
             continue;
         self->key = at;
@@ -108,14 +120,17 @@ print_link(const struct sharing *self, const char *url, uint64_t seconds)
 {
     struct report report;
     struct bytes link = { NULL, 0, 0 };
-    char *secret = conf_s3_secret(self->key, &report), *host;
+    char *secret = conf_s3_secret(self->key, &report), *host, derived[KEY_SECRET_DIGITS + 1];
 
     if (!secret)
         return call_failed("%s", report.text);
+    if (self->listed.record)
+        listed_key_secret(&self->listed, secret, derived);
     host = host_of(url);
     sigv4_add_link(&link,
-        &(struct sigv4_link){ self->key->access_key, secret, view_of(host),
-            bytes_view(&self->object), clock_wall_ns() / 1000000000, seconds });
+        &(struct sigv4_link){ access_key ? access_key : self->key->access_key,
+            self->listed.record ? derived : secret, view_of(host), bytes_view(&self->object),
+            clock_wall_ns() / 1000000000, seconds });
     printf("%.*s%s%s%s\n", (int) (strstr(url, "://") + strlen("://") - url), url, host,
         strchrnul(strstr(url, "://") + strlen("://"), '/'), bytes_text(&link));
     if (!self->conf->s3.public_url && host_is_loopback(self->conf->s3.host))
@@ -142,7 +157,8 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
                            "\"buckets\": {\"shared\": \"%.*s\"}; then run: knarr reload",
             uri, self->conf->file, (int) (strrchr(uri, '/') - uri), uri);
     if (!self->key)
-        return call_failed("s3_api.keys has no key%s%s of the account '%s' for the bucket of %s",
+        return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: "
+                           "knarr access add ID --bucket BUCKET --read-only",
             access_key ? " " : "", access_key ? access_key : "", self->account, uri);
     url = conf_s3_url(&self->conf->s3);
     code = url ? print_link(self, url, seconds)
@@ -158,6 +174,23 @@ keep_file(void *uri, const struct knarr_entry *entry)
     return false;
 }
 
+/* False: the reason is printed. */
+static bool
+find_listed(struct sharing *self, struct call *call)
+{
+    json_t *list;
+
+    if (!access_key || conf_s3_key_find(&self->conf->s3, view_of(access_key)))
+        return true;
+    list = access_read(call, &(uint64_t){ 0 });
+    if (!list)
+        return false;
+    if (!listed_key_read(&self->listed, access_key, json_incref(json_object_get(list, access_key))))
+        self->listed.parent = NULL;
+    json_decref(list);
+    return true;
+}
+
 static enum exit_code
 share(struct call *call, const struct conf *conf, uint64_t seconds)
 {
@@ -166,20 +199,18 @@ share(struct call *call, const struct conf *conf, uint64_t seconds)
     enum exit_code code;
     char *uri = NULL; /* in the server's spelling */
 
+    self.account = options.account ? options.account : conf->default_account;
     if (!conf->s3.is_on)
-        return call_failed("a link needs the S3 API. Add to %s: \"s3_api\": {\"keys\": "
-                           "[{\"access_key\": \"links\", \"secret_key_file\": \"FILE\", "
-                           "\"buckets\": [\"*\"], \"read_only\": true}]}; then run: knarr reload",
-            conf->file);
+        return access_explain_s3(conf, self.account);
     if (!call_connect(call))
         return call->status;
-    self.account = options.account ? options.account : conf->default_account;
     if (knarr_stat(call->knarr, call->arguments[0], keep_file, &uri, &result) != KNARR_DONE)
         code = call_refused(&result);
     else if (!uri || !find_path(&self, uri, self.path))
         code = call_failed("%s is a directory; a link leads to one file", call->arguments[0]);
     else
-        code = share_file(&self, uri, seconds);
+        code = find_listed(&self, call) ? share_file(&self, uri, seconds) : EXIT_FAILED;
+    json_decref(self.listed.record);
     knarr_result_clear(&result);
     bytes_free(&self.object);
     free(uri);
@@ -207,7 +238,7 @@ static const struct poptOption share_options[] = {
     { "for", 0, POPT_ARG_STRING, &duration, 0, "such as 30m or 12h; default 1d, at most 7d",
         "DURATION" },
     { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
-        "the key of s3_api that signs; else a read-only key first", "ID" },
+        "the S3 key that signs; else a key of ov.conf, a read-only key first", "ID" },
     POPT_TABLEEND,
 };
 

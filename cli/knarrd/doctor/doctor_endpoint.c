@@ -6,6 +6,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/server/places/child.h"
+#include "base/bucket/credentials.h"
 #include "base/memory.h"
 #include "base/system/listener.h"
 
@@ -13,6 +14,7 @@
 #include <czmq.h>
 
 enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, RENEWAL_DAYS = 14 };
+enum { SECRET_BYTES_LEAST = 16, SECRET_SIGNS_LEAST = 6 /* different characters */ };
 
 static void
 try_endpoint(struct checks *checks, const char *label, const char *endpoint)
@@ -101,6 +103,23 @@ report_unusable(struct patient *patient, const char *label, const char *fix, con
 }
 
 static void
+warn_if_weak(struct patient *patient, const char *name, const char *secret)
+{
+    size_t signs = 0;
+
+    if (!secret || secret_is_unset(secret))
+        return;
+    for (const char *at = secret; *at; at++)
+        signs += strchr(secret, *at) == at;
+    if (strlen(secret) < SECRET_BYTES_LEAST || signs < SECRET_SIGNS_LEAST ||
+        strcmp(secret, name) == 0 || strcasestr(secret, "example") ||
+        strcasestr(secret, "password"))
+        check_warn(patient->checks, "Secrets", "make a secret with: openssl rand -hex 20",
+            "the secret of '%s' is weak: shorter than %d characters, or easy to guess", name,
+            SECRET_BYTES_LEAST);
+}
+
+static void
 try_secrets(struct patient *patient)
 {
     const struct conf_s3 *s3 = &patient->conf->s3;
@@ -114,6 +133,7 @@ try_secrets(struct patient *patient)
             report_unusable(patient, "S3 keys",
                 "set the variable for the server, or let the server's user read the file",
                 report.text);
+        warn_if_weak(patient, s3->keys[i].access_key, secret);
         usable += secret != NULL;
         free(secret);
     }
@@ -183,6 +203,7 @@ try_endpoints(void *context)
     try_http(patient);
     if (patient->conf->http.is_on)
         try_tls(patient, "HTTP TLS", patient->conf->http.host, &patient->conf->http.door);
+    warn_if_weak(patient, "server.root_api_key", patient->conf->http.root_key);
     if (patient->conf->s3.is_on) {
         try_s3_port(patient);
         try_secrets(patient);

@@ -66,6 +66,20 @@ def status_of(connection):
 
 
 @in_cluster(with_gateways)
+def keys_follow_the_leader(rig):
+    leader = rig.whole()
+    kept, revoked = (rig.run("access", "add", name).stdout.strip() for name in ("kept", "revoked"))
+    Gateway(rig, leader, "http").expect(201, "PUT", DAV + "file", body=b"x", has_key=False, **{"X-API-Key": revoked})
+    same(rig.run("access", "revoke", "revoked").returncode, 0)
+    successor = "a" if leader != "a" else "b"
+    same(rig.run("cluster", "switch", successor).returncode, 0)
+    api = Gateway(rig, successor, "http")
+    until(lambda: api.readiness() == 200, "the next leader serves")
+    for status, key in (200, kept), (401, revoked):
+        api.expect(status, "GET", DAV + "file", has_key=False, **{"X-API-Key": key})
+
+
+@in_cluster(with_gateways)
 def only_the_leader(rig):
     leader = rig.whole()
     api, s3 = gateways(rig, leader)
@@ -130,5 +144,6 @@ def unfinished_work(rig):
 if __name__ == "__main__":
     main([
         ("only the leader answers: no standby, and no woken leader", only_the_leader),
+        ("added and revoked keys are the same at the next leader", keys_follow_the_leader),
         ("the next leader completes an upload in parts, and undoes half a copy", unfinished_work),
     ])

@@ -483,9 +483,10 @@ def a_reload_ends_old_connections(place):
     """A request under way keeps the old gateway alive."""
     s3 = with_bucket(place)
     slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
-    configure(place, {"keys": [{**ALL, "secret_key": "another secret"}]})
+    s3.key = {**ALL, "access_key": "new"}
+    configure(place, {"keys": [ALL, s3.key]})
     after(place, lambda: place.knarr("reload"))
-    until(lambda: s3.ask("GET", "/photos").status == 403, "the old secret is refused")
+    until(lambda: s3.ask("GET", "/photos").status == 200, "the new key is accepted")
     slow.write(b"slow")
     slow.flush()
     has((slow.readline() + slow.readline()).decode(), "200 OK")

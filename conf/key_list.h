@@ -1,0 +1,64 @@
+#ifndef CONF_KEY_LIST_H
+#define CONF_KEY_LIST_H
+
+/*
+ * key_list - the keys of `knarr access`.  The commands write the list, and the gateways read it.
+ *
+ * The list is an ordinary file, in an account that no gateway serves.  So backups and the nodes of a
+ * cluster get the list like any other file.
+ *
+ *     { "ann":    {"role": "admin", "account": "default", "user": "ann", "salt": "..."},
+ *       "camera": {"role": "add-only", "account": "default", "parent": "root",
+ *                  "buckets": ["photos"], "end": 1798761600, "salt": "..."},
+ *       "default/bob": "revoked" }         bob's keys that are in no list open nothing
+ *
+ * The list has no secret.  The secret of a key is an HMAC of the name and the record, under a secret
+ * of ov.conf: server.root_api_key for HTTP, and the `parent` in s3_api.keys for S3.  So a backup can
+ * neither learn a key, nor plant a key, nor extend the rights of a key.
+ *
+ * A gateway trusts its copy for KEY_LIST_LEASE_MS, and a command waits so long after its change.
+ */
+
+#include "base/view.h"
+#include "conf/s3_api.h"
+
+#include <jansson.h>
+
+#define GATEWAY_ACCOUNT "knarr.gateway"
+#define KEY_LIST_URI "viking://resources/keys"
+
+enum {
+    KEY_LIST_LEASE_MS = 500,
+    KEY_LIST_BYTES_MAX = 1 << 20,
+    KEY_BUCKETS_MAX = 32,
+    KEY_SECRET_DIGITS = 40,
+};
+
+struct listed_key { /* the texts belong to the list */
+    const char *name, *role, *account;
+    const char *user, *parent; /* exactly one is set: for HTTP, or for S3 */
+    json_int_t end_s;          /* since the epoch; 0: no end */
+    json_t *record;
+    struct conf_s3_key s3; /* without a secret */
+    char *buckets[KEY_BUCKETS_MAX + 1];
+};
+
+/* For knarr_get(), with a struct bytes. */
+bool key_list_collect(void *text, const void *bytes, size_t length, uint64_t size);
+/* NULL: the report has the reason. */
+json_t *key_list_parse(struct view text, struct report *);
+
+/* False: the record is NULL, or is not the record of a key. */
+bool listed_key_read(struct listed_key *, const char *name, json_t *record);
+bool listed_key_has_ended(const struct listed_key *);
+void listed_key_secret(const struct listed_key *, const char *parent_secret,
+    char secret[KEY_SECRET_DIGITS + 1]);
+/* NULL: ov.conf lacks the parent of this S3 key, or the parent lacks a right of the key. */
+const struct conf_s3_key *listed_key_parent(const struct listed_key *, const struct conf_s3 *);
+/* An HTTP key as clients send it, on the heap.  The name follows the secret in the last part. */
+char *listed_key_for_http(const struct listed_key *, const char *root_key);
+
+/* The format of gateway/users/user_key.h, on the heap. */
+char *http_key_join(const char *account, const char *user, const char *secret);
+
+#endif

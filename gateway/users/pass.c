@@ -1,0 +1,181 @@
+#include "gateway/users/pass.h"
+
+#include "base/clock.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/server/sessions.h"
+#include "gateway/users/identity.h"
+
+#include <pthread.h>
+
+/* ---- the copy of the list ------------------------------------------------------------------ */
+
+static pthread_mutex_t asking = PTHREAD_MUTEX_INITIALIZER; /* one job at a time asks the server */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;  /* for `list` */
+static json_t *list;
+static uint64_t version; /* of the file; 0: no file */
+static _Atomic uint64_t trusted_until_ms;
+
+static json_t *
+copy_entry(const char *name)
+{
+    json_t *entry;
+
+    pthread_mutex_lock(&mutex);
+    entry = json_incref(json_object_get(list, name));
+    pthread_mutex_unlock(&mutex);
+    return entry;
+}
+
+static enum outcome
+replace_list(json_t *take_list, uint64_t its_version)
+{
+    if (!take_list)
+        return RETRY;
+    pthread_mutex_lock(&mutex);
+    json_decref(list);
+    list = take_list;
+    pthread_mutex_unlock(&mutex);
+    version = its_version;
+    return DONE;
+}
+
+static bool
+keep_version(void *kept, const struct knarr_entry *entry)
+{
+    *(uint64_t *) kept = entry->version;
+    return true;
+}
+
+/* Strangers may see the report, so the report has only the cause of a failure. */
+static enum outcome
+fetch_list(struct sessions *sessions, struct report *report)
+{
+    struct knarr_result result;
+    struct knarr *knarr = session_take(sessions, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT, &result);
+    struct bytes text = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
+    uint64_t found = 0;
+
+    if (knarr && knarr_describe(knarr, KEY_LIST_URI, keep_version, &found, &result) == KNARR_DONE &&
+        found != version)
+        knarr_get(knarr, KEY_LIST_URI, 0, KEY_LIST_BYTES_MAX, key_list_collect, &text,
+            &(struct knarr_need){ .consistency = KNARR_PRIMARY }, &result);
+    if (found == 0 && strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0)
+        replace_list(json_object(), 0);
+    else if (result.outcome != KNARR_DONE)
+        outcome = report_set(report, RETRY, CAUSE_IO,
+            "the server does not give the list of keys (%s)", result.cause);
+    else if (found != version)
+        outcome = replace_list(key_list_parse(bytes_view(&text), report), found);
+    session_return(sessions, &knarr, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT);
+    knarr_result_clear(&result);
+    bytes_free(&text);
+    return outcome;
+}
+
+/* The lease begins with the question.  The jobs that have waited for a failure share that failure. */
+static enum outcome
+renew_lease(struct sessions *sessions, struct report *report)
+{
+    static struct report failure;
+    static uint64_t failed_ms;
+    const uint64_t needed_ms = clock_ms();
+
+    pthread_mutex_lock(&asking);
+    if (needed_ms >= trusted_until_ms && needed_ms >= failed_ms) {
+        const uint64_t asked_ms = clock_ms();
+
+        if (fetch_list(sessions, &failure) == DONE)
+            trusted_until_ms = asked_ms + KEY_LIST_LEASE_MS;
+        else
+            failed_ms = clock_ms();
+    }
+    *report = failure;
+    pthread_mutex_unlock(&asking);
+    return needed_ms < trusted_until_ms ? DONE : RETRY;
+}
+
+/* ---- passes -------------------------------------------------------------------------------- */
+
+static bool
+holds(const struct pass *self)
+{
+    json_t *entry = copy_entry(self->name);
+    const bool is_same = entry == self->key.record || json_equal(entry, self->key.record);
+
+    json_decref(entry);
+    return is_same && !listed_key_has_ended(&self->key);
+}
+
+void
+pass_drop(struct pass *self)
+{
+    free(self->name);
+    json_decref(self->key.record);
+    *self = (struct pass){ .has_asked = self->has_asked };
+}
+
+const struct listed_key *
+pass_take(struct request *request, struct view name)
+{
+    struct pass *self = &request->pass;
+
+    pass_drop(self);
+    self->name = view_dup(name);
+    return listed_key_read(&self->key, self->name, copy_entry(self->name)) && holds(self)
+        ? &self->key
+        : NULL;
+}
+
+bool
+pass_take_for_user(struct request *request, const char *account, const char *user)
+{
+    pass_drop(&request->pass);
+    request->pass.name = memory_print("%s/%s", account, user);
+    return holds(&request->pass);
+}
+
+bool
+pass_asks_for_list(struct request *request)
+{
+    struct pass *self = &request->pass;
+
+    pass_drop(self);
+    self->wants_list = !self->has_asked;
+    self->has_asked = true;
+    return self->wants_list;
+}
+
+bool
+pass_is_sure(const struct request *request)
+{
+    return !request->pass.name || (clock_ms() < trusted_until_ms && holds(&request->pass));
+}
+
+enum outcome
+pass_check(const struct request *request, struct report *report)
+{
+    const struct pass *self = &request->pass;
+
+    if ((self->name || self->wants_list) && renew_lease(request->gateway->sessions, report) != DONE)
+        return RETRY;
+    if (self->name && !holds(self))
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "The key is revoked, or has ended.");
+    return DONE;
+}
+
+bool
+pass_admits(struct request *request)
+{
+    struct report report;
+    const enum outcome outcome = pass_check(request, &report);
+
+    request->pass.wants_list = false;
+    if (outcome == REFUSED && !request->gateway->s3)
+        identity_refuse(request, report.text);
+    else if (outcome != DONE)
+        answer_error(request, report.cause, NULL, "%s", report.text);
+    return outcome == DONE;
+}
