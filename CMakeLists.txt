@@ -52,6 +52,7 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.73)
 pkg_check_modules(ZIP REQUIRED IMPORTED_TARGET libzip)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
+pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET libseccomp)
 # Debian 12 and 13 have different names for msgpack-c, and Debian 13's file for pkg-config is broken.
 find_path(MSGPACK_INCLUDE_DIRECTORY msgpack.h REQUIRED)
 find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)
@@ -76,7 +77,7 @@ layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)
 layer(client knarr_transport knarr_base)
 layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON
-      PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2
+      PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2 PkgConfig::SECCOMP
       PkgConfig::CRYPTO)
 file(GLOB page CONFIGURE_DEPENDS gateway/page/*.html gateway/page/*.css gateway/page/*.js gateway/page/*.svg)
 set_source_files_properties(gateway/page/page.c PROPERTIES OBJECT_DEPENDS "${page}") # .incbin

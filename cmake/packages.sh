@@ -11,7 +11,7 @@ packages_build="
     gcc libc6-dev cmake ninja-build pkg-config
     libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev
     libxxhash-dev libpcre2-dev libsqlite3-dev libpopt-dev libssl-dev libcurl4-openssl-dev
-    libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev
+    libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev libseccomp-dev
 "
 
 # The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.

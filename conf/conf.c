@@ -72,6 +72,7 @@ destroy(struct conf *conf)
     free(conf->redirect_targets);
     backend_fini(&conf->primary);
     free(conf->file);
+    json_decref(conf->json);
     free(conf->workspace);
     free_folders(conf);
     free(conf->default_account);
@@ -207,7 +208,7 @@ read_json(struct reader *reader)
     if (!json)
         return;
     reader->read_top(reader, json);
-    json_decref(json);
+    reader->conf->json = json;
 }
 
 static void

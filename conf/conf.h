@@ -126,10 +126,11 @@ struct conf_folder {
 };
 
 struct conf {
-    char *file;       /* as found */
-    char *workspace;  /* absolute */
-    bool is_relative; /* the workspace depends on the working directory */
-    uint64_t read_ns; /* when the file was read, since the epoch */
+    char *file;          /* as found */
+    struct json_t *json; /* the whole file, for conf/excerpt.h */
+    char *workspace;     /* absolute */
+    bool is_relative;    /* the workspace depends on the working directory */
+    uint64_t read_ns;    /* when the file was read, since the epoch */
     char *default_account, *default_user;
     char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */
     char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */
@@ -157,6 +158,7 @@ struct conf {
     struct policies *redirects; /* files that go to backups instead of the primary; or NULL */
     struct conf_targets *redirect_targets; /* for each rule */
     size_t redirect_count;
+    bool has_redirects, has_excludes; /* also in an excerpt, which has no rules */
     struct conf_folder *folders;
     size_t folder_count;
 

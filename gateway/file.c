@@ -234,7 +234,7 @@ answer_file(struct request *request, const char *uri, const char *type)
         answer_bytes(request, status, type, &bytes);
     } else {
         /* With redirects, only a read finds out that the primary's file has lost its end. */
-        const uint64_t size = request->gateway->conf->redirects ? file.size : 0;
+        const uint64_t size = request->gateway->conf->has_redirects ? file.size : 0;
 
         answer_content(request, status, type, file.fd,
             &(struct reader){ .uri = uri,

@@ -7,8 +7,8 @@
 #include "gateway/http/protocol.h"
 #include "gateway/pack/kept.h"
 #include "gateway/s3/service.h"
-#include "gateway/server/own_keys.h"
 #include "gateway/server/plain.h"
+#include "gateway/server/sandbox.h"
 #include "gateway/server/staging.h"
 #include "gateway/users/peer.h"
 
@@ -61,6 +61,20 @@ hash_threads(void)
     return half < 1 ? 1 : half < HASH_THREADS_MAX ? (size_t) half : HASH_THREADS_MAX;
 }
 
+/* The HTTP API also reads OpenViking's users from the primary. */
+static void
+confine(const struct gateway *self)
+{
+    const struct conf *conf = self->conf;
+    const bool reads_primary =
+        self->s3 ? self->root >= 0 : strcmp(conf->primary.kind, "local") == 0;
+
+    sandbox_enter(&(struct sandbox){ .endpoint = conf->endpoint,
+        .readable = reads_primary ? conf->primary.place : NULL,
+        .writable = self->uploads,
+        .looks_up_users = !self->s3 && !conf->http.root_key });
+}
+
 static void
 api_start(struct gateway *self, const struct knarr_identity *identity)
 {
@@ -72,8 +86,8 @@ api_start(struct gateway *self, const struct knarr_identity *identity)
 }
 
 enum outcome
-gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int listener,
-    struct report *report)
+gateway_start(struct gateway *self, const struct conf *conf, const struct client_key *key,
+    bool is_s3, int listener, struct report *report)
 {
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
@@ -82,8 +96,11 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     listener_url(listener, door_scheme(self->door), self->url);
     if (tls_init(&self->tls, self->door, report) != DONE)
         return REFUSED;
-    if (own_keys_load(conf, &identity, report) != DONE)
-        return REFUSED;
+    if (conf->curve_dir) {
+        identity.server_key = key->server;
+        identity.public_key = key->public;
+        identity.secret_key = key->secret;
+    }
     self->jobs = jobs_new(JOB_THREADS);
     self->checks = jobs_new(CHECK_THREADS);
     self->hashes = jobs_new(hash_threads());
@@ -91,10 +108,13 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
     self->root = plain_root(conf);
-    if (!is_s3)
-        api_start(self, &identity);
-    else if (s3_start(self, report) != DONE)
+    if (is_s3 && s3_start(self, report) != DONE)
         return REFUSED;
+    confine(self);
+    if (is_s3)
+        jobs_add(self->jobs, &self->s3->sweeper);
+    else
+        api_start(self, &identity);
     for (size_t i = 0; i < HTTP_THREADS; i++) {
         self->loops[i] =
             loop_start(self, listener, (unsigned) self->connections_max / HTTP_THREADS);

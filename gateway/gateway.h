@@ -17,7 +17,7 @@
  */
 
 #include "base/system/listener.h"
-#include "conf/conf.h"
+#include "conf/excerpt.h"
 #include "gateway/http/jobs.h"
 #include "gateway/server/sessions.h"
 #include "gateway/watch/watch.h"
@@ -56,9 +56,9 @@ struct gateway {
  */
 size_t gateway_buffer_bytes(const struct gateway *);
 
-/* The gateway takes over `listener`. */
-enum outcome gateway_start(struct gateway *, const struct conf *, bool is_s3, int listener,
-    struct report *);
+/* Takes over `listener`, and confines the process.  Call before any thread starts. */
+enum outcome gateway_start(struct gateway *, const struct conf *, const struct client_key *,
+    bool is_s3, int listener, struct report *);
 /*
  * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way;
  * false: `by_ms` came first.

@@ -11,9 +11,12 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/memory.h"
+#include "base/system/program.h"
 #include "gateway/gateway.h"
 #include "gateway/users/user_key.h"
 
+#include <czmq.h>
 #include <popt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -28,6 +31,7 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 struct options {
     char *config, *account;
     int is_admin, is_s3;
+    int has_excerpt;    /* on standard input: conf/excerpt.h */
     int socket, server; /* given by the server; 0: started by a user */
 };
 
@@ -96,13 +100,19 @@ listen_as(const struct conf *conf, bool is_s3, struct report *report)
 }
 
 static int
-serve(const struct conf *conf, const struct options *options)
+serve(const struct options *options)
 {
+    struct client_key key;
+    const struct conf *conf = excerpt_read(STDIN_FILENO, options->config, &key);
     int listener = options->socket;
     struct gateway gateway;
     struct report report;
     sigset_t ends;
 
+    if (!conf) {
+        fprintf(stderr, "knarr-gateway: only the server uses --excerpt\n");
+        return EXIT_USAGE;
+    }
     block_signals(&ends);
     if (options->server && !follow(options->server))
         return EXIT_DONE;
@@ -111,7 +121,8 @@ serve(const struct conf *conf, const struct options *options)
     log_setup((enum log_level) conf->log_level, conf->log_json);
     if (!listener)
         listener = listen_as(conf, options->is_s3, &report);
-    if (listener < 0 || gateway_start(&gateway, conf, options->is_s3, listener, &report) != DONE) {
+    if (listener < 0 ||
+        gateway_start(&gateway, conf, &key, options->is_s3, listener, &report) != DONE) {
         fprintf(stderr, "knarr-gateway: %s\n", report.text);
         return EXIT_FAILED;
     }
@@ -120,6 +131,41 @@ serve(const struct conf *conf, const struct options *options)
     if (options->server)
         LOG(INFO, options->is_s3 ? "s3_ready" : "http_ready", "url=%s", gateway.url);
     wait_for_end(&gateway, &ends);
+}
+
+/* A gateway that a user starts connects with the server's own key pair, like the command line. */
+static bool
+load_client_key(const struct conf *conf, struct client_key *key)
+{
+    char *file = memory_print("%s/server", conf->curve_dir);
+    zcert_t *pair = zcert_load(file);
+
+    if (pair) {
+        strcpy(key->server, zcert_public_txt(pair));
+        strcpy(key->public, zcert_public_txt(pair));
+        strcpy(key->secret, zcert_secret_txt(pair));
+    } else {
+        fprintf(stderr, "knarr-gateway: %s holds no keys\n", file);
+    }
+    zcert_destroy(&pair);
+    free(file);
+    return *key->server;
+}
+
+/* This process has read all secrets.  A new program image forgets them. */
+static int
+start_again(const struct conf *conf, bool is_s3)
+{
+    char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt",
+        is_s3 ? "--s3" : NULL, NULL };
+    struct client_key key = { "", "", "" };
+
+    if (conf->curve_dir && !load_client_key(conf, &key))
+        return EXIT_FAILED;
+    if (dup2(excerpt_write(conf, is_s3, &key), STDIN_FILENO) >= 0)
+        execve(program_beside("knarr-gateway"), arguments, excerpt_environment());
+    perror("knarr-gateway: cannot start");
+    return EXIT_FAILED;
 }
 
 static int
@@ -157,6 +203,8 @@ run(const struct options *options, poptContext words)
         fprintf(stderr, "usage: knarr-gateway [--config FILE] [--s3 | key USER]\n");
         return EXIT_USAGE;
     }
+    if (options->has_excerpt && options->config)
+        return serve(options);
     conf = load(options->config);
     if (!conf)
         return EXIT_USAGE;
@@ -164,7 +212,7 @@ run(const struct options *options, poptContext words)
         fprintf(stderr, "knarr-gateway: %s: server.root_api_key names a variable that is not set\n",
             conf->file);
     else
-        status = command ? print_key(conf, options, user) : serve(conf, options);
+        status = command ? print_key(conf, options, user) : start_again(conf, options->is_s3);
     conf_free(&conf);
     return status;
 }
@@ -181,8 +229,10 @@ main(int argc, char **argv)
         { "admin", 0, POPT_ARG_NONE, &options.is_admin, 0, "who may see and retry backups (key)",
             NULL },
         { "s3", 0, POPT_ARG_NONE, &options.is_s3, 0, "serve the S3 API", NULL },
-        { "socket", 0, POPT_ARG_INT, &options.socket, 0, "serve on this open socket", "NUMBER" },
-        { "server", 0, POPT_ARG_INT, &options.server, 0, "end with this parent process", "PID" },
+        { "excerpt", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.has_excerpt, 0, NULL,
+            NULL },
+        { "socket", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.socket, 0, NULL, NULL },
+        { "server", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.server, 0, NULL, NULL },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,
     };

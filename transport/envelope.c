@@ -12,6 +12,7 @@
 struct envelope {
     struct message message; /* views into `bytes` */
     struct body body;
+    struct body header; /* a peer's frame, which knows the connection */
     size_t peer_length;
     int connection;
     char bytes[]; /* the peer, then the header */
@@ -34,6 +35,7 @@ envelope_open(struct view header, struct view peer, struct body *take_body)
         return NULL;
     }
     body_init(&e->body);
+    body_init(&e->header);
     if (take_body)
         body_move(&e->body, take_body);
     return e;
@@ -70,6 +72,14 @@ envelope_connection(const struct envelope *e)
     return e->connection;
 }
 
+const char *
+envelope_property(const struct envelope *e, const char *name)
+{
+    const char *value = zmq_msg_gets(&e->header.frame, name);
+
+    return value ? value : "";
+}
+
 struct body *
 envelope_body(struct envelope *e)
 {
@@ -82,6 +92,7 @@ envelope_close(struct envelope **envelope)
     if (!*envelope)
         return;
     body_clear(&(*envelope)->body);
+    body_clear(&(*envelope)->header);
     free(*envelope);
     *envelope = NULL;
 }
@@ -154,8 +165,10 @@ open_parts(struct parts *parts, int first)
     if (parts->count == first + 2)
         zmq_msg_move(&body.frame, &parts->frame[first + 1]);
     envelope = envelope_open(frame_view(&parts->frame[first]), peer, &body);
-    if (envelope && first == 1)
+    if (envelope && first == 1) {
         envelope->connection = zmq_msg_get(&parts->frame[first], ZMQ_SRCFD);
+        zmq_msg_move(&envelope->header.frame, &parts->frame[first]);
+    }
     body_clear(&body);
     return envelope;
 }

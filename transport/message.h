@@ -86,6 +86,7 @@ const struct message *envelope_message(const struct envelope *);
 struct view envelope_peer(const struct envelope *); /* empty for messages within the process */
 struct body *envelope_body(struct envelope *); /* may be empty; the caller may move the body out */
 int envelope_connection(const struct envelope *); /* descriptor of the connection, or -1 */
+const char *envelope_property(const struct envelope *, const char *name); /* see zmq_msg_gets(3) */
 void envelope_close(struct envelope **);
 
 /* For libzmq sockets. `peer` is the first frame unless empty. False: errno has the reason. */

@@ -144,6 +144,22 @@ begin_status(struct request *r, const struct message *message)
         &reads);
 }
 
+/* On the primary, a path also reaches files that have no URI. */
+static void
+begin_read_copy(struct request *r, const struct message_read_copy *m)
+{
+    if (!view_is(m->backup, "primary")) {
+        copies_read(r, m);
+        return;
+    }
+    r->tag = READ;
+    read_begin(r,
+        &(struct message_read){ .offset = m->offset,
+            .length = m->length,
+            .version = m->version,
+            .consistency = PRIMARY_ONLY });
+}
+
 static void
 begin(struct request *r, const struct message *message)
 {
@@ -152,7 +168,7 @@ begin(struct request *r, const struct message *message)
     r->is_working = true;
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
-    case READ_COPY: copies_read(r, &message->read_copy); break;
+    case READ_COPY: begin_read_copy(r, &message->read_copy); break;
     case LIST_COPY: copies_list(r, &message->list_copy); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;

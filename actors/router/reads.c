@@ -197,8 +197,6 @@ read_answered(struct request *r, const struct message_read_response *m, struct b
 
 /* ---- from the primary or a backup --------------------------------------------------- */
 
-enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
-
 static uint64_t
 allowed_stale_ms(const struct conf *conf, const struct message_read *m)
 {

@@ -4,6 +4,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "actors/runtime/sender.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -31,6 +32,7 @@ send_in_order(struct router *self, const struct message *message, struct body *t
 struct request *
 request_new(struct router *self, struct envelope *envelope, uint64_t id)
 {
+    const enum message_tag tag = envelope_message(envelope)->tag;
     struct session *session = session_of(self, envelope);
     struct report report = { CAUSE_NONE, "" };
     struct request *request;
@@ -45,7 +47,10 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
-    else if (envelope_message(envelope)->tag != RELOAD && self->conf->cluster.role != AS_SINGLE)
+    else if ((tag == PRUNE || tag == ACCEPT) && sender_may_be_gateway(envelope))
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "a program that the server has started may not prune or accept");
+    else if (tag != RELOAD && self->conf->cluster.role != AS_SINGLE)
         lease_check(&report);
     if (report.cause != CAUSE_NONE) {
         refuse_peer(self, envelope_peer(envelope), id, &report);
@@ -57,7 +62,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     request->number = self->next_number++;
     request->id = id;
     request->began_ns = clock_ns();
-    request->tag = envelope_message(envelope)->tag;
+    request->tag = tag;
     body_init(&request->body);
     HASH_ADD(hh, self->requests, number, sizeof request->number, request);
     HASH_ADD(hh_client, session->requests, id, sizeof request->id, request);

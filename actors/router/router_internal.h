@@ -330,6 +330,7 @@ void on_explain(void *, struct envelope *);
 void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
 
 /* reads.c */
+enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 void read_begin(struct request *, const struct message_read *);
 struct found { /* a file that was read; the body has the bytes from offset on */
     uint64_t offset, size, version, mode, mtime_ns;

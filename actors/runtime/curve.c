@@ -60,6 +60,14 @@ enum {
     KIND_BYTES = 1,
 };
 
+static struct client_key gateway_key;
+
+const struct client_key *
+curve_gateway_key(void)
+{
+    return &gateway_key;
+}
+
 /* ---- the porter --------------------------------------------------------------------------- */
 
 /*
@@ -140,6 +148,7 @@ answer(zsock_t *door, zhashx_t *rosters)
         zmq_z85_encode(known, zframe_data(key), 32);
         may_enter = *domain == NODES ? streq(known, directory)
                                      : roster_has(keys_in(rosters, directory), known);
+        may_enter |= *domain == TELLS && streq(known, gateway_key.public);
     }
     if (!may_enter) {
         status = *domain == SILENT ? "300" : "400";
@@ -222,6 +231,8 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     log_twins(&keys);
     roster_clear(&keys);
     zcert_apply(own, socket);
+    if (!is_silent && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
+        strcpy(gateway_key.server, zcert_public_txt(own));
     zcert_destroy(&own);
     *guard = zactor_new(guard_main, NULL);
     assert(*guard);

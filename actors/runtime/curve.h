@@ -15,7 +15,7 @@
  */
 
 #include "base/outcome.h"
-#include "conf/cluster.h"
+#include "conf/excerpt.h"
 
 #include <czmq.h>
 
@@ -28,6 +28,12 @@ zcert_t *curve_load(const char *directory, struct report *);
  */
 enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
     struct report *);
+
+/*
+ * A key pair for the gateways, so that they need not hold the server's secret key.  The guard of
+ * the clients' socket makes the pair, and admits the pair until the process ends.
+ */
+const struct client_key *curve_gateway_key(void);
 
 /*
  * Bind the socket at this node's port plus `offset`, for peers with the key of the cluster. Earlier

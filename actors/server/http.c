@@ -1,5 +1,6 @@
 #include "actors/server/http.h"
 
+#include "actors/runtime/curve.h"
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -131,9 +132,13 @@ start(struct http *self, const struct conf *conf)
     char *program = program_beside("knarr-gateway"),
          *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
     char *server = memory_print("--server=%d", (int) getpid());
-    char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server,
-        self->is_s3 ? "--s3" : NULL, NULL };
-    const int error = program_spawn(&self->gateway, program, arguments, self->listener);
+    char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt", socket,
+        server, self->is_s3 ? "--s3" : NULL, NULL };
+    const struct inheritance gets = { .environment = excerpt_environment(),
+        .socket = self->listener,
+        .input = excerpt_write(conf, self->is_s3, curve_gateway_key()) };
+    const int error =
+        gets.input < 0 ? errno : program_spawn(&self->gateway, program, arguments, gets);
 
     if (error != 0) {
         char *reason = memory_print("%s: %s", program, strerror(error));
@@ -142,6 +147,9 @@ start(struct http *self, const struct conf *conf)
         log_failure(self, reason);
         free(reason);
     }
+    if (gets.input >= 0)
+        close(gets.input);
+    free(gets.environment);
     free(server);
     free(socket);
     free(program);

@@ -45,7 +45,8 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
     }
     bytes_add(&words, (struct view){ (const char *) last, sizeof last });
     child->again_ms = clock_ms() + AGAIN_MS;
-    error = program_spawn(&child->pid, program, (void *) words.at, -1);
+    error = program_spawn(&child->pid, program, (void *) words.at,
+        (struct inheritance){ -1, -1, environ });
     if (error != 0)
         LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
             log_quote(strerror(error)));

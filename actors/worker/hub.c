@@ -1,6 +1,7 @@
 #include "actors/worker/hub.h"
 
 #include "actors/runtime/curve.h"
+#include "actors/runtime/sender.h"
 #include "actors/worker/hub_internal.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -33,7 +34,8 @@ receive_some(struct hub *self)
             break;
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
             visits_answer(self, envelope);
-        else if (got > 0 && envelope_message(envelope)->tag == ACCESS)
+        else if (got > 0 && envelope_message(envelope)->tag == ACCESS &&
+            !sender_may_be_gateway(envelope))
             relay_to_worker(self, &envelope);
         envelope_close(&envelope);
     }

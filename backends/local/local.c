@@ -97,7 +97,8 @@ make_place(const char *place)
         if (kept != '/' && kept != '\0')
             continue;
         *at = '\0';
-        if (disk->mkdirat(AT_FDCWD, path, PARENT_MODE) != 0 && errno != EEXIST)
+        if (disk->mkdirat(AT_FDCWD, path, kept ? PARENT_MODE : S_IRWXU | S_IRWXG) != 0 &&
+            errno != EEXIST)
             result = -1;
         *at = kept;
         if (kept == '\0')
@@ -105,6 +106,34 @@ make_place(const char *place)
     }
     free(path);
     return result;
+}
+
+static bool
+is_unused(int root)
+{
+    const char *name;
+    unsigned char type;
+    void *stream = NULL;
+    int got;
+
+    do
+        got = disk->list(root, &stream, &name, &type);
+    while (got == 1 && strcmp(name, "lost+found") == 0);
+    disk->list_end(&stream);
+    return got == 0;
+}
+
+/*
+ * Closes a new place to other users.  As at the server's socket, the group counts only if the group
+ * may write.  Some file systems have no modes, and `knarr doctor` reports a place that stays open.
+ */
+static void
+close_if_new(int root, mode_t mode)
+{
+    const mode_t strangers = S_IRWXO | (mode & S_IWGRP && !(mode & S_IWOTH) ? 0 : S_IRWXG);
+
+    if (mode & strangers && is_unused(root))
+        disk->chmod(root, mode & ALLPERMS & ~strangers);
 }
 
 static enum outcome
@@ -124,6 +153,8 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
             self->name, self->place);
     }
+    if (!args->is_reader)
+        close_if_new(self->root, found.st_mode);
     self->device = found.st_dev;
     self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);
     keeps_find(&self->keeps, self->root, args);

@@ -22,7 +22,7 @@ program_beside(const char *name)
 
 /* The server blocks signals, but the child needs them. */
 int
-program_spawn(pid_t *child, const char *program, char *const arguments[], int socket)
+program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance gets)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
@@ -35,10 +35,12 @@ program_spawn(pid_t *child, const char *program, char *const arguments[], int so
     posix_spawnattr_setsigmask(&how, &none);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    if (socket >= 0)
-        posix_spawn_file_actions_adddup2(&files, socket, PROGRAM_SOCKET);
-    posix_spawn_file_actions_addclosefrom_np(&files, PROGRAM_SOCKET + (socket >= 0));
-    error = posix_spawn(child, program, &files, &how, arguments, environ);
+    if (gets.input >= 0)
+        posix_spawn_file_actions_adddup2(&files, gets.input, STDIN_FILENO);
+    if (gets.socket >= 0)
+        posix_spawn_file_actions_adddup2(&files, gets.socket, PROGRAM_SOCKET);
+    posix_spawn_file_actions_addclosefrom_np(&files, PROGRAM_SOCKET + (gets.socket >= 0));
+    error = posix_spawn(child, program, &files, &how, arguments, gets.environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     return error;

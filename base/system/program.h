@@ -11,7 +11,15 @@ enum { PROGRAM_SOCKET = 3 };
 
 /* The path of `name` beside the running program; the file may be missing. The caller frees it. */
 char *program_beside(const char *name);
-/* Returns 0 or an errno. The child gets `socket`, unless negative, as PROGRAM_SOCKET. */
-int program_spawn(pid_t *child, const char *program, char *const arguments[], int socket);
+
+/* What a child gets, besides standard error.  A negative descriptor is left out. */
+struct inheritance {
+    int input;  /* becomes standard input */
+    int socket; /* becomes PROGRAM_SOCKET */
+    char **environment;
+};
+
+/* Returns 0 or an errno. */
+int program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance);
 
 #endif

@@ -93,6 +93,17 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
             show_text(http->host, &shown));
 }
 
+json_t *
+copy_server(const json_t *json)
+{
+    json_t *copy = json_object();
+
+    for (const struct key *key = server.keys; key < server.keys + server.count; key++)
+        if (key->into != NOWHERE || key->read)
+            json_object_set(copy, key->name, json_object_get(json, key->name));
+    return copy;
+}
+
 void
 compare_server(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {

@@ -121,6 +121,9 @@ read_agfs(struct reader *self, json_t *json, const struct spot *spot)
         settle_primary_place(self, &(struct spot){ spot->above, "workspace", 0 });
     read_backups(self, object_in(json, "backups"), &(struct spot){ spot, "backups", 0 });
     read_redirects(self, json, spot);
+    self->conf->has_redirects = self->conf->redirects;
+    for (size_t b = 0; b < self->conf->backup_count; b++)
+        self->conf->has_excludes |= self->conf->backups[b].excludes != NULL;
     read_own_settings(self, object_in(json, "knarr"), &(struct spot){ spot, "knarr", 0 });
 }
 

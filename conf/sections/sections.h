@@ -33,6 +33,7 @@ void read_cluster(struct reader *, json_t *, const struct spot *); /* after the 
 extern const struct object cluster_object;
 
 void read_server(struct reader *, json_t *, const struct spot *);
+json_t *copy_server(const json_t *); /* without the settings for other parts of OpenViking */
 void read_s3_api(struct reader *, json_t *, const struct spot *);
 void settle_door(struct reader *, struct conf_door *, const struct spot *section);
 

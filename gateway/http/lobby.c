@@ -85,7 +85,8 @@ arrive(struct lobby *self, struct MHD_Connection *connection)
     visitor->fd =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     visitor->address = address_of(connection);
-    visitor->user = peer_owner(self->gateway->conf, visitor->fd);
+    if (!self->gateway->s3)
+        visitor->user = peer_owner(self->gateway->conf, visitor->fd);
     become(visitor, STRANGER);
     DL_APPEND(self->visitors, visitor);
     self->gateway->connections++;

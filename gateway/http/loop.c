@@ -172,6 +172,7 @@ work(void *context)
     struct loop *self = context;
 
     own_loop = self;
+    pthread_setname_np(pthread_self(), "http");
     for (;;) {
         const int sweep_ms = lobby_sweep(&self->lobby);
 
@@ -228,7 +229,6 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
     self->epoll = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     if (pthread_create(&thread, NULL, work, self) != 0)
         memory_exhausted();
-    pthread_setname_np(thread, "http");
     pthread_detach(thread);
     return self;
 }

@@ -72,10 +72,7 @@ backup_json(const struct watched *backup, enum role role)
 static bool
 has_rules(const struct conf *conf)
 {
-    for (size_t b = 0; b < conf->backup_count; b++)
-        if (conf->backups[b].excludes)
-            return true;
-    return conf->redirects != NULL;
+    return conf->has_redirects || conf->has_excludes;
 }
 
 void

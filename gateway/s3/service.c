@@ -57,7 +57,6 @@ s3_start(struct gateway *gateway, struct report *report)
             LOG(WARN, "s3_key_off", "reason=%s", log_quote(report->text));
     }
     self->sweeper.run = sweep;
-    jobs_add(gateway->jobs, &self->sweeper);
     return DONE;
 }
 

@@ -19,8 +19,8 @@
 int
 plain_root(const struct conf *conf)
 {
-    if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_encrypted || conf->redirects ||
-        conf->cluster.name)
+    if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_encrypted ||
+        conf->has_redirects || conf->cluster.name)
         return -1;
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }

@@ -200,7 +200,7 @@ identity_look(struct request *request)
         return;
     }
     if (read_key(request, key) && user_key_parse(key, &parsed))
-        *needs_hash = !users_find(conf, key, &parsed, *needs_hash, &role);
+        *needs_hash = !users_find(request->gateway, key, &parsed, *needs_hash, &role);
     if (role != ROLE_ANYONE && pass_take_for_user(request, parsed.account, parsed.user))
         set_identity(request, parsed.account, parsed.user, role);
     else if (!*needs_hash)

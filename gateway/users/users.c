@@ -35,22 +35,40 @@ read_file(const struct conf *conf, const char *path)
     return text;
 }
 
+static bool
+collect(void *text, const void *bytes, size_t length, uint64_t size)
+{
+    bytes_add(text, (struct view){ bytes, length });
+    return size <= FILE_BYTES_MAX;
+}
+
+/* Only the server can decrypt a file. */
+static void
+read_from_server(const struct gateway *gateway, const char *path, struct bytes *text)
+{
+    const char *account = gateway->conf->default_account, *user = gateway->conf->default_user;
+    struct knarr_result result;
+    struct knarr *knarr = session_take(gateway->sessions, account, user, &result);
+
+    text->length = 0;
+    if (!knarr ||
+        knarr_get(knarr, path, 0, FILE_BYTES_MAX, collect, text,
+            &(struct knarr_need){ .backup = "primary" }, &result) != KNARR_DONE)
+        LOG(WARN, "users_unread", "reason=%s", log_quote(result.reason));
+    session_return(gateway->sessions, &knarr, account, user);
+    knarr_result_clear(&result);
+}
+
 static json_t *
-read_users(const struct conf *conf, const char *account)
+read_users(const struct gateway *gateway, const char *account)
 {
     char *path = memory_print("/%s/_system/users.json", account);
-    struct bytes text = read_file(conf, path), plain = { NULL, 0, 0 };
-    struct view json = { text.at, text.length };
-    struct report report;
+    struct bytes text = read_file(gateway->conf, path);
     json_t *users;
 
-    if (text.length > 0 && cipher_is_encrypted(json) && conf->keys) {
-        if (cipher_decrypt(conf->keys, path, json, &plain, &report) != DONE)
-            LOG(WARN, "users_unread", "reason=%s", log_quote(report.text));
-        json = (struct view){ plain.at, plain.length };
-    }
-    users = json.length ? json_loadb(json.at, json.length, 0, NULL) : NULL;
-    bytes_free(&plain);
+    if (text.length > 0 && cipher_is_encrypted(bytes_view(&text)))
+        read_from_server(gateway, path, &text);
+    users = text.length ? json_loadb(text.at, text.length, 0, NULL) : NULL;
     bytes_free(&text);
     free(path);
     return users;
@@ -118,11 +136,12 @@ check_key(const json_t *user, const char *key, bool may_hash)
 }
 
 bool
-users_find(const struct conf *conf, const char *key, const struct user_key *parsed, bool may_hash,
-    enum role *role)
+users_find(const struct gateway *gateway, const char *key, const struct user_key *parsed,
+    bool may_hash, enum role *role)
 {
-    json_t *all =
-        strcmp(conf->primary.kind, "local") == 0 ? read_users(conf, parsed->account) : NULL;
+    json_t *all = strcmp(gateway->conf->primary.kind, "local") == 0
+        ? read_users(gateway, parsed->account)
+        : NULL;
     const json_t *user = json_object_get(json_object_get(all, "users"), parsed->user);
     const char *name = json_string_value(json_object_get(user, "role"));
     const enum verdict verdict = check_key(user, key, may_hash);

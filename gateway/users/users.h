@@ -10,14 +10,14 @@
  * with Argon2.  After the first right key for a hash, no key needs that hash again.
  */
 
-#include "conf/conf.h"
+#include "gateway/gateway.h"
 #include "gateway/users/user_key.h"
 
 /*
  * May block.  ROLE_ANYONE: unknown user, or wrong key.  False: the answer needs a hash, which takes
  * some 50 ms of processor time, so call again with `may_hash`.
  */
-bool users_find(const struct conf *, const char *key, const struct user_key *, bool may_hash,
+bool users_find(const struct gateway *, const char *key, const struct user_key *, bool may_hash,
     enum role *);
 
 #endif

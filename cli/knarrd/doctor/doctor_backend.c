@@ -218,6 +218,19 @@ look_at_space(struct tested *self)
         check_pass(checks, label, "%.1f GB free", free_gb);
 }
 
+/* True if everybody may enter the directory, and each directory above. */
+static bool
+is_open_to_all(const char *place)
+{
+    char *path = realpath(place, NULL);
+    bool is_open = path;
+
+    for (struct stat found; is_open && *path; *strrchr(path, '/') = '\0')
+        is_open = stat(path, &found) == 0 && found.st_mode & S_IXOTH;
+    free(path);
+    return is_open;
+}
+
 static void
 look_at_access(struct tested *self)
 {
@@ -241,6 +254,11 @@ look_at_access(struct tested *self)
             (unsigned) found.st_uid, (unsigned) geteuid(), self->conf->place);
         check_warn(checks, label, fix, "%s belongs to user %u, and this is user %u",
             self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
+    } else if (is_open_to_all(self->conf->place)) {
+        fix = memory_print("chmod o-rx '%s'", self->conf->place);
+        check_warn(checks, label, fix,
+            "%s has mode %04o: every user of this machine can read the files", self->conf->place,
+            (unsigned) found.st_mode & 07777);
     } else {
         check_pass(checks, label, "mode %04o, owned by user %u", (unsigned) found.st_mode & 07777,
             (unsigned) found.st_uid);

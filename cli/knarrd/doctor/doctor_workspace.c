@@ -346,7 +346,7 @@ look_at_disk(struct patient *self)
 
 /* Creates a missing place for the checks, and removes the place again. */
 
-enum { PLACE_MODE = 0755 };
+enum { PLACE_MODE = 0700 };
 
 /* Like mkdir -p; remembers the first created directory. */
 enum outcome

@@ -1,0 +1,137 @@
+#!/usr/bin/python3
+"""What a broken gateway, or another user of the machine, can get. tests/gateway/sandbox_test.c attacks the sandbox itself."""
+
+import base64
+import glob
+import json
+import os
+import re
+import shutil
+
+import paths  # noqa: F401
+from envelope import seal
+from http_support import ask, found_at
+from s3_api_support import ALL, serve
+from services import free_ports
+from support import LeftOut, backup, content_of, has, main, replace, same, until
+
+KEY = os.urandom(32)
+ROOT = "the root key of HTTP"
+BROKEN_GATEWAY = r"""#!/usr/bin/python3
+import os, sys
+public, secret = sys.stdin.read().split("\0")[2:4]
+with open("stolen_secret", "w") as file:
+    file.write('curve\n    public-key = "%s"\n    secret-key = "%s"\n' % (public, secret))
+keys = ["--key", "stolen", "--server-key", "keys/server"] if secret else []
+os.execv("bin/knarr", ["knarr", "--config", "ov.conf", *keys, "prune", "b", "--versions-before", "1s", "--yes"])
+"""
+
+
+def encrypted(place):
+    replace(place.path("master.key"), KEY.hex())
+    os.chmod(place.path("master.key"), 0o600)
+    return {"encryption": {"enabled": True, "local": {"key_file": place.path("master.key")}}}
+
+
+def secrets_in(pid, secrets):
+    found = set()
+    with open("/proc/%d/mem" % pid, "rb", 0) as memory:
+        for start, end in re.findall(rb"(?m)^(\w+)-(\w+) rw", content_of("/proc/%d/maps" % pid)):
+            if int(end, 16) - int(start, 16) < 64 << 20:
+                content = os.pread(memory.fileno(), int(end, 16) - int(start, 16), int(start, 16))
+                found.update(name for name, secret in secrets.items() if secret in content)
+    return found
+
+
+def own_secrets(place):
+    if os.geteuid() != 0:
+        raise LeftOut("only root may read a gateway's memory")
+    port, closed = free_ports(2)
+    place.configure()
+    place.knarr("keygen", place.path("keys/server"))
+    place.server_environment["FAR"] = "secret-of-the-bucket"
+    far = {"name": "far", "backend": "s3", "s3": {"bucket": "far", "region": "r", "endpoint": "http://127.0.0.1:%d" % closed,
+                                                  "access_key": "a", "secret_key": "${FAR}"}}
+    s3 = serve(place, None, {**encrypted(place), "vlm": {"api_key": "secret-of-the-model"}}, items=[far],
+               server={"port": 0, "root_api_key": ROOT, "ldap": {"password": "secret-of-ldap"}},
+               knarr={"http": True, "endpoint": "tcp://*:%d" % port, "curve_dir": place.path("keys")})
+    s3.do("PUT", "/photos")
+    found_at(place)
+    secrets = {"HTTP": ROOT.encode(), "S3": ALL["secret_key"].encode(), "key": KEY, "key file": KEY.hex().encode(),
+               "others": b"secret-of-", "CURVE": re.search(rb'secret-key = "(.*)"', content_of(place.path("keys/server_secret")))[1]}
+    server = place.servers[-1].pid
+    http, s3 = map(int, content_of("/proc/%d/task/%d/children" % (server, server)).split())
+    by_hand = place.spawn("knarr-gateway", ["--s3"])
+    by_hand.stdout.readline()
+    for gateway, own in ((http, {"HTTP"}), (s3, {"S3"}), (by_hand.pid, {"S3", "CURVE"})):
+        same(secrets_in(gateway, secrets), own)
+    place.stop()
+
+
+def filters_of(task):
+    return int(re.search(rb"Seccomp_filters:\s*(\d+)", content_of(task + "/status"))[1])
+
+
+def all_threads(place):
+    """A thread from before the sandbox would have neither the filter nor Landlock."""
+    if b"libtsan" in content_of(place.programs + "/knarr-gateway"):
+        raise LeftOut("the sanitizer has an earlier thread")
+    serve(place, server={"port": 0}, knarr={"http": True}).do("PUT", "/photos")
+    same(ask(found_at(place), "PUT", "/webdav/resources/a", b"x").status, 201)
+    server = place.servers[-1].pid
+    for gateway in content_of("/proc/%d/task/%d/children" % (server, server)).split():
+        same(set(map(filters_of, glob.glob("/proc/%d/task/*" % int(gateway)))), {filters_of("/proc/%d" % server) + 1})
+
+
+def no_pruning(place):
+    """A script takes the gateway's place, with the key from its excerpt."""
+    real, place.programs = place.programs, place.path("bin")
+    os.mkdir(place.programs)
+    for name in "knarr", "knarrd":
+        shutil.copy(os.path.join(real, name), place.programs)
+    replace(place.path("bin/knarr-gateway"), BROKEN_GATEWAY)
+    os.chmod(place.path("bin/knarr-gateway"), 0o755)
+    place.configure()
+    place.knarr("keygen", place.path("keys/server"))
+    for more in {}, {"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "curve_dir": place.path("keys")}:
+        place.configure([backup("b", place.path("b"), keep_days=7)], server={"port": 0}, knarr={"http": True, **more})
+        before = len(place.said())
+        place.start()
+        until(lambda: "may not prune" in place.said()[before:], "the server refuses")
+        place.in_sync()
+        place.knarr("prune", "b", "--versions-before", "1s", "--yes")
+        place.stop()
+
+
+def encrypted_users(place):
+    key = ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in (b"team", b"carl", b"5" * 64))
+    os.makedirs(place.path("data/viking/team/_system"))
+    with open(place.path("data/viking/team/_system/users.json"), "wb") as users:
+        users.write(seal(KEY, "team/_system/users.json", json.dumps({"users": {"carl": {"key": key}}}).encode()))
+    serve(place, None, encrypted(place), server={"port": 0, "root_api_key": ROOT}, knarr={"http": True})
+    for shown, status in ((key, 201), (key[:-2] + "Ng", 401)):
+        same(ask(found_at(place), "PUT", "/webdav/resources/a", b"x", headers={"X-API-Key": shown}).status, status)
+
+
+def closed_places(place):
+    os.umask(0o022)
+    os.chmod(place.directory, 0o755)
+    for name in "empty/lost+found", "shared":
+        os.makedirs(place.path(name))
+    os.chmod(place.path("shared"), 0o775)
+    place.configure([backup(name, place.path(name)) for name in ("new", "empty", "shared")])
+    place.start()
+    place.write("viking://resources/a", "private")
+    place.in_sync()
+    same([oct(os.stat(place.path(name)).st_mode)[-3:] for name in ("data/viking", "new", "empty", "shared")], ["700"] * 3 + ["770"])
+    place.stop()
+    os.chmod(place.path("data/viking"), 0o755)  # the owner's choice stays
+    place.start()
+    has(place.run("doctor").stdout.decode(), "every user of this machine can read the files")
+
+
+main([("a gateway's memory has only its own secrets", own_secrets),
+      ("all threads of a gateway are confined", all_threads),
+      ("a gateway cannot prune versions", no_pruning),
+      ("the server decrypts OpenViking's users for the gateway", encrypted_users),
+      ("new places are closed to other users", closed_places)])
