@@ -127,7 +127,7 @@ struct conf_folder {
 
 struct conf {
     char *file;          /* as found */
-    struct json_t *json; /* the whole file, for conf/excerpt.h */
+    struct json_t *json; /* the whole file, for conf/gateway/excerpt.h */
     char *workspace;     /* absolute */
     bool is_relative;    /* the workspace depends on the working directory */
     uint64_t read_ns;    /* when the file was read, since the epoch */

@@ -17,7 +17,7 @@
  */
 
 #include "base/system/listener.h"
-#include "conf/excerpt.h"
+#include "conf/gateway/excerpt.h"
 #include "gateway/http/jobs.h"
 #include "gateway/server/sessions.h"
 #include "gateway/watch/watch.h"

@@ -31,7 +31,7 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 struct options {
     char *config, *account;
     int is_admin, is_s3;
-    int has_excerpt;    /* on standard input: conf/excerpt.h */
+    int has_excerpt;    /* on standard input: conf/gateway/excerpt.h */
     int socket, server; /* given by the server; 0: started by a user */
 };
 

@@ -15,7 +15,7 @@
  */
 
 #include "base/outcome.h"
-#include "conf/excerpt.h"
+#include "conf/gateway/excerpt.h"
 
 #include <czmq.h>
 

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 

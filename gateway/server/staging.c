@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 #include "gateway/gateway.h"
 #include "gateway/server/presence.h"
 

@@ -2,14 +2,14 @@
 #define GATEWAY_USERS_PASS_H
 
 /*
- * pass - the entry in the list of keys (conf/key_list.h) on which a request depends.
+ * pass - the entry in the list of keys (conf/gateway/key_list.h) on which a request depends.
  *
  * A request takes its pass from the gateway's copy of the list, however old.  Every later step checks
  * the pass against a copy within its lease: a piece of the body, the handler, a piece of the answer.
  * So a request that was held open does not outlive its key.  The keys of ov.conf need no pass.
  */
 
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 
 struct request;
 

@@ -2,7 +2,7 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>

@@ -22,7 +22,7 @@ struct user_key {
 /* False: the key has another format. */
 bool user_key_parse(const char *key, struct user_key *);
 
-/* The name in a parsed key of `knarr access add` (conf/key_list.h).  False for other keys. */
+/* The name in a parsed key of `knarr access add` (conf/gateway/key_list.h).  False for other keys. */
 bool user_key_name(const char *key, char name[256]);
 
 /* `role`: ROLE_USER or ROLE_ADMIN.  free() the key. */

@@ -2,11 +2,11 @@
 #define CLI_KNARR_COMMANDS_ACCESS_H
 
 /*
- * access - add, list and revoke the keys of conf/key_list.h.
+ * access - add, list and revoke the keys of conf/gateway/key_list.h.
  */
 
 #include "cli/knarr/call.h"
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 
 /* Leaves the call connected to the account of the list.  NULL: the reason is printed. */
 json_t *access_read(struct call *, uint64_t *version);

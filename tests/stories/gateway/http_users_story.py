@@ -180,12 +180,13 @@ def unset_variable(place):
 
 
 def unset_after_a_crash(place):
-    """The next gateway reads the file again, although the server has not."""
+    """The next gateway gets the server's settings, and not a file that the server has never checked."""
     serve(place, server={"root_api_key": ROOT})
     place.configure(server={"port": 0, "root_api_key": "$KNARR_UNSET"}, knarr={"http": True})
     os.kill(gateway_of(place), signal.SIGKILL)
-    until(lambda: "root_api_key names a variable that is not set" in place.said(), "the next gateway refuses")
-    same(len(addresses(place)), 1)
+    for key, status in (("$KNARR_UNSET", 401), (ROOT, 404)):
+        until(lambda: len(addresses(place)) == 2, "the next gateway is ready")
+        same(ask(place, "POST", STATUS, {"uri": A}, headers={"X-API-Key": key}).status, status)
 
 
 def unset_for_services(place):

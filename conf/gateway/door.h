@@ -1,5 +1,5 @@
-#ifndef CONF_DOOR_H
-#define CONF_DOOR_H
+#ifndef CONF_GATEWAY_DOOR_H
+#define CONF_GATEWAY_DOOR_H
 
 /*
  * door - the settings that the sections `server` and `s3_api` have in common.

@@ -1,4 +1,4 @@
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"

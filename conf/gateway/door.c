@@ -1,4 +1,4 @@
-#include "conf/door.h"
+#include "conf/gateway/door.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

@@ -1,5 +1,5 @@
-#ifndef CONF_EXCERPT_H
-#define CONF_EXCERPT_H
+#ifndef CONF_GATEWAY_EXCERPT_H
+#define CONF_GATEWAY_EXCERPT_H
 
 /*
  * excerpt - the part of a configuration that a gateway gets.

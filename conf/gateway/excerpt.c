@@ -1,4 +1,4 @@
-#include "conf/excerpt.h"
+#include "conf/gateway/excerpt.h"
 
 #include "base/clock.h"
 #include "base/memory.h"

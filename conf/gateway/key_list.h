@@ -1,5 +1,5 @@
-#ifndef CONF_KEY_LIST_H
-#define CONF_KEY_LIST_H
+#ifndef CONF_GATEWAY_KEY_LIST_H
+#define CONF_GATEWAY_KEY_LIST_H
 
 /*
  * key_list - the keys of `knarr access`.  The commands write the list, and the gateways read it.
