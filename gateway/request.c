@@ -113,8 +113,8 @@ request_text(struct request *request, const char *name, const char **value)
     return *value ? true : wrong(request, name, "Field required", "missing");
 }
 
-static bool
-is_named(const char *name, const char *names)
+bool
+is_among(const char *name, const char *names)
 {
     const size_t length = strlen(name);
 
@@ -136,7 +136,7 @@ request_choice(struct request *request, const char *name, const char *choices, c
     if (!request_option(request, name, value))
         return false;
     snprintf(why, sizeof why, "Input should be one of: %s", choices);
-    return is_named(*value, choices) || wrong(request, name, why, "literal_error");
+    return is_among(*value, choices) || wrong(request, name, why, "literal_error");
 }
 
 static const char *const flag_words[][2] = { { "false", "true" }, { "0", "1" }, { "no", "yes" },
@@ -204,7 +204,7 @@ const char *
 unknown_member(json_t *object, const char *names)
 {
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
-        if (!is_named(json_object_iter_key(at), names))
+        if (!is_among(json_object_iter_key(at), names))
             return json_object_iter_key(at);
     return NULL;
 }
@@ -271,7 +271,7 @@ request_is_preset(const struct request *request, const char *uri, const struct k
         : view_is(parent, "viking://agent")   ? "endpoints payments skills tools"
                                               : "";
     const bool is_preset =
-        strcmp(canonical, home) == 0 || (*names && is_named(canonical + parent.length + 1, names));
+        strcmp(canonical, home) == 0 || (*names && is_among(canonical + parent.length + 1, names));
 
     free(canonical);
     free(home);

@@ -89,6 +89,7 @@ bool request_has_only(struct request *, const char *names);
 bool request_has_no_acl(struct request *, const json_t *object);
 /* The first member that is not among the names, or NULL. */
 const char *unknown_member(json_t *object, const char *names);
+bool is_among(const char *name, const char *names);
 
 /*
  * The canonical form of a URI, as in listings: with "~" and dates filled in, and without a final

@@ -72,3 +72,9 @@ text_ends_with_slash(const char *text)
 {
     return *text && text[strlen(text) - 1] == '/';
 }
+
+const char *
+text_in(const json_t *value)
+{
+    return json_is_string(value) ? json_string_value(value) : "";
+}

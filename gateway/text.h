@@ -13,6 +13,7 @@
 /* Bytes that are not UTF-8 become U+FFFD. */
 json_t *text_json(const char *text);
 json_t *text_json_of(struct view);
+const char *text_in(const json_t *); /* "" unless the value is a string */
 
 enum { TEXT_BYTES = 64 };
 /* The HTTP date of a time in nanoseconds since the epoch. */

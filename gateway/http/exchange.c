@@ -11,7 +11,8 @@ enum {
     JSON_BYTES_MAX = 32 << 20,
     JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
     BUFFERED_MS_MAX = 10000,
-    QUICK_BYTES_MAX = 16 << 10, /* of a body that the HTTP thread handles */
+    KEY_IN_BODY_BYTES = 24 << 10, /* a stranger sends this much within STRANGER_MS */
+    QUICK_BYTES_MAX = 16 << 10,   /* of a body that the HTTP thread handles */
     WAITING_PARTS =
         4, /* the strangers of an address that wait for a job, as a part of all connections */
 };
@@ -251,6 +252,17 @@ run_look(struct job *job)
 }
 
 static void
+run_look_at_body(struct job *job)
+{
+    struct exchange *self = EXCHANGE_OF(job);
+
+    self->protocol->look(&self->request);
+    self->has_key_in_body = false;
+    self->is_answered = self->answer.status != 0;
+    loop_resume(self->loop, self->connection);
+}
+
+static void
 run_store(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
@@ -309,7 +321,7 @@ begin(struct exchange *self, const char *method, const char *version)
     }
     self->has_begun = true;
     if (!is_stranger(self))
-        visitor_is_known(self->visitor);
+        visitor_is_known(self->visitor, !self->is_anonymous);
     self->request.upload.expected = framing_length(self->connection);
     if (self->protocol->has_metrics)
         traffic_begin(self->route);
@@ -339,7 +351,9 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
 {
     struct gateway *gateway = self->request.gateway;
     struct bytes *buffer = &self->request.upload.buffer;
-    const size_t most = is_overdue(self) ? 0 : gateway_buffer_bytes(gateway);
+    const size_t most = is_overdue(self) ? 0
+        : self->has_key_in_body          ? KEY_IN_BODY_BYTES
+                                         : gateway_buffer_bytes(gateway);
     const size_t room = buffer->length < most ? most - buffer->length : 0;
     const size_t taken = *length < room ? *length : room;
     const char *problem = framing_chunk_problem(self->connection, bytes);
@@ -348,7 +362,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
         self->is_answered = true;
     }
-    /* The upload has failed, or is useless.  No route for strangers takes a body. */
+    /* The upload has failed, or is useless.  Only a form of a stranger has a body. */
     if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY))) {
         *length = 0;
         return MHD_YES;
@@ -358,7 +372,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     self->buffered += taken;
     *length -= taken;
     if (*length > 0)
-        sleep_for(self, run_store);
+        sleep_for(self, self->has_key_in_body ? run_look_at_body : run_store);
     return MHD_YES;
 }
 
@@ -374,10 +388,16 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     self->visitor->is_served = false;
     if (!self->has_begun)
         return begin(self, method, version);
+    if (self->visitor->standing == STRANGER && !is_stranger(self))
+        visitor_is_known(self->visitor, false); /* by the key in the body */
     if (*length > 0)
         return take_bytes(self, bytes, length);
     if (self->is_answered)
         return respond(self);
+    if (self->has_key_in_body) {
+        sleep_for(self, run_look_at_body);
+        return MHD_YES;
+    }
     if (self->route->flags & INLINE && pass_is_sure(&self->request)) {
         handle(self);
         return respond(self);

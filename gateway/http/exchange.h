@@ -53,6 +53,8 @@ struct exchange {
     uint64_t buffered_ms; /* arrival of the first of these bytes */
     bool drains;          /* after a refusal, read the body to its end before the answer */
     bool needs_hash;      /* the next look checks a password hash */
+    bool has_key_in_body; /* the protocol must look at the start of the body */
+    bool is_anonymous;    /* admitted without a key */
     bool has_begun;       /* the headers are checked */
     bool is_answered;     /* by the handler */
     int status;           /* the sent status, or 0 */

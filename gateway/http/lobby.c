@@ -46,9 +46,9 @@ visitor_asks(struct visitor *self)
 }
 
 void
-visitor_is_known(struct visitor *self)
+visitor_is_known(struct visitor *self, bool has_key)
 {
-    self->has_shown_key = true;
+    self->has_shown_key |= has_key;
     become(self, GUEST);
 }
 
@@ -58,6 +58,8 @@ visitor_is_answered(struct visitor *self)
 {
     if (self->has_shown_key)
         become(self, RESTING);
+    else if (self->standing == GUEST)
+        become(self, STRANGER);
     else
         self->deadline_ms = clock_ms() + STRANGER_MS;
 }

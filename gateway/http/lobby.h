@@ -54,7 +54,8 @@ int lobby_sweep(struct lobby *);
 
 struct visitor *visitor_of(struct MHD_Connection *);
 void visitor_asks(struct visitor *); /* a request line has arrived */
-void visitor_is_known(struct visitor *);
+/* Without a key, the connection is a guest only until the answer is sent. */
+void visitor_is_known(struct visitor *, bool has_key);
 void visitor_is_answered(struct visitor *);
 
 #endif

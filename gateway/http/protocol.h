@@ -20,6 +20,7 @@ struct protocol {
      * which may block, and then call `admit` again.
      */
     bool (*admit)(struct request *);
+    /* With has_key_in_body, `look` also gets the start of the body, before any byte is stored. */
     void (*look)(struct request *);
     /* Gets a full buffer of the body, and may answer.  The remaining bytes go to the file.  Or NULL. */
     void (*take)(struct request *);

@@ -5,13 +5,12 @@
 #include <ctype.h>
 #include <stdio.h>
 
-enum { BOUNDARY_MAX = 70, HEADERS_MAX = 8 << 10, WINDOW = 1 << 20, PARTS_MAX = 32 };
+enum { HEADERS_MAX = 8 << 10, WINDOW = 1 << 20, PARTS_MAX = 32 };
 
 #define WRONG(text) report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "form: " text)
 
-/* Makes "\r\n--" and the boundary.  False: the type has no boundary. */
-static bool
-read_boundary(const char *type, char delimiter[BOUNDARY_MAX + 5])
+bool
+form_delimiter(const char *type, char delimiter[DELIMITER_BYTES])
 {
     const char *begin = type ? strcasestr(type, "boundary=") : NULL;
     size_t length;
@@ -22,7 +21,7 @@ read_boundary(const char *type, char delimiter[BOUNDARY_MAX + 5])
     length = *begin == '"' ? strcspn(++begin, "\"") : strcspn(begin, "; \t");
     if (length == 0 || length > BOUNDARY_MAX)
         return false;
-    snprintf(delimiter, BOUNDARY_MAX + 5, "\r\n--%.*s", (int) length, begin);
+    snprintf(delimiter, DELIMITER_BYTES, "\r\n--%.*s", (int) length, begin);
     return true;
 }
 
@@ -46,31 +45,28 @@ search(const struct upload *upload, uint64_t from, const char *text, uint64_t *f
     return hit;
 }
 
-/* name="file" or name=file, but not filename="file". */
-static bool
-is_named(const char *headers, const char *name)
+struct view
+form_parameter(const char *headers, const char *name)
 {
-    const size_t length = strlen(name);
+    for (const char *at = strcasestr(headers, name); at; at = strcasestr(at + 1, name)) {
+        const char *value = at + strlen(name);
+        const bool is_quoted = *value == '"';
 
-    for (const char *at = strcasestr(headers, "name="); at; at = strcasestr(at + 1, "name=")) {
-        const char *value = at + strlen("name=");
-
-        value += *value == '"';
-        if (at > headers && !isalpha((unsigned char) at[-1]) && at[-1] != '*' &&
-            strncmp(value, name, length) == 0 && strchr("\"; \r", value[length]))
-            return true;
+        if (at > headers && !isalpha((unsigned char) at[-1]) && at[-1] != '*')
+            return (struct view){ value + is_quoted,
+                strcspn(value + is_quoted, is_quoted ? "\"\r" : "; \r") };
     }
-    return false;
+    return (struct view){ headers, 0 };
 }
 
 enum outcome
 form_find_part(const struct upload *upload, const char *type, const char *name, uint64_t *offset,
     uint64_t *length, struct report *report)
 {
-    char delimiter[BOUNDARY_MAX + 5], headers[HEADERS_MAX + 1];
+    char delimiter[DELIMITER_BYTES], headers[HEADERS_MAX + 1];
     uint64_t at = 0, end;
 
-    if (!read_boundary(type, delimiter))
+    if (!form_delimiter(type, delimiter))
         return WRONG("the Content-Type is not multipart/form-data with a boundary");
     if (!search(upload, 0, delimiter + 2, &at))
         return WRONG("the boundary is not in the body");
@@ -87,7 +83,7 @@ form_find_part(const struct upload *upload, const char *type, const char *name, 
         headers[blank - headers] = '\0';
         if (!search(upload, at, delimiter, &end))
             return WRONG("the end of the body is missing");
-        if (is_named(headers, name)) {
+        if (view_is(form_parameter(headers, "name="), name)) {
             *offset = at;
             *length = end - at;
             return DONE;

@@ -1,11 +1,11 @@
 /*
- * The operations on buckets, and the features that have only one state: location, versioning, ACLs
- * and tags.
+ * The operations on buckets, and the features that have only one state.
  */
 
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "gateway/s3/uploads.h"
+#include "gateway/s3/web/web.h"
 
 enum { BUCKETS_MAX = 10000 }; /* on a page */
 
@@ -101,14 +101,22 @@ create_bucket(struct call *call)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     char *location = memory_print("/%s", call->bucket.name);
+    const bool is_new = !root_exists(call, &call->bucket);
 
     reply_header(call, "Location", view_of(location));
     free(location);
+    if (is_new && call->refusal.error != S3_NO_SUCH_BUCKET)
+        return false;
+    call->refusal.error = S3_NO_ERROR;
+    if (acl_is_public(call) && call->access->is_add_only)
+        return call_refuse_add_only(call);
+    if (is_new && !settings_change(call, NULL, NULL)) /* of a bucket that `knarr rm` has removed */
+        return false;
     if (!call->bucket.is_mapped)
         knarr_mkdir(call->knarr, call->bucket.uri, &call->wish, &result);
     if (result_is(&result, CAUSE_ALREADY_EXISTS))
         result.outcome = KNARR_DONE;
-    return call_changed(call, &result);
+    return call_changed(call, &result) && acl_of_created_bucket(call, is_new);
 }
 
 bool
@@ -168,21 +176,10 @@ delete_bucket(struct call *call)
     if (!root_exists(call, &call->bucket) || !remove_directories(call))
         return false;
     uploads_remove_of_bucket(call->knarr, call->bucket.name);
-    return true;
+    return settings_change(call, NULL, NULL);
 }
 
 /* ---- features with one state ------------------------------------------------------------------ */
-
-static bool
-subject_exists(struct call *call)
-{
-    struct object object = { .exists = false };
-    const bool exists = *call->key ? object_need(call, &call->bucket, call->key, &object)
-                                   : root_exists(call, &call->bucket);
-
-    object_fini(&object);
-    return exists;
-}
 
 static bool
 reply_constant(struct call *call, const char *root, const char *content)
@@ -190,7 +187,7 @@ reply_constant(struct call *call, const char *root, const char *content)
     document_begin(&call->reply.body, root);
     bytes_add_text(&call->reply.body, content);
     document_close(&call->reply.body, root);
-    return subject_exists(call);
+    return root_exists(call, &call->bucket);
 }
 
 bool
@@ -200,53 +197,18 @@ get_bucket_location(struct call *call)
 }
 
 bool
-get_bucket_versioning(struct call *call)
+get_constant(struct call *call)
 {
-    return reply_constant(call, "VersioningConfiguration", "");
-}
+    static const char *const rows[][3] = {
+        { "versioning", "VersioningConfiguration", "" },
+        { "accelerate", "AccelerateConfiguration", "" },
+        { "logging", "BucketLoggingStatus", "" },
+        { "notification", "NotificationConfiguration", "" },
+        { "requestPayment", "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>" },
+    };
+    size_t i = 0;
 
-bool
-get_object_tagging(struct call *call)
-{
-    return reply_constant(call, "Tagging", "<TagSet></TagSet>");
-}
-
-bool
-get_acl(struct call *call)
-{
-    struct bytes *document = &call->reply.body;
-
-    document_begin(document, "AccessControlPolicy");
-    document_owner(document, "Owner", call->access->account);
-    bytes_add_text(document,
-        "<AccessControlList><Grant><Grantee "
-        "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" "
-        "xsi:type=\"CanonicalUser\">");
-    document_text(document, "ID", call->access->account);
-    document_text(document, "DisplayName", call->access->account);
-    bytes_add_text(document,
-        "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
-    document_close(document, "AccessControlPolicy");
-    return subject_exists(call);
-}
-
-static void
-on_acl(void *context, const char *path, char *text)
-{
-    struct call *call = context;
-    const char *name = strstr(path, "/Grant/") ? strrchr(path, '/') + 1 : "";
-
-    if (strcmp(name, "URI") == 0 || strcmp(name, "EmailAddress") == 0 ||
-        (strcmp(name, "ID") == 0 && strcmp(text, call->access->account) != 0) ||
-        (strcmp(name, "Permission") == 0 && strcmp(text, "FULL_CONTROL") != 0))
-        refuse(&call->refusal, S3_ACL_NOT_SUPPORTED,
-            "The only ACL is 'private'. To give access, add a key to ov.conf, or use a link.");
-}
-
-/* protocol.c has checked the header x-amz-acl. */
-bool
-put_acl(struct call *call)
-{
-    return subject_exists(call) &&
-        (upload_size(call->body) == 0 || call_read_xml(call, on_acl, call)) && !call->refusal.error;
+    while (strcmp(rows[i][0], call->operation->resource) != 0)
+        i++;
+    return reply_constant(call, rows[i][1], rows[i][2]);
 }

@@ -155,7 +155,7 @@ void
 call_fail(struct call *self, enum cause cause, const char *message)
 {
     refuse(&self->refusal, s3_error_of(cause), "%s",
-        self->access && call_is_outsider(self) ? cause_name(cause) : message);
+        (self->access || self->settings) && call_is_outsider(self) ? cause_name(cause) : message);
 }
 
 bool

@@ -13,6 +13,8 @@
 #include "gateway/s3/wire/payload.h"
 #include "gateway/upload.h"
 
+#include <jansson.h>
+
 enum level { SERVICE, BUCKET, OBJECT };
 
 enum {               /* flags of an operation */
@@ -59,6 +61,14 @@ struct call {
     struct source *source;  /* of PutObject, on the heap */
     struct knarr_wish wish; /* the backups to wait for */
     uint64_t began_ns;      /* since the epoch */
+    /* gateway/s3/web/web.h */
+    json_t *settings;          /* of the bucket; NULL: not loaded */
+    uint64_t settings_version; /* 0: no file */
+    struct conf_s3_key anyone; /* the `access` of a call without a signature */
+    int rights;                /* of such a call: MAY_READ, ... */
+    struct bytes cors;         /* headers for every answer */
+    struct form *form;         /* or NULL */
+
     struct knarr *knarr;
     struct reply reply;
     struct refusal refusal;

@@ -1,11 +1,15 @@
 /*
- * PutObject, DeleteObject and DeleteObjects.
+ * PutObject, PostObject, DeleteObject and DeleteObjects.
  */
 
+#include "base/names/percent.h"
 #include "gateway/quick.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
+#include "gateway/s3/web/form.h"
+#include "gateway/s3/web/web.h"
 #include "gateway/server/plain.h"
+#include "gateway/text.h"
 
 enum { REMOVALS_MAX = 1000 };
 
@@ -47,7 +51,7 @@ put_object(struct call *call)
     struct source *source = call->source = memory_resize(call->source, sizeof *source);
 
     source_of_body(source, call);
-    if (!metadata_add_headers(call, source->attributes))
+    if ((!call->knarr && acl_is_public(call)) || !metadata_add_headers(call, source->attributes))
         return false;
     if (!call->knarr) {
         put_quickly(call);
@@ -56,6 +60,53 @@ put_object(struct call *call)
     if (!object_store(call, source))
         return false;
     source_reply(call, source);
+    return true;
+}
+
+static void
+add_location(struct bytes *into, const struct call *call, const char *redirect, const char *etag)
+{
+    const char *host = head_header(&call->form->replaced, "host"), *path = call->request->path;
+    const char *url = call->service->gateway->conf->s3.public_url;
+    const bool has_tls = view_begins(view_of(url ? url : call->service->gateway->url), "https");
+    char *start = redirect ? memory_print("%s%cbucket=%s&key=", redirect,
+                                 strchr(redirect, '?') ? '&' : '?', call->bucket.name)
+                           : memory_print("http%s://%s%s%s", has_tls ? "s" : "", host ? host : "",
+                                 path, text_ends_with_slash(path) ? "" : "/");
+
+    bytes_add_text(into, start);
+    percent_encode(into, view_of(call->key), redirect ? "" : "/");
+    if (redirect)
+        into->length +=
+            (size_t) sprintf(bytes_more(into, 2 * ETAG_BYTES), "&etag=%%22%s%%22", etag);
+    free(start);
+}
+
+bool
+post_object(struct call *call)
+{
+    const char *redirect = call_header(call, "success_action_redirect");
+    const char *status = call_header(call, "success_action_status");
+    struct bytes *document = &call->reply.body, location = { NULL, 0, 0 };
+    char etag[CHECKSUM_TEXT_BYTES];
+
+    if (!form_end(call->form, call->payload.size, &call->refusal) || !put_object(call))
+        return false;
+    call->reply.status = redirect && *redirect  ? 303
+        : status && is_among(status, "200 201") ? atoi(status)
+                                                : 204;
+    checksum_hex(&call->payload.md5, etag);
+    add_location(&location, call, call->reply.status == 303 ? redirect : NULL, etag);
+    reply_header(call, "Location", bytes_view(&location));
+    if (call->reply.status == 201) {
+        document_open(document, "PostResponse");
+        document_text(document, "Location", bytes_text(&location));
+        document_text(document, "Bucket", call->bucket.name);
+        document_text(document, "Key", call->key);
+        document_etag(document, etag);
+        document_close(document, "PostResponse");
+    }
+    bytes_free(&location);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
 #include "gateway/s3/uploads.h"
+#include "gateway/s3/web/web.h"
 
 #include <inttypes.h>
 
@@ -88,6 +89,19 @@ add_headers(struct call *call, const struct original *original, char *attributes
             "x-amz-metadata-directive must be COPY or REPLACE.");
 }
 
+/* A copy has the ACL of the request, never the ACL of the original. */
+static bool
+add_tags_and_acl(struct call *call, const struct original *original, char *attributes)
+{
+    const char *directive = call_header(call, "x-amz-tagging-directive");
+    const struct view old = attributes_get(original->object.attributes, TAGS_ATTRIBUTE);
+
+    return (directive && strcasecmp(directive, "REPLACE") == 0
+                   ? tags_add(call, attributes)
+                   : metadata_set(call, attributes, TAGS_ATTRIBUTE, old)) &&
+        acl_add(call, attributes);
+}
+
 /* rclone and s3fs set times in this way, so the content must stay where it is. */
 static bool
 copy_onto_itself(struct call *call, const struct object *object, char *attributes)
@@ -131,7 +145,8 @@ copy_original(struct call *call, const struct original *original, struct source 
 {
     bool replaces;
 
-    if (!add_headers(call, original, source->attributes, &replaces))
+    if (!add_headers(call, original, source->attributes, &replaces) ||
+        !add_tags_and_acl(call, original, source->attributes))
         return false;
     if (strcmp(original->bucket.name, call->bucket.name) != 0 ||
         strcmp(original->key, call->key) != 0)

@@ -11,6 +11,7 @@
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
 #include "gateway/s3/uploads.h"
+#include "gateway/s3/web/web.h"
 #include "gateway/server/cache.h"
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
@@ -130,6 +131,8 @@ describe(struct call *call, const struct object *object)
     const char *mode = call_header(call, "x-amz-checksum-mode");
     char date[TEXT_BYTES];
 
+    if (!public_may_read(call, object))
+        return false;
     call->reply.status = object_judge(call, "if-", object);
     if (call->reply.status == 412)
         return refuse(&call->refusal, S3_PRECONDITION_FAILED,

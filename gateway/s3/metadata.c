@@ -2,6 +2,7 @@
 
 #include "base/attributes.h"
 #include "base/names/type.h"
+#include "gateway/s3/web/web.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -9,8 +10,7 @@
 #define USER_PREFIX "x-amz-meta-"
 
 enum {
-    /* A backup in a bucket has 2,048 bytes for metadata, and knarr needs the rest there. */
-    USER_BYTES_MAX = 1700,
+    USER_BYTES_MAX = 2048,
     HEADERS_BYTES_MAX = KNARR_ATTRIBUTES_BYTES - 512,
 };
 
@@ -35,6 +35,12 @@ is_header(struct view name)
     return view_begins(name, USER_PREFIX);
 }
 
+static bool
+is_from_client(struct view name)
+{
+    return is_header(name) || view_is(name, TAGS_ATTRIBUTE) || view_is(name, ACL_ATTRIBUTE);
+}
+
 /* A line without room is left out. */
 static void
 add_line(char *attributes, struct view name, struct view value)
@@ -49,6 +55,33 @@ void
 metadata_add(char *attributes, const char *name, struct view value)
 {
     add_line(attributes, view_of(name), value);
+}
+
+static bool
+refuse_size(struct call *call)
+{
+    return refuse(&call->refusal, S3_METADATA_TOO_LARGE,
+        "The names and values of x-amz-meta- may have %d bytes together, and all stored headers "
+        "and tags %d bytes.",
+        USER_BYTES_MAX, HEADERS_BYTES_MAX);
+}
+
+bool
+metadata_set(struct call *call, char *attributes, const char *name, struct view value)
+{
+    const struct view old = attributes_get(attributes, name);
+    char headers[KNARR_ATTRIBUTES_BYTES + 1];
+
+    if (old.at)
+        memmove(attributes + (old.at - attributes) - strlen(": ") - strlen(name),
+            old.at + old.length + 1, strlen(old.at + old.length));
+    if (value.length == 0)
+        return true;
+    metadata_add(attributes, name, value);
+    *headers = '\0';
+    metadata_copy_headers(headers, attributes);
+    return (attributes_get(headers, name).at && strlen(headers) <= HEADERS_BYTES_MAX) ||
+        refuse_size(call);
 }
 
 /* "aws-chunked" describes the request, not the object. */
@@ -107,11 +140,9 @@ metadata_add_headers(struct call *call, char *attributes)
     bytes_free(&value);
     if (!attributes_get(attributes, "content-type").at)
         metadata_add(attributes, "content-type", view_of("binary/octet-stream"));
-    return (user_bytes <= USER_BYTES_MAX && all_bytes <= HEADERS_BYTES_MAX) ||
-        refuse(&call->refusal, S3_METADATA_TOO_LARGE,
-            "The names and values of x-amz-meta- may have %d bytes together, and all stored "
-            "headers %d bytes.",
-            USER_BYTES_MAX, HEADERS_BYTES_MAX);
+    if (user_bytes > USER_BYTES_MAX || all_bytes > HEADERS_BYTES_MAX)
+        return refuse_size(call);
+    return tags_add(call, attributes) && acl_add(call, attributes);
 }
 
 static void
@@ -120,7 +151,7 @@ copy_lines(char *attributes, const char *from, bool are_headers)
     struct view name, value;
 
     while (attributes_next(&from, &name, &value))
-        if (is_header(name) == are_headers)
+        if (is_from_client(name) == are_headers)
             add_line(attributes, name, value);
 }
 
@@ -178,6 +209,8 @@ metadata_reply(struct call *call, const char *attributes)
         for (size_t i = 0; i < STANDARD_COUNT; i++)
             if (view_is(name, standard[i].name))
                 values[i] = value;
+        if (view_is(name, TAGS_ATTRIBUTE) && !call_is_outsider(call))
+            tags_reply_count(call, value);
         if (view_begins(name, USER_PREFIX)) {
             char *text = view_dup(name);
 

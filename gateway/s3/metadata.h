@@ -5,6 +5,7 @@
  * metadata - the headers of an object as the attributes of its file (base/attributes.h).
  *
  *     content-type, cache-control, ..., x-amz-meta-*     the client's headers
+ *     s3-tags, s3-acl                                    count as headers; see gateway/s3/web/
  *     etag                                               without quotes
  *     x-amz-checksum-crc32, ...                          in base64; "-N" follows for N parts
  *     parts, upload                                      see gateway/s3/uploads.h
@@ -15,7 +16,12 @@
 
 #include "gateway/s3/call.h"
 
+#define TAGS_ATTRIBUTE "s3-tags"
+#define ACL_ATTRIBUTE "s3-acl"
+
 void metadata_add(char *attributes, const char *name, struct view value);
+/* Replaces a header; an empty value removes the header.  False: the headers are too large. */
+bool metadata_set(struct call *, char *attributes, const char *name, struct view value);
 /* Adds the headers of the call.  False: the headers are too large. */
 bool metadata_add_headers(struct call *, char *attributes);
 /* Adds the client's headers from other attributes. */

@@ -369,13 +369,20 @@ is_overtaken(const struct knarr_result *result)
             result_is(result, CAUSE_ALREADY_EXISTS) || result_is(result, CAUSE_IS_A_DIRECTORY));
 }
 
+static bool
+refuse_for_directory(struct call *call)
+{
+    return refuse(&call->refusal, S3_INVALID_ARGUMENT,
+        "In this bucket, a key that ends with '/' is a directory and has no content, tags or ACL.");
+}
+
 static void
 make_directory(struct call *call, const struct source *source, const struct object *old,
     struct knarr_result *result)
 {
-    if (source->size > 0)
-        refuse(&call->refusal, S3_INVALID_ARGUMENT,
-            "In this bucket, a key that ends with '/' is a directory and has no content.");
+    if (source->size > 0 || attributes_get(source->attributes, TAGS_ATTRIBUTE).at ||
+        attributes_get(source->attributes, ACL_ATTRIBUTE).at)
+        refuse_for_directory(call);
     else if (!old->exists)
         knarr_mkdir(call->knarr, old->uri, &call->wish, result);
 }
@@ -447,6 +454,43 @@ object_store(struct call *call, struct source *source)
         return call_changed(call, &result);
     knarr_result_clear(&result);
     return false;
+}
+
+/* The ETag of a file from another client depends on the file's time, which changes here. */
+static bool
+set_attribute(struct call *call, const struct object *old, const char *name, struct view value)
+{
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
+    struct knarr_wish wish = call->wish;
+    struct knarr_result result;
+
+    if (value.length == 0 && !attributes_get(old->attributes, name).at)
+        return true;
+    if (old->is_directory)
+        return refuse_for_directory(call);
+    snprintf(attributes, sizeof attributes, "%s", old->attributes);
+    if (!attributes_get(attributes, "etag").at)
+        metadata_add(attributes, "etag", view_of(old->etag));
+    if (!metadata_set(call, attributes, name, value))
+        return false;
+    wish.version = old->version;
+    knarr_set_attributes(call->knarr, old->uri, attributes, &wish, &result);
+    return call_changed(call, &result);
+}
+
+bool
+object_set_attribute(struct call *call, const char *name, struct view value)
+{
+    struct key_lock held;
+    struct object old;
+    bool is_done;
+
+    lock(call, &held, view_of(call->key));
+    is_done =
+        object_need(call, &call->bucket, call->key, &old) && set_attribute(call, &old, name, value);
+    key_unlock(call->service, &held);
+    object_fini(&old);
+    return is_done;
 }
 
 bool

@@ -77,6 +77,9 @@ void source_reply(struct call *, const struct source *);
 /* Stores the key of the call, if the conditions of the call hold. */
 bool object_store(struct call *, struct source *);
 
+/* Changes one attribute of the key of the call, as metadata_set() does. */
+bool object_set_attribute(struct call *, const char *name, struct view value);
+
 struct removal {
     const char *key;
     const char *etag, *size, *time; /* conditions as the client wrote them, or NULL */

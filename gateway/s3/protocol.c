@@ -4,8 +4,12 @@
  */
 
 #include "base/clock.h"
+#include "base/names/object.h"
 #include "gateway/http/exchange.h"
 #include "gateway/s3/relay.h"
+#include "gateway/s3/web/form.h"
+#include "gateway/s3/web/rules.h"
+#include "gateway/s3/web/web.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -48,11 +52,17 @@ end(struct request *request)
     if (!self)
         return;
     atomic_fetch_sub(&request->gateway->waits, self->is_waiting);
+    if (request->exchange->is_anonymous)
+        self->service->anonymous--;
     relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
     root_fini(&self->bucket);
     free(self->source);
+    form_free(&self->form);
+    json_decref(self->settings);
+    free(self->anyone.account);
+    bytes_free(&self->cors);
     reply_clear(&self->reply);
     bytes_free(&self->refusal.details);
     free(self);
@@ -107,35 +117,28 @@ verify_key(struct call *self)
             (int64_t) (self->began_ns / 1000000000), &self->refusal))
         return false;
     self->access = listed ? &listed->s3 : own;
-    return true;
-}
-
-static bool
-authenticate(struct call *self)
-{
-    const struct conf *conf = self->service->gateway->conf;
-
-    if (!signature_parse(&self->signature, &self->head, &self->refusal) || !verify_key(self))
-        return false;
     self->request->exchange->access_key = self->access->access_key;
-    /* The rights of a key are its buckets, so the limits of users do not apply. */
-    self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
-        view_dup(view_of(conf->default_user)), ROLE_ROOT };
     return true;
 }
 
-static bool
-find_bucket(struct call *self)
+/* The rights of a key are its buckets, so the limits of users do not apply. */
+static void
+take_identity(struct call *self)
+{
+    self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
+        view_dup(view_of(self->service->gateway->conf->default_user)), ROLE_ROOT };
+}
+
+/* Sets the key, and returns the name of the bucket.  .at is NULL for the service. */
+static struct view
+split_address(struct call *self)
 {
     const char *path = self->request->path + 1;
-    const struct view name = { path, strcspn(path, "/") };
+    const struct view name = { *path ? path : NULL, strcspn(path, "/") };
+    const bool is_in_host = self->head.host_bucket.length > 0;
 
-    if (self->head.host_bucket.length > 0) {
-        self->key = path;
-        return root_init(self, &self->bucket, self->head.host_bucket);
-    }
-    self->key = path + name.length + (path[name.length] == '/');
-    return !*path || root_init(self, &self->bucket, name);
+    self->key = is_in_host ? path : path + name.length + (path[name.length] == '/');
+    return is_in_host ? self->head.host_bucket : name;
 }
 
 /* ---- the operation --------------------------------------------------------------------------- */
@@ -160,10 +163,10 @@ resource_of(const struct target *target)
 }
 
 static bool
-find_operation(struct call *self)
+find_operation(struct call *self, bool has_bucket)
 {
     static const char *const levels[] = { "the service", "a bucket", "an object" };
-    const enum level level = *self->key ? OBJECT : self->bucket.name ? BUCKET : SERVICE;
+    const enum level level = *self->key ? OBJECT : has_bucket ? BUCKET : SERVICE;
     const char *resource = resource_of(self->head.target), *method = self->head.method;
 
     for (size_t i = 0; !self->operation && i < sizeof operations / sizeof *operations; i++) {
@@ -179,11 +182,6 @@ find_operation(struct call *self)
             resource || strcmp(method, "POST") == 0 ? S3_NOT_IMPLEMENTED : S3_METHOD_NOT_ALLOWED,
             "knarr has no operation %s%s%s for %s.", method, resource ? " ?" : "",
             resource ? resource : "", levels[level]);
-    if (self->operation->flags & WRITES && self->access->is_read_only)
-        return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
-            self->access->access_key);
-    if ((self->operation->flags & (WRITES | ADDS)) == WRITES && self->access->is_add_only)
-        return call_refuse_add_only(self);
     /* In a link of version 2, "partNumber=1%26uploadId=X" has the signature of a part's link. */
     if (self->operation->flags & WRITES && !resource && head_query(&self->head, "partNumber"))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT, "partNumber needs an uploadId.");
@@ -192,20 +190,35 @@ find_operation(struct call *self)
     return true;
 }
 
+static bool
+has_right(struct call *self, struct view bucket)
+{
+    if ((bucket.at && !root_init(self, &self->bucket, bucket)) || !find_operation(self, bucket.at))
+        return false;
+    if (self->operation->flags & WRITES && self->access->is_read_only)
+        return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
+            self->access->access_key);
+    if ((self->operation->flags & (WRITES | ADDS)) == WRITES && self->access->is_add_only)
+        return call_refuse_add_only(self);
+    return true;
+}
+
 /* Storing an object without a requested feature would be a lie. */
 static const struct {
     const char *prefix;
-    const char *harmless[3]; /* values */
+    const char *harmless[4]; /* values */
     enum s3_error error;
 } features[] = {
-    { "x-amz-acl", { "private", "bucket-owner-full-control" }, S3_ACL_NOT_SUPPORTED },
+    { "x-amz-acl", { "private", "public-read", "bucket-owner-full-control" },
+        S3_ACL_NOT_SUPPORTED },
     { "x-amz-grant-", { NULL }, S3_ACL_NOT_SUPPORTED },
     { "x-amz-storage-class", { "STANDARD", "REDUCED_REDUNDANCY" }, S3_INVALID_STORAGE_CLASS },
     { "x-amz-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-copy-source-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-object-lock-", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-bucket-object-lock-enabled", { "false" }, S3_NOT_IMPLEMENTED },
-    { "x-amz-tagging", { "COPY", "REPLACE" /* of x-amz-tagging-directive */ }, S3_NOT_IMPLEMENTED },
+    { "x-amz-tagging-directive", { "COPY", "REPLACE" }, S3_INVALID_ARGUMENT },
+    { "x-amz-object-ownership", { "ObjectWriter", "BucketOwnerPreferred" }, S3_NOT_IMPLEMENTED },
     { "x-amz-website-redirect-location", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-if-match-initiated-time", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-rename-source", { NULL }, S3_NOT_IMPLEMENTED },
@@ -261,13 +274,20 @@ read_wish(struct call *self)
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
+static bool
+take_buffer(struct call *self)
+{
+    if (self->form)
+        form_take(self->form, &self->body->buffer);
+    return payload_take(&self->payload, &self->body->buffer, &self->refusal);
+}
+
 static void
 take(struct request *request)
 {
     struct call *self = request->state;
 
-    if (payload_take(&self->payload, &request->upload.buffer, &self->refusal) &&
-        (!(self->operation->flags & HAS_CONTENT) || relay_take(self)))
+    if (take_buffer(self) && (!(self->operation->flags & HAS_CONTENT) || relay_take(self)))
         return;
     relay_free(self);
     call_answer(self);
@@ -279,9 +299,7 @@ handle(struct request *request)
 {
     struct call *self = request->state;
 
-    if (!self->is_received &&
-        !(payload_take(&self->payload, &request->upload.buffer, &self->refusal) &&
-            payload_end(&self->payload, &self->refusal))) {
+    if (!self->is_received && !(take_buffer(self) && payload_end(&self->payload, &self->refusal))) {
         call_answer(self);
         return;
     }
@@ -305,6 +323,93 @@ is_probe(const struct call *self)
         self->head.target->count == 0 && !call_header(self, "authorization");
 }
 
+static void
+read_head(struct call *self)
+{
+    struct exchange *exchange = self->request->exchange;
+
+    self->began_ns = clock_wall_ns();
+    head_init(&self->head, self->request->method, &exchange->target);
+    MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
+    head_add_linked(&self->head);
+    self->head.host_bucket = bucket_in_host(self);
+}
+
+/* Only browsers and readers without a key need the settings.  False: a job must load them. */
+static bool
+find_settings(struct call *self)
+{
+    const struct view bucket = split_address(self);
+    const bool are_needed = call_header(self, "origin") ||
+        (signature_is_absent(&self->head) && is_among(self->head.method, "GET HEAD"));
+
+    return !are_needed || self->settings || is_probe(self) || bucket_name_flaw(bucket) ||
+        settings_load_quickly(self, bucket);
+}
+
+/* Returns false, because the answer needs no operation. */
+static bool
+answer_preflight(struct call *self)
+{
+    if (!call_header(self, "origin") || !call_header(self, "access-control-request-method"))
+        return refuse(&self->refusal, S3_INVALID_REQUEST,
+            "OPTIONS needs the headers Origin and Access-Control-Request-Method.");
+    return self->cors.length == 0 &&
+        refuse(&self->refusal, S3_CORS_FORBIDDEN,
+            "No CORS rule of the bucket allows this origin, this method and these headers.");
+}
+
+static bool
+authorize(struct call *self, struct view bucket)
+{
+    if (signature_is_absent(&self->head)) {
+        find_operation(self, bucket.at);
+        if (!public_admit(self, bucket))
+            return false;
+    } else if (!signature_parse(&self->signature, &self->head, &self->refusal) ||
+        !verify_key(self)) {
+        return false;
+    }
+    take_identity(self);
+    return self->access == &self->anyone || has_right(self, bucket);
+}
+
+/* In a job, which can wait for a newer list of keys. */
+static bool
+verify_form_key(struct call *self)
+{
+    struct report report;
+
+    if (verify_key(self) || !self->request->pass.name)
+        return self->access;
+    self->refusal.error = S3_NO_ERROR;
+    return pass_check(self->request, &report) != RETRY
+        ? verify_key(self)
+        : refuse(&self->refusal, S3_UNAVAILABLE, "%s", report.text);
+}
+
+static bool
+admit_form(struct call *self)
+{
+    struct form *form = self->form = memory_new(sizeof *form);
+    struct refusal *refusal = &self->refusal;
+
+    if (!form_read(form, &self->head, &self->body->buffer, refusal) ||
+        !signature_parse_form(&self->signature, &self->head, form->expires_s, refusal) ||
+        !verify_form_key(self) || !has_right(self, split_address(self)) ||
+        !form_obeys(form, &self->head, self->bucket.name, refusal))
+        return false;
+    head_add(&self->head, "transfer-encoding", "form"); /* the size is unknown */
+    if (!read_wish(self) ||
+        !payload_init(&self->payload, &self->head, &self->signature, FOR_OBJECT, refusal))
+        return false;
+    self->key = form->key.at;
+    self->payload.expected = KNARR_SIZE_UNKNOWN;
+    self->payload.most = form->most;
+    take_identity(self);
+    return true;
+}
+
 static bool
 understand(struct call *self)
 {
@@ -313,18 +418,25 @@ understand(struct call *self)
     static const struct route probe = { .handle = ready, .flags = NO_SESSION };
     static const struct route own_session = { .handle = handle, .flags = FILE_BODY | NO_SESSION };
     struct exchange *exchange = self->request->exchange;
+    const struct view bucket = split_address(self);
     int flags;
 
-    self->began_ns = clock_wall_ns();
-    head_init(&self->head, self->request->method, &exchange->target);
-    MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
-    head_add_linked(&self->head);
-    self->head.host_bucket = bucket_in_host(self);
+    if (*settings_get(self, "cors") && call_header(self, "origin"))
+        cors_read(settings_get(self, "cors"), &self->head, &self->cors,
+            &(struct refusal){ S3_NO_ERROR });
+    if (strcmp(self->head.method, "OPTIONS") == 0)
+        return answer_preflight(self);
+    if (strcmp(self->head.method, "POST") == 0 && bucket.at && !*self->key &&
+        !resource_of(self->head.target)) {
+        exchange->route = &with_session;
+        exchange->has_key_in_body = true;
+        return true;
+    }
     if (is_probe(self)) {
         exchange->route = &probe;
         return true;
     }
-    if (!authenticate(self) || !find_bucket(self) || !find_operation(self))
+    if (!authorize(self, bucket))
         return false;
     flags = self->operation->flags;
     exchange->route = flags & IS_QUICK ? &quick : flags & TAKES_LONG ? &own_session : &with_session;
@@ -350,6 +462,10 @@ admit(struct request *request)
 
     if (self->is_checked)
         return true;
+    if (self->began_ns == 0)
+        read_head(self);
+    if (!find_settings(self))
+        return false;
     if (!understand(self)) {
         if (!self->access && request->pass.name && pass_asks_for_list(request)) {
             end(request);
@@ -381,7 +497,12 @@ check_early(void *context)
 static void
 look(struct request *request)
 {
-    exchange_act(request->exchange, check_early, request->state);
+    struct call *self = request->state;
+
+    if (self->operation)
+        exchange_act(request->exchange, check_early, self);
+    else if (self->is_checked ? !admit_form(self) : !settings_load(self, split_address(self)))
+        call_answer(self);
 }
 
 static void
@@ -396,6 +517,12 @@ fail(struct request *request, enum cause cause, const char *message)
 static void
 finish(struct request *request)
 {
+    const struct call *self = call_of(request);
+
+    answer_headers(request, bytes_view(&self->cors));
+    if (call_is_outsider(self) || call_header(self, "origin"))
+        answer_header(request, "Vary", "Origin");
+
     answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
 }
 

@@ -8,6 +8,7 @@
 
 #include "gateway/http/exchange.h"
 #include "gateway/s3/call.h"
+#include "gateway/s3/web/web.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -57,7 +58,7 @@ add_receipt(struct call *self)
 void
 call_answer(struct call *self)
 {
-    const enum s3_error error = self->refusal.error;
+    const enum s3_error error = public_hide(self);
     struct request *request = self->request;
     struct reply *reply = &self->reply;
     struct bytes document = { NULL, 0, 0 };

@@ -6,6 +6,7 @@
  *
  *     protocol.c     address, signature, rights, the row of operations.def, the answer
  *     wire/          signatures, bodies, checksums and XML; no server
+ *     web/           readers without a key, CORS, forms and tags
  *     objects.c      finds, stores and removes the file of a key
  *     listing.c      walks directories in the order of keys
  *     other files    the operations
@@ -25,6 +26,7 @@ struct s3_service {
     char **secrets; /* for each key of the configuration; NULL: the key is not usable */
     struct job sweeper;
     atomic_size_t relays;               /* gateway/s3/relay.h */
+    atomic_size_t anonymous;            /* requests without a key */
     _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;

@@ -7,7 +7,7 @@ after_request(struct visitor *visitor, bool has_key)
     visitor_asks(visitor);
     check(visitor->standing == STRANGER);
     if (has_key)
-        visitor_is_known(visitor);
+        visitor_is_known(visitor, true);
     visitor_is_answered(visitor);
     return visitor->standing;
 }

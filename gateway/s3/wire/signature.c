@@ -154,6 +154,34 @@ parse_old_link(struct signature *self, const struct head *head, struct refusal *
 }
 
 bool
+signature_parse_form(struct signature *self, const struct head *fields, int64_t expires_s,
+    struct refusal *refusal)
+{
+    const char *credential = head_header(fields, "x-amz-credential");
+    const char *key = credential ? credential : head_header(fields, "awsaccesskeyid");
+    const char *given = head_header(fields, credential ? "x-amz-signature" : "signature"), *problem;
+
+    *self = (struct signature){ .kind = credential ? IN_FORM : IN_OLD_FORM,
+        .payload = SIGV4_UNSIGNED,
+        .expires_s = expires_s };
+    if (!key || !given || (credential && !parse_time(self, head_header(fields, "x-amz-date"))))
+        return refuse(refusal, S3_INVALID_ARGUMENT,
+            "A form needs x-amz-credential, x-amz-date and x-amz-signature, or AWSAccessKeyId and "
+            "signature.");
+    self->access_key = view_of(key);
+    self->given = view_of(given);
+    problem = credential ? parse_credential(self, self->access_key) : NULL;
+    return !problem || refuse(refusal, S3_INVALID_ARGUMENT, "In x-amz-credential, %s.", problem);
+}
+
+bool
+signature_is_absent(const struct head *head)
+{
+    return !head_header(head, "authorization") && !head_query(head, "X-Amz-Algorithm") &&
+        !head_query(head, "X-Amz-Signature") && !head_query(head, "AWSAccessKeyId");
+}
+
+bool
 signature_parse(struct signature *self, const struct head *head, struct refusal *refusal)
 {
     const char *header = head_header(head, "authorization");
@@ -421,14 +449,15 @@ add_old_headers(struct bytes *into, const struct head *head)
     }
 }
 
-/* The list is sorted.  Every parameter that selects another operation must be in the list. */
+/* The list is sorted.  Every parameter that selects stored data must be in the list. */
 static void
 add_old_resource(struct bytes *into, const struct head *head)
 {
-    static const char *const signed_names[] = { "acl", "delete", "location", "partNumber",
-        "response-cache-control", "response-content-disposition", "response-content-encoding",
-        "response-content-language", "response-content-type", "response-expires", "tagging",
-        "uploadId", "uploads", "versionId", "versioning", "versions" };
+    static const char *const signed_names[] = { "acl", "cors", "delete", "location", "partNumber",
+        "policy", "response-cache-control", "response-content-disposition",
+        "response-content-encoding", "response-content-language", "response-content-type",
+        "response-expires", "tagging", "uploadId", "uploads", "versionId", "versioning",
+        "versions" };
     const char *separator = "?";
 
     bytes_add_text(into, head->host_bucket.length > 0 ? "/" : "");
@@ -447,6 +476,17 @@ add_old_resource(struct bytes *into, const struct head *head)
     }
 }
 
+static void
+sign_old(const char *secret, struct view text, char signature[SIGV4_HEX_BYTES])
+{
+    uint8_t mac[SHA1_BYTES];
+
+    if (!HMAC(EVP_sha1(), secret, (int) strlen(secret), (const uint8_t *) text.at, text.length, mac,
+            NULL))
+        memory_exhausted();
+    EVP_EncodeBlock((uint8_t *) signature, mac, sizeof mac);
+}
+
 static bool
 verify_old(const struct signature *self, const struct head *head, const char *secret,
     struct refusal *refusal)
@@ -454,7 +494,7 @@ verify_old(const struct signature *self, const struct head *head, const char *se
     const char *const lines[] = { head->method, head_header(head, "content-md5"),
         head_header(head, "content-type"), head_query(head, "Expires") };
     struct bytes string = { NULL, 0, 0 };
-    uint8_t mac[SHA1_BYTES], right[2 * SHA1_BYTES];
+    char right[SIGV4_HEX_BYTES];
     bool is_right;
 
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
@@ -463,13 +503,23 @@ verify_old(const struct signature *self, const struct head *head, const char *se
     }
     add_old_headers(&string, head);
     add_old_resource(&string, head);
-    if (!HMAC(EVP_sha1(), secret, (int) strlen(secret), (uint8_t *) string.at, string.length, mac,
-            NULL))
-        memory_exhausted();
-    EVP_EncodeBlock(right, mac, sizeof mac);
-    is_right = is_equal(self->given, (char *) right) || mismatch(refusal, &string);
+    sign_old(secret, bytes_view(&string), right);
+    is_right = is_equal(self->given, right) || mismatch(refusal, &string);
     bytes_free(&string);
     return is_right;
+}
+
+static bool
+verify_form(struct signature *self, struct view policy, const char *secret, struct refusal *refusal)
+{
+    if (self->kind == IN_FORM) {
+        find_key(self, secret);
+        sigv4_sign(self->key, policy, self->last);
+    } else {
+        sign_old(secret, policy, self->last);
+    }
+    return is_equal(self->given, self->last) ||
+        refuse(refusal, S3_SIGNATURE_MISMATCH, "The signature of the policy is wrong.");
 }
 
 bool
@@ -478,6 +528,8 @@ signature_verify(struct signature *self, const struct head *head, const char *se
 {
     if (!is_on_time(self, now_s, refusal))
         return false;
+    if (self->kind == IN_FORM || self->kind == IN_OLD_FORM)
+        return verify_form(self, view_of(head_header(head, "policy")), secret, refusal);
     return self->kind == IN_OLD_LINK ? verify_old(self, head, secret, refusal)
                                      : verify(self, head, secret, refusal);
 }

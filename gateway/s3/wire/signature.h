@@ -16,7 +16,7 @@
 
 #define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-enum signature_kind { IN_HEADER, IN_LINK, IN_OLD_LINK };
+enum signature_kind { IN_HEADER, IN_LINK, IN_OLD_LINK, IN_FORM, IN_OLD_FORM };
 
 struct signature { /* the views point into the head */
     enum signature_kind kind;
@@ -28,8 +28,13 @@ struct signature { /* the views point into the head */
     char last[SIGV4_HEX_BYTES]; /* the newest signature in the chain of request and chunks */
 };
 
-/* All three return false with a refusal. */
+bool signature_is_absent(const struct head *);
+
+/* These return false with a refusal. */
 bool signature_parse(struct signature *, const struct head *, struct refusal *);
+/* For the fields of a form with the field "policy", which ends at `expires_s`. */
+bool signature_parse_form(struct signature *, const struct head *, int64_t expires_s,
+    struct refusal *);
 bool signature_verify(struct signature *, const struct head *, const char *secret, int64_t now_s,
     struct refusal *);
 /* The next link of the chain: a chunk, or the trailers.  `hash` is their SHA-256. */

@@ -12,6 +12,7 @@ import signal
 import paths  # noqa: F401
 from cluster_support import in_cluster
 from one_machine import with_gateways
+from s3_web_story import policy
 from services import Service
 from support import PATIENCE_SECONDS, has, main, same, until
 
@@ -71,12 +72,17 @@ def keys_follow_the_leader(rig):
     kept, revoked = (rig.run("access", "add", name).stdout.strip() for name in ("kept", "revoked"))
     Gateway(rig, leader, "http").expect(201, "PUT", DAV + "file", body=b"x", has_key=False, **{"X-API-Key": revoked})
     same(rig.run("access", "revoke", "revoked").returncode, 0)
+    s3 = Gateway(rig, leader, "s3")
+    s3.expect(200, "PUT", "/photos")
+    s3.expect(204, "PUT", "/photos", "policy=", policy())
+    s3.expect(200, "PUT", "/photos/a", body=b"x")
     successor = "a" if leader != "a" else "b"
     same(rig.run("cluster", "switch", successor).returncode, 0)
     api = Gateway(rig, successor, "http")
     until(lambda: api.readiness() == 200, "the next leader serves")
     for status, key in (200, kept), (401, revoked):
         api.expect(status, "GET", DAV + "file", has_key=False, **{"X-API-Key": key})
+    same(Gateway(rig, successor, "s3").expect(200, "GET", "/photos/a", has_key=False).body, b"x")
 
 
 @in_cluster(with_gateways)
@@ -144,6 +150,6 @@ def unfinished_work(rig):
 if __name__ == "__main__":
     main([
         ("only the leader answers: no standby, and no woken leader", only_the_leader),
-        ("added and revoked keys are the same at the next leader", keys_follow_the_leader),
+        ("added and revoked keys, and policies, are the same at the next leader", keys_follow_the_leader),
         ("the next leader completes an upload in parts, and undoes half a copy", unfinished_work),
     ])

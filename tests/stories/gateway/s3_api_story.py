@@ -530,15 +530,15 @@ def bad_requests_store_nothing(place):
             (exact, {**chunked, "x-amz-decoded-content-length": 0xfffe8}, 400, "BadDigest"),
             (chunks[:MIB], chunked, 400, "IncompleteBody"),
             (b"fffffffffffffff\r\n" + content, chunked, 400, "IncompleteBody"),
-            (b"x", {"x-amz-meta-a": "x" * 1700}, 400, "MetadataTooLarge"),
-            (b"x", {"x-amz-acl": "public-read"}, 400, "AccessControlListNotSupported"),
+            (b"x", {"x-amz-meta-a": "x" * 2048}, 400, "MetadataTooLarge"),
+            (b"x", {"x-amz-acl": "public-read-write"}, 400, "AccessControlListNotSupported"),
             (b"x", {"x-amz-server-side-encryption": "AES256"}, 501, "NotImplemented"),
-            (b"x", {"x-amz-tagging": "a=b"}, 501, "NotImplemented")):
+            (b"x", {"x-amz-tagging": "a=b&a=c"}, 400, "InvalidTag")):
         s3.ask("PUT", "/photos/a", body, headers).fails(status, code)
     for path, code in (("/photos/" + "x" * 256, "KeyTooLongError"), ("/photos/" + "x/" * 513, "KeyTooLongError"),
                        ("/photos/\udcff", "InvalidArgument"), ("/.uploads/a", "InvalidBucketName"), ("/../a", "InvalidBucketName")):
         s3.ask("PUT", path, b"x").fails(400, code)
-    s3.ask("PUT", "/photos/a", b"x", query={"tagging": ""}).fails(501, "NotImplemented")
+    s3.ask("PUT", "/photos/a", b"x", query={"retention": ""}).fails(501, "NotImplemented")
     s3.ask("POST", "/photos", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).fails(400, "MalformedXML")
     for path, headers, status in (("/none/a", {}, "404"), ("/photos/a", {"If-None-Match": "*"}, "412")):
         has(begin_request(s3, "PUT", path, content, headers)[1].decode(), status)

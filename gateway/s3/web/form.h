@@ -1,0 +1,40 @@
+#ifndef GATEWAY_S3_WEB_FORM_H
+#define GATEWAY_S3_WEB_FORM_H
+
+/*
+ * form - an upload from an HTML form: fields with a signed policy, and then the field "file".
+ *
+ *     form_read ──▶ the caller verifies the signature ──▶ form_obeys ──▶ form_take* ──▶ form_end
+ *
+ * The fields replace the headers of the request, which have no signature.  From then on, the upload
+ * is a PutObject.  The functions return false with a refusal.
+ * Source: "Browser-based uploads using POST", Amazon S3 API Reference.
+ */
+
+#include "gateway/pack/multipart.h"
+#include "gateway/s3/wire/document.h"
+#include "gateway/s3/wire/head.h"
+
+#include <jansson.h>
+
+struct form { /* begins zeroed */
+    struct head replaced;
+    struct bytes key;
+    json_t *policy;
+    int64_t expires_s;
+    uint64_t least, most; /* bytes of the file */
+    char delimiter[DELIMITER_BYTES];
+    struct bytes held; /* may be the start of the delimiter */
+    bool has_ended;
+};
+
+/* `buffer` is the start of the body, and must have all fields.  Moves the fields into the head. */
+bool form_read(struct form *, struct head *, struct bytes *buffer, struct refusal *);
+/* Every condition must hold, and every field needs a condition. */
+bool form_obeys(struct form *, const struct head *, const char *bucket, struct refusal *);
+/* Takes the next bytes of the body, and leaves only bytes of the file in the buffer. */
+void form_take(struct form *, struct bytes *buffer);
+bool form_end(const struct form *, uint64_t size, struct refusal *);
+void form_free(struct form **);
+
+#endif
