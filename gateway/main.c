@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/system/program.h"
 #include "gateway/gateway.h"
+#include "gateway/upload.h"
 #include "gateway/users/user_key.h"
 
 #include <czmq.h>
@@ -116,8 +117,10 @@ serve(const struct options *options)
     block_signals(&ends);
     if (options->server && !follow(options->server))
         return EXIT_DONE;
-    if (conf->encrypts)
+    if (conf->encrypts) {
         prctl(PR_SET_DUMPABLE, 0); /* the memory has file content */
+        upload_encrypt_all();
+    }
     log_setup((enum log_level) conf->log_level, conf->log_json);
     if (!listener)
         listener = listen_as(conf, options->is_s3, &report);

@@ -1,13 +1,44 @@
 #include "gateway/upload.h"
 
 #include "base/disk.h"
+#include "base/memory.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
 #include <string.h>
 
 enum { SPOOL_BYTES = 256 << 10, ROOM_LEFT_BYTES = 128 << 20 };
+
+static bool encrypts;
+
+void
+upload_encrypt_all(void)
+{
+    encrypts = true;
+}
+
+/* Encrypts or decrypts the bytes at `offset` of the file, in place: AES-256-CTR. */
+static void
+apply_key(const struct upload *self, uint64_t offset, void *bytes, size_t length)
+{
+    const uint64_t counter[2] = { 0, htobe64(offset / sizeof counter) };
+    uint8_t skipped[sizeof counter] = { 0 };
+    EVP_CIPHER_CTX *cipher;
+    int done;
+
+    if (!encrypts || length == 0)
+        return;
+    cipher = EVP_CIPHER_CTX_new();
+    if (!cipher || !EVP_EncryptInit(cipher, EVP_aes_256_ctr(), self->key, (const void *) counter) ||
+        !EVP_EncryptUpdate(cipher, skipped, &done, skipped, (int) (offset % sizeof counter)) ||
+        !EVP_EncryptUpdate(cipher, bytes, &done, bytes, (int) length))
+        memory_exhausted();
+    EVP_CIPHER_CTX_free(cipher);
+}
 
 void
 upload_init(struct upload *self)
@@ -27,6 +58,8 @@ upload_fini(struct upload *self)
 static enum outcome
 open_nameless(struct upload *self, const char *directory, struct report *report)
 {
+    if (encrypts && RAND_bytes(self->key, sizeof self->key) != 1)
+        return report_set(report, RETRY, CAUSE_IO, "the system has no random bytes for a key");
     self->fd = disk->openat(AT_FDCWD, directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (self->fd >= 0)
         return DONE;
@@ -56,8 +89,12 @@ upload_store(struct upload *self, const char *directory, struct report *report)
         outcome = check_room(self, directory, report);
     if (outcome != DONE)
         return outcome;
-    if (disk_write_all(self->fd, self->buffer.at, self->buffer.length, (off_t) self->stored) != 0)
-        return report_errno(report, errno, "%s: cannot keep an upload there", directory);
+    apply_key(self, self->stored, self->buffer.at, self->buffer.length);
+    if (disk_write_all(self->fd, self->buffer.at, self->buffer.length, (off_t) self->stored) != 0) {
+        outcome = report_errno(report, errno, "%s: cannot keep an upload there", directory);
+        apply_key(self, self->stored, self->buffer.at, self->buffer.length);
+        return outcome;
+    }
     self->stored += self->buffer.length;
     self->buffer.length = 0;
     return DONE;
@@ -79,6 +116,7 @@ upload_read(const struct upload *self, uint64_t offset, void *into, size_t room)
     if (offset < self->stored && room > 0) {
         length = self->stored - offset < room ? (size_t) (self->stored - offset) : room;
         got = disk_read_all(self->fd, into, length, (off_t) offset);
+        apply_key(self, offset, into, got > 0 ? (size_t) got : 0);
         if (got < (ssize_t) length)
             return got;
     }

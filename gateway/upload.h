@@ -6,7 +6,8 @@
  *
  *     client ──▶ buffer of 1 MiB ──full: by a job──▶ {workspace}/.knarr/gateway/
  *
- * A file without a name disappears with the process, even after a crash.
+ * A file without a name disappears with the process, even after a crash.  But its blocks stay on the
+ * disk.  So with encryption, each file has a random key, which exists only in memory.
  */
 
 #include "base/bytes.h"
@@ -21,8 +22,10 @@ struct upload {
     uint64_t stored;     /* bytes in the file */
     uint64_t read;       /* position of upload_more() */
     uint64_t expected;   /* the client's Content-Length, or 0 */
+    uint8_t key[32];
 };
 
+void upload_encrypt_all(void); /* call before the first upload */
 void upload_init(struct upload *);
 void upload_fini(struct upload *);
 

@@ -137,6 +137,7 @@ kept_find(struct kept *self, const char *id, const char *account, struct upload 
     file = find(self, id);
     if (file && strcmp(file->account, account) == 0) {
         upload->stored = file->upload.stored;
+        memcpy(upload->key, file->upload.key, sizeof upload->key);
         upload->fd = fcntl(file->upload.fd, F_DUPFD_CLOEXEC, 0);
         *offset = file->offset;
         *length = file->length;

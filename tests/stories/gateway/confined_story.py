@@ -10,7 +10,7 @@ import shutil
 
 import paths  # noqa: F401
 from envelope import seal
-from http_support import ask, found_at
+from http_support import ask, found_at, gateway_of
 from s3_api_support import ALL, serve
 from services import free_ports
 from support import LeftOut, backup, content_of, has, main, replace, same, until
@@ -113,6 +113,21 @@ def encrypted_users(place):
         same(ask(found_at(place), "PUT", "/webdav/resources/a", b"x", headers={"X-API-Key": shown}).status, status)
 
 
+def encrypted_uploads(place):
+    content = os.urandom(3 << 20)
+    serve(place, None, encrypted(place), server={"port": 0}, knarr={"http": True})
+    place.knarr("mkdir", "viking://resources/d")
+    same(ask(found_at(place), "PUT", "/webdav/resources/d/a", content).status, 201)
+    package = ask(place, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
+    form = b'--cut\r\nContent-Disposition: form-data; name="file"; filename="d.ovpack"\r\n\r\n%s\r\n--cut--\r\n' % package
+    kept = ask(place, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
+    if os.geteuid() == 0:
+        files = [fd for fd in glob.glob("/proc/%d/fd/*" % gateway_of(place)) if "/.knarr/gateway/" in os.path.realpath(fd)]
+        assert files and not any(package[1 << 20:][:32] in content_of(fd) for fd in files)
+    ask(place, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
+    assert ask(place, "GET", "/webdav/resources/e/d/a").body == content
+
+
 def closed_places(place):
     os.umask(0o022)
     os.chmod(place.directory, 0o755)
@@ -134,4 +149,5 @@ main([("a gateway's memory has only its own secrets", own_secrets),
       ("all threads of a gateway are confined", all_threads),
       ("a gateway cannot prune versions", no_pruning),
       ("the server decrypts OpenViking's users for the gateway", encrypted_users),
+      ("with encryption, a body on the disk is encrypted", encrypted_uploads),
       ("new places are closed to other users", closed_places)])
