@@ -4,7 +4,7 @@
 
 #include "base/disk.h"
 #include "base/names/uri.h"
-#include "conf/key_list.h"
+#include "conf/gateway/key_list.h"
 #include "gateway/s3/web/rules.h"
 #include "gateway/s3/web/web.h"
 #include "gateway/server/cache.h"
