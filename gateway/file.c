@@ -41,17 +41,10 @@ more(struct request *request, void *context, char *into, size_t room)
 {
     struct download *self = context;
     struct reader *reader = &self->reader;
-    const size_t length = room < reader->length ? room : (size_t) reader->length;
-    ssize_t got;
+    ssize_t got = reader_more_plain(reader, request, self->fd, into, room);
 
-    if (self->fd >= 0 &&
-        plain_read(request, self->fd, into, length, reader->offset) == (ssize_t) length) {
-        reader->offset += length;
-        reader->length -= length;
-        return (ssize_t) length;
-    }
-    if (!request->knarr)
-        return -1;
+    if (got >= 0 || !request->knarr)
+        return got;
     reader->knarr = request->knarr;
     got = reader_more(reader, into, room);
     if (got < 0)

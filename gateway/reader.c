@@ -1,6 +1,7 @@
 #include "gateway/reader.h"
 
 #include "base/outcome.h"
+#include "gateway/server/plain.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -59,4 +60,17 @@ reader_more(void *reader, void *into, size_t room)
         return report_changed(self);
     knarr_result_clear(&self->result);
     return (ssize_t) part.length;
+}
+
+ssize_t
+reader_more_plain(struct reader *self, const struct request *request, int fd, void *into,
+    size_t room)
+{
+    const size_t length = room < self->length ? room : (size_t) self->length;
+
+    if (fd < 0 || plain_read(request, fd, into, length, self->offset) != (ssize_t) length)
+        return -1;
+    self->offset += length;
+    self->length -= length;
+    return (ssize_t) length;
 }

@@ -27,4 +27,8 @@ struct reader {
  */
 ssize_t reader_more(void *reader, void *into, size_t room);
 
+/* The same from `fd`, a result of plain_open() for this request.  -1: ask the server. */
+struct request;
+ssize_t reader_more_plain(struct reader *, const struct request *, int fd, void *into, size_t room);
+
 #endif

@@ -132,6 +132,28 @@ reply_etag(struct call *self, const char *etag)
     reply_header(self, "ETag", view_of(quoted));
 }
 
+/* True if the change has the worst receipt so far.  The caller then fills `copies`. */
+static bool
+note_change(struct reply *self, uint64_t seq, uint64_t acked)
+{
+    const bool is_worst = seq > 0 && (self->seq == 0 || acked <= self->acked);
+
+    if (is_worst) {
+        self->acked = acked;
+        self->copies.length = 0;
+    }
+    self->seq = seq > self->seq ? seq : self->seq;
+    return is_worst;
+}
+
+void
+reply_append(struct reply *self, const struct reply *more)
+{
+    bytes_add(&self->body, bytes_view(&more->body));
+    if (note_change(self, more->seq, more->acked))
+        bytes_add(&self->copies, bytes_view(&more->copies));
+}
+
 void
 reply_clear(struct reply *self)
 {
@@ -180,9 +202,7 @@ call_changed(struct call *self, struct knarr_result *result)
 {
     struct reply *reply = &self->reply;
 
-    if (result->seq > 0 && (reply->seq == 0 || result->acked <= reply->acked)) {
-        reply->acked = result->acked;
-        reply->copies.length = 0;
+    if (note_change(reply, result->seq, result->acked)) {
         for (size_t i = 0; i < result->copy_count; i++) {
             bytes_add_text(&reply->copies, i > 0 ? ", " : "");
             bytes_add_text(&reply->copies, result->copies[i].backup);
@@ -190,6 +210,5 @@ call_changed(struct call *self, struct knarr_result *result)
             bytes_add_text(&reply->copies, result->copies[i].state);
         }
     }
-    reply->seq = result->seq > reply->seq ? result->seq : reply->seq;
     return call_succeeded(self, result);
 }

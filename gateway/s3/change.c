@@ -3,6 +3,7 @@
  */
 
 #include "base/names/percent.h"
+#include "base/system/thread.h"
 #include "gateway/quick.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
@@ -11,7 +12,14 @@
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
 
-enum { REMOVALS_MAX = 1000 };
+#include <sys/param.h>
+
+enum {
+    REMOVALS_MAX = 1000,
+    LANE_KEYS = 8,    /* that are worth another lane */
+    LANES_MAX = 16,   /* of a call */
+    HELPERS_MAX = 48, /* lanes with a thread and a session of their own, in all calls */
+};
 
 /* Without an answer, a job deals with the names that are in the way. */
 static void
@@ -174,6 +182,89 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
     call->refusal.error = S3_NO_ERROR;
 }
 
+/*
+ * A lane removes a stretch of the keys, as a client of its own would.  The journal makes the removals
+ * of all lanes durable with one sync.
+ */
+struct lane {
+    struct call call; /* a copy, with its own session, reply and refusal */
+    const struct removals *removals;
+    size_t first, end;
+    struct thread *thread; /* or NULL */
+};
+
+static void
+lane_run(void *context)
+{
+    struct lane *self = context;
+
+    for (size_t i = self->first; i < self->end; i++)
+        remove_one(&self->call, self->removals->at[i], self->removals->is_quiet);
+}
+
+/* False: the gateway or the server has no room for another helper. */
+static bool
+lane_init(struct lane *self, struct call *call, bool is_helper)
+{
+    const struct identity *who = &call->request->identity;
+    struct s3_service *service = call->service;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    self->call = *call;
+    self->call.reply = (struct reply){ .fd = -1 };
+    self->call.refusal = (struct refusal){ S3_NO_ERROR };
+    if (!is_helper)
+        return true;
+    self->call.knarr = service->helpers++ < HELPERS_MAX
+        ? session_take(service->gateway->sessions, who->account, who->user, &result)
+        : NULL;
+    knarr_result_clear(&result);
+    if (!self->call.knarr)
+        service->helpers--;
+    return self->call.knarr;
+}
+
+static void
+lane_finish(struct lane *self, struct call *call)
+{
+    const struct identity *who = &call->request->identity;
+
+    if (self->thread)
+        thread_join(&self->thread);
+    else
+        lane_run(self);
+    if (self->call.knarr != call->knarr) {
+        session_return(call->service->gateway->sessions, &self->call.knarr, who->account,
+            who->user);
+        call->service->helpers--;
+    }
+    reply_append(&call->reply, &self->call.reply);
+    reply_clear(&self->call.reply);
+    bytes_free(&self->call.refusal.details);
+}
+
+/* In a mapped bucket, the order matters: "dir/" goes only after the keys below. */
+static void
+remove_in_lanes(struct call *call, const struct removals *removals)
+{
+    const size_t wanted =
+        call->bucket.is_mapped ? 1 : MIN(1 + removals->count / LANE_KEYS, LANES_MAX);
+    struct lane *lanes = memory_new(wanted * sizeof *lanes);
+    size_t count = 0;
+
+    while (count < wanted && lane_init(&lanes[count], call, count > 0))
+        count++;
+    for (size_t i = 0; i < count; i++) {
+        lanes[i].removals = removals;
+        lanes[i].first = removals->count * i / count;
+        lanes[i].end = removals->count * (i + 1) / count;
+        lanes[i].thread = i > 0 ? thread_start(lane_run, &lanes[i]) : NULL;
+    }
+    for (size_t i = 0; i < count; i++)
+        lane_finish(&lanes[i], call);
+    free(lanes);
+}
+
 static bool
 remove_all(struct call *call, const struct removals *removals)
 {
@@ -183,8 +274,7 @@ remove_all(struct call *call, const struct removals *removals)
     if (!root_exists(call, &call->bucket))
         return false;
     document_begin(&call->reply.body, "DeleteResult");
-    for (size_t i = 0; i < removals->count; i++)
-        remove_one(call, removals->at[i], removals->is_quiet);
+    remove_in_lanes(call, removals);
     document_close(&call->reply.body, "DeleteResult");
     return true;
 }

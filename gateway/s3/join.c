@@ -1,7 +1,9 @@
 #include "gateway/s3/join.h"
 
+#include "base/disk.h"
 #include "gateway/request.h"
 #include "gateway/s3/metadata.h"
+#include "gateway/server/plain.h"
 
 /* False: the content is not the content that its client wrote. */
 static bool
@@ -39,6 +41,29 @@ begin(struct source *source)
         add_sums(source);
 }
 
+static void
+close_piece(struct join *self)
+{
+    if (self->fd >= 0)
+        disk->close(self->fd);
+    self->fd = -1;
+}
+
+static void
+open_piece(struct join *self, const struct piece *piece)
+{
+    self->reader = (struct reader){ .knarr = self->reader.knarr,
+        .uri = piece->uri,
+        .offset = piece->offset,
+        .length = piece->length,
+        .version = piece->version,
+        .consistency = KNARR_PRIMARY };
+    close_piece(self);
+    self->fd = plain_open(&self->direct, piece->uri, &(struct stat){ 0 });
+    if (self->direct.plain.version != piece->version)
+        close_piece(self);
+}
+
 static ssize_t
 more(void *context, void *into, size_t room)
 {
@@ -47,17 +72,11 @@ more(void *context, void *into, size_t room)
     struct reader *reader = &self->reader;
     ssize_t got;
 
-    for (; reader->length == 0 && self->next < self->count; self->next++) {
-        const struct piece *piece = &self->pieces[self->next];
-
-        *reader = (struct reader){ .knarr = reader->knarr,
-            .uri = piece->uri,
-            .offset = piece->offset,
-            .length = piece->length,
-            .version = piece->version,
-            .consistency = KNARR_PRIMARY };
-    }
-    got = reader_more(reader, into, room);
+    while (reader->length == 0 && self->next < self->count)
+        open_piece(self, &self->pieces[self->next++]);
+    got = reader_more_plain(reader, &self->direct, self->fd, into, room);
+    if (got < 0)
+        got = reader_more(reader, into, room);
     if (got < 0)
         call_succeeded(self->call, &reader->result);
     if (got <= 0)
@@ -75,6 +94,10 @@ join_begin(struct join *self, struct call *call, struct source *source)
     struct knarr_result result;
 
     self->call = call;
+    self->fd = -1;
+    self->direct = (struct request){ .gateway = call->service->gateway,
+        .identity = *who,
+        .knarr = call->knarr };
     self->given = strlen(source->attributes);
     source->begin = begin;
     source->more = more;
@@ -98,6 +121,7 @@ join_end(struct join *self)
     who = &self->call->request->identity;
     session_return(self->call->service->gateway->sessions, &self->reader.knarr, who->account,
         who->user);
+    close_piece(self);
     checksum_fini(&self->md5);
     checksum_fini(&self->sum);
 }

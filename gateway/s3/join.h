@@ -3,9 +3,11 @@
 
 /*
  * join - pieces of files on the server as the content of a new file: for copies, and for the end of
- * an upload in parts.  A second session reads while the session of the call writes.
+ * an upload in parts.  The bytes come straight from a local primary (gateway/server/plain.h).
+ * Otherwise a second session reads while the session of the call writes.
  */
 
+#include "gateway/request.h"
 #include "gateway/s3/objects.h"
 
 struct piece {
@@ -22,6 +24,8 @@ struct join {
 
     struct call *call;
     struct reader reader;
+    struct request direct; /* for plain.h, because another job may use the request of the call */
+    int fd;                /* of the present piece, or -1 */
     size_t next;
     uint64_t left; /* bytes of all pieces */
     size_t given;  /* length of the attributes without the sums */

@@ -25,6 +25,7 @@ struct s3_service {
     struct gateway *gateway;
     char **secrets; /* for each key of the configuration; NULL: the key is not usable */
     struct job sweeper;
+    atomic_size_t helpers;              /* of DeleteObjects */
     atomic_size_t relays;               /* gateway/s3/relay.h */
     atomic_size_t anonymous;            /* requests without a key */
     _Atomic uint64_t directory_made_ms; /* see service_run() */

@@ -418,16 +418,62 @@ def receipts_name_the_copies(place):
 
 def a_batch_waits_once(place):
     s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], knarr={"durability": "process"})
-    keys = range(min(2 * PATIENCE_SECONDS, 1000))  # a wait for each key would take too long
+    keys = range(1000)
+    timeout_ms = 17 * PATIENCE_SECONDS  # a wait for each key would take too long, even in 16 lanes
     for key in keys:
         s3.do("PUT", "/photos/%d" % key)
     place.in_sync()
     place.say("control", "all down")
     body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%d</Key></Object>" % key for key in keys)
     began = time.monotonic()
-    reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": "500"}, {"delete": ""})
+    reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": str(timeout_ms)}, {"delete": ""})
     assert time.monotonic() - began < PATIENCE_SECONDS
     same((reply.texts("Error/Code"), s3.pages("photos")), (["ServiceUnavailable"] * len(keys), []))
+
+
+def batches_answer_for_each_key(place):
+    """Five batches at once want more lanes than the gateway has."""
+    def remove(keys):
+        body = "<Delete>%s</Delete>" % "".join(
+            "<Object><Key>%s</Key><Size>%d</Size></Object>" % (key, key in kept) for key in keys)
+        reply = Client(s3.url).ask("POST", "/photos", body.encode(), query={"delete": ""})
+        same(reply.texts("Deleted/Key"), [key for key in keys if key not in kept])
+        same(reply.texts("Error/Key"), [key for key in keys if key in kept])
+        return reply
+
+    s3 = with_bucket(place, knarr={"durability": "process"})
+    keys = ["%d/%d/%d" % (n % 3, n % 7, n) if n % 41 else str(n) for n in range(3, 640)]
+    kept = [key for key in keys if "/" not in key]
+    for key in keys:
+        s3.do("PUT", "/photos/" + key)
+    with concurrent.futures.ThreadPoolExecutor(5) as pool:
+        list(pool.map(remove, (keys[first::5] for first in range(5))))
+    same(sorted(os.listdir(place.path("data/viking/default/buckets/photos"))), sorted(kept))
+    place.knarr("sync", "pause", "b1")
+    seq = int(s3.do("PUT", "/photos/last").headers["x-knarr-seq"])
+    receipt = remove(kept + ["last"]).headers
+    same(int(receipt["x-knarr-seq"]), seq + 1)
+    has(receipt["x-knarr-copies"], "b1=p")
+
+
+def damage_is_never_joined(place):
+    def damage(path):
+        path = place.path("data/viking/default/buckets", path)
+        before = os.stat(path)
+        with open(path, "r+b") as file:
+            file.seek(2 * MIB)
+            file.write(b"rotten bytes")
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    s3, content = with_bucket(place), os.urandom(3 * MIB)
+    s3.do("PUT", "/photos/a", content, {"x-knarr-acks": "1"})
+    damage("photos/a")
+    upload = s3.begin_upload("/photos/b")
+    part = s3.do("PUT", "/photos/b", headers={"x-amz-copy-source": "photos/a"}, query={"uploadId": upload, "partNumber": 1})
+    same(part.text("ETag"), md5(content), "the backup has the bytes")
+    damage(".uploads/photos_%s/00001" % upload)
+    assert s3.complete("/photos/b", upload, [(1, md5(content))]).text("Code")
+    same(s3.pages("photos"), ["a"])
 
 
 def a_long_operation_is_not_silent(place):
@@ -582,6 +628,8 @@ stories = [
     ("pages end anywhere in a tree", pages_end_anywhere_in_a_tree),
     ("receipts name the copies", receipts_name_the_copies),
     ("a batch of deletions waits only once for an absent backup", a_batch_waits_once),
+    ("batches of deletions answer for each key, and leave no empty directory", batches_answer_for_each_key),
+    ("damaged bytes get into no copy and no finished upload", damage_is_never_joined),
     ("a long operation is not silent", a_long_operation_is_not_silent),
     ("keys have their accounts, buckets and rights", keys_have_their_rights),
     ("a reload ends an old secret on open connections, too", a_reload_ends_old_connections),
