@@ -32,3 +32,5 @@ bench(sealing SOURCES bench/sealing.c ${measuring} LIBRARIES knarr_base)
 bench(objects SOURCES bench/objects.c ${measuring} LIBRARIES knarr_backends)
 bench(journal SOURCES bench/journal.c ${measuring} LIBRARIES knarr_base)
 bench(policy SOURCES bench/policy.c LIBRARIES knarr_conf)
+bench(peers_load SOURCES bench/peers/load.c bench/peers/requests.c bench/measure.c
+      LIBRARIES PkgConfig::CRYPTO)

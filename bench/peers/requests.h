@@ -1,0 +1,22 @@
+#ifndef BENCH_PEERS_REQUESTS_H
+#define BENCH_PEERS_REQUESTS_H
+
+/*
+ * requests - S3 requests to loopback, with signature version 4 and an unsigned payload.
+ *
+ * The client shares the cores with the servers, so a request allocates nothing and uses no library
+ * for HTTP.
+ */
+
+struct line { /* a connection, which the first request opens */
+    long port;
+    int fd;        /* or -1 */
+    long received; /* bytes in the body of the last answer */
+};
+
+void requests_init(const char *bucket, const char *access_key, const char *secret);
+
+/* Returns the status, or 0.  Drops the body of the answer. */
+int line_ask(struct line *, const char *method, const char *key, char *body, long size);
+
+#endif

@@ -1,0 +1,245 @@
+"""The workloads.  Each function row_x measures the rows with the letter x."""
+
+import base64
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from machine import DISK, KIB, MIB, WORK, Failed, checked, clock, is_late, load, read, scaled, sync, without_flushes
+from s3 import S3, element
+from systems import but, servers
+from table import remark, turns
+
+
+def puts(title, systems, size, clients, count, rounds=None, seconds=1):
+    def measure(system, turn):
+        keys = dict(prefix=f'put-{size}-{clients}-{turn}', size=size)
+        cpu = system.cpu()
+        put = checked(system.put(count=scaled(count), clients=clients, seconds=seconds, **keys))
+        copy = checked(system.wait(count=put['n'], seconds=20, **keys))
+        whole, cpu = put['seconds'] + copy['seconds'] + sync(), system.cpu() - cpu
+        unit, each = ('files/s', 1) if size < MIB else ('MiB/s', size / MIB)
+        times = {'p50 ms': put['p50'], 'p99 ms': put['p99']} if size == KIB else {}
+        return {f'answered {unit}': put['n'] * each / put['seconds'], **times,
+                f'copied {unit}': put['n'] * each / whole, 'CPU ms each': 1e3 * cpu / put['n']}
+    turns(title, systems, measure, rounds)
+
+
+def row_a():
+    """1 KiB PUT: answered, and (row b) until the replica has all and the disk is synced"""
+    puts('a,b 1 KiB x1', but('syncthing', 'lsyncd'), KIB, 1, 5000)
+    puts('a,b 1 KiB x16', but('syncthing', 'lsyncd'), KIB, 16, 20000)
+
+
+def row_c():
+    """time from the answer to the visible copy, with pauses between the writes"""
+    def measure(system, turn):
+        result = checked(system.put(prefix=f'lag-{turn}', count=scaled(200), seconds=.8, lag=1))
+        return {'p50 ms': result['p50'], 'worst ms': result['p99']}
+    turns('c answer to copy', but('raw'), measure)
+
+
+def row_d():
+    """64 KiB, 1 MiB and 4 MiB PUT, 4 clients"""
+    for title, size, count in ('64 KiB', 64 * KIB, 1500), ('1 MiB', MIB, 128), ('4 MiB', 4 * MIB, 32):
+        puts(f'd {title} x4', but('syncthing', 'lsyncd', 'knarr-w'), size, 4, count, rounds=2)
+
+
+def upload_in_parts(system, bodies, parts):
+    """Returns the time at which all parts were sent."""
+    s3, path, tags = S3(system.port), '/copied/big/k00000000', {}
+    upload = {'uploadId': element('UploadId', s3.ask('POST', path, {'uploads': ''}))}
+
+    def send(lane):
+        line, body = S3(system.port), bodies[lane]
+        for n in range(lane + 1, parts + 1, 4):
+            for at in range(0, len(body), 64 * KIB):
+                body[at] = n % 256
+            answer = line.open('PUT', path, {'partNumber': n, **upload}, body)
+            tags[n] = answer.getheader('ETag')
+            answer.read()
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(send, range(4)))
+    sent = clock()
+    s3.ask('POST', path, upload, ('<CompleteMultipartUpload>' + ''.join(
+        f'<Part><PartNumber>{n}</PartNumber><ETag>{tags[n]}</ETag></Part>' for n in sorted(tags))
+        + '</CompleteMultipartUpload>').encode())
+    return sent
+
+
+def row_e():
+    """1 GiB in parts of 16 MiB, 4 at once; down in one GET"""
+    part, parts = 16 * MIB, scaled(64)
+    bodies = [bytearray(os.urandom(part)) for _ in range(4)]
+    mib = parts * part / MIB
+
+    def measure(system, turn):
+        cpu, start = system.cpu(), clock()
+        if not system.is_s3:
+            seconds = checked(system.put(prefix='big', size=part, count=parts, clients=parts))['seconds']
+            return {'copied MiB/s': mib / seconds, 'up CPU s': system.cpu() - cpu}
+        sent = upload_in_parts(system, bodies, parts)
+        answered = clock()
+        copy = checked(system.wait(prefix='big', size=parts * part, seconds=40))
+        whole, up_cpu = answered - start + copy['seconds'] + sync(), system.cpu() - cpu
+        cpu = system.cpu()
+        down = checked(load('get', port=system.port, bucket='copied', prefix='big', size=parts * part))
+        return {'answered MiB/s': mib / (answered - start), 'Complete ms': 1e3 * (answered - sent),
+                'copied MiB/s': mib / whole, 'up CPU s': up_cpu,
+                'down MiB/s': mib / down['seconds'], 'down CPU s': system.cpu() - cpu}
+    turns(f'e {mib:.0f} MiB', but('syncthing', 'lsyncd', 'knarr-w'), measure, 1)
+
+
+def fill_one(system, shape, count):
+    result = system.fills[shape] = system.fill(shape, count, int(shape == 'nested'))
+    result.setdefault('prefix', shape)
+    if result['n'] < count:
+        remark(system, f'only {result["n"]} of {count} {shape} keys, {result["errors"]} errors')
+    if system.filled == 'copied' and result['prefix'] == shape:
+        system.wait(prefix=shape, first=max(0, result['n'] - 100), count=min(100, result['n']),
+                    nested=int(shape == 'nested'), seconds=20)
+
+
+def fill(shape):
+    """Returns the systems that have keys of this shape."""
+    with without_flushes():
+        for system in servers('knarr-w'):
+            if shape not in system.fills and not is_late():
+                fill_one(system, shape, scaled(50000))
+    return [system for system in servers() if shape in system.fills]
+
+
+def row_f():
+    """GET of 1 KiB over 20,000 different objects"""
+    def measure(system, turn):
+        count, cpu = min(scaled(20000), system.fills['flat']['n']), system.cpu()
+        first = asked.get(system, 0) % count  # goes on where the last turn ended
+        result = checked(load('get', port=system.port, bucket=system.filled, prefix='flat',
+                              first=first, count=count, ring=count, clients=clients, seconds=1))
+        asked[system] = first + result['n']
+        return {'files/s': result['n'] / result['seconds'], 'p99 ms': result['p99'],
+                'CPU ms each': 1e3 * (system.cpu() - cpu) / result['n']}
+    systems, asked = fill('flat'), {}
+    for clients in 1, 16:
+        turns(f'f GET 1 KiB x{clients}', systems, measure)
+
+
+def list_all(shape, system, turn):
+    s3, filled = S3(system.port), system.fills[shape]
+    query = {'list-type': 2, 'prefix': filled['prefix'] + '/'}
+    cpu, start, count, first = system.cpu(), clock(), 0, None
+    while query.get('continuation-token', True) and clock() - start < 20:
+        page = s3.ask('GET', '/' + system.filled, query)
+        first, count = first or clock() - start, count + page.count('<Key>')
+        query['continuation-token'] = element('NextContinuationToken', page)
+    seconds, cpu = clock() - start, system.cpu() - cpu
+    if count != filled['n']:
+        raise Failed(f'{count} of {filled["n"]} keys in {seconds:.0f} s')
+    return {'first page ms': 1e3 * first, 'all pages keys/s': count / seconds,
+            'CPU us a key': 1e6 * cpu / count}
+
+
+def list_by_prefix(system, turn):
+    s3, start = S3(system.port), clock()
+    for i in range(5):
+        s3.ask('GET', '/' + system.filled, {'list-type': 2, 'prefix': f'flat/k{turn}{i}0'})
+    return {'ms': 1e3 * (clock() - start) / 5}
+
+
+def delete(system, turn):
+    keys = dict(prefix=f'delete-{turn}')
+    with without_flushes():
+        count = checked(system.put(count=scaled(1000), clients=16, seconds=5, **keys))['n']
+        checked(system.wait(count=count, seconds=20, **keys))
+    sync()
+    one = checked(load('delete', port=system.port, bucket='copied', count=count // 2, clients=16,
+                       seconds=3, **keys))
+    body = ('<Delete>' + ''.join(
+        f'<Object><Key>{keys["prefix"]}/k{i * 2654435761 % 2 ** 32:08x}</Key></Object>'
+        for i in range(count // 2, count)) + '</Delete>').encode()
+    time.sleep(.5)
+    start = clock()
+    S3(system.port).ask('POST', '/copied', {'delete': ''}, body,
+                        {'content-md5': base64.b64encode(hashlib.md5(body).digest()).decode()})
+    rate = (count - count // 2) / (clock() - start)
+    time.sleep(.5)
+    return {'x16 files/s': one['n'] / one['seconds'], 'DeleteObjects files/s': rate}
+
+
+def row_g():
+    """LIST of 50,000 keys, flat and nested; DELETE"""
+    for shape in 'flat', 'nested':
+        systems = fill(shape)
+        turns(f'g LIST {shape}', systems, partial(list_all, shape), 2)
+    turns('g LIST a dozen keys by prefix', systems, list_by_prefix)
+    turns('g DELETE', systems, delete, 1)
+
+
+def row_h():
+    """the replica misses 10,000 files; time from its return until it has all"""
+    def measure(system, turn):
+        keys = dict(bucket='outage', prefix='h')
+        if system.is_s3:
+            system.make_bucket('outage')
+            checked(system.put(first=10 ** 6, lag=1, **keys))
+        system.replica_down()
+        try:
+            with without_flushes():
+                count = checked(system.put(count=scaled(10000), clients=16, seconds=12, **keys))['n']
+        finally:
+            sync()
+            cpu, start = system.cpu(), clock()
+            system.replica_up()
+        seconds = clock() - start
+        copy = system.wait(count=count, seconds=max(1, 20 - seconds), **keys)
+        seconds += copy['seconds'] + sync()
+        cpu = system.cpu() - cpu
+        if copy['n'] < scaled(10000):
+            remark(system, f'{count} files were written in time; {copy["n"]} arrived in {seconds:.0f} s')
+        if copy['errors']:
+            system.stop()  # its backlog would disturb the others
+        return {'files/s': copy['n'] / seconds, 'CPU ms each': 1e3 * cpu / max(1, copy['n'])}
+    turns('h catch-up', but('raw'), measure, 1)
+
+
+def row_n():
+    """one PUT of 256 KiB after another program has written 256 MiB to the same disk without a sync"""
+    def written():
+        device = os.stat(DISK).st_dev
+        return int(read(f'/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat').split()[6]) / 2048
+
+    def measure(system, turn):
+        alone = checked(system.put(prefix=f'alone-{turn}', size=256 * KIB))
+        time.sleep(.2)
+        with open(DISK + '/neighbour', 'wb') as out:
+            for _ in range(scaled(256)):
+                out.write(bytes(MIB))
+        before = written()
+        beside = checked(system.put(prefix=f'beside-{turn}', size=256 * KIB))
+        flushed = written() - before
+        os.remove(DISK + '/neighbour')
+        return {'alone ms': alone['p50'], 'beside ms': beside['p50'], 'MiB flushed': flushed}
+    turns('n PUT and a neighbour', servers('knarr-w'), measure, 2)
+
+
+def row_s():
+    """calls that sync, for each of 20 PUTs of one client, in all processes (needs strace)"""
+    def measure(system, turn):
+        trace, pids = f'{WORK}/{system.name}.trace', [f'-p{pid}' for pid in system.tree()]
+        with subprocess.Popen(['strace', '-fqq', '-o', trace, '-e',
+                               'trace=fsync,fdatasync,syncfs,msync,openat', *pids]) as tracer:
+            time.sleep(.5)
+            try:
+                count = checked(system.put(prefix='traced', count=20, lag=1, seconds=2))['n']
+            finally:
+                tracer.terminate()
+        return {'each PUT': len(re.findall(r'\b(?:fsync|fdatasync|syncfs|msync)\(|O_D?SYNC', read(trace))) / count}
+    if shutil.which('strace'):
+        turns('s syncs', servers(), measure, 1)
+    else:
+        print('s: left out, needs strace')
