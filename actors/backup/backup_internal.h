@@ -96,7 +96,8 @@ struct rounds {
     uint64_t placed;            /* the round whose flush covers the newest file */
     uint64_t waiting;           /* jobs that need the next round */
     uint64_t due_ms, latest_ms; /* for these jobs; a further job moves only the first time */
-    uint64_t written_ms, reported_ms;
+    uint64_t written_ms, reported_ms, offered_ms;
+    uint64_t flush_ms; /* the duration of the last flush */
     struct mark cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
     struct bytes results; /* packed; their jobs are not sealed yet */
@@ -270,6 +271,7 @@ enum outcome job_defer(struct job *, const char *reason, struct report *);
 /* rounds.c */
 void rounds_begin(struct backup *);
 void rounds_want(struct backup *, bool at_once);
+void rounds_note_offer(struct backup *, const struct message_offer *, bool at_once);
 uint64_t rounds_work(struct backup *); /* returns the next due time */
 fiber_job rounds_finish;               /* before a pause or the end */
 /* Wait until the changes so far are durable; with `in_manifest`, also their items. */

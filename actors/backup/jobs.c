@@ -206,7 +206,7 @@ on_offered(void *arg, struct envelope *envelope)
     if (!jobs->offered)
         rounds_want(self, false);
     while (jobs->offered) {
-        rounds_want(self, jobs->offered->offer.awaited || is_starved(jobs));
+        rounds_note_offer(self, &jobs->offered->offer, is_starved(jobs));
         job_move(jobs->offered, JOB_NEW);
     }
 }

@@ -23,11 +23,14 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 
+#include <sys/param.h>
+
 enum {
-    GATHER_DELAYS = 10,          /* a row waits at most this many flush_delay_ms for its round */
-    SEGMENT_MS = 200,            /* results wait this long for new rows to share a segment */
-    FULL_MS = 2000,              /* the same without room */
-    RESULTS_BYTES = 64 << 10,    /* in one PROGRESS */
+    GATHER_DELAYS = 10,       /* a row waits at most this many flush_delay_ms for its round */
+    PAUSE_FACTOR = 4,         /* a pause has this many flushes, and this part of flush_delay_ms */
+    SEGMENT_MS = 200,         /* results wait this long for new rows to share a segment */
+    FULL_MS = 2000,           /* the same without room */
+    RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
 };
@@ -171,10 +174,12 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
 static enum outcome
 flush(struct backup *self, struct fiber *fiber, struct report *report)
 {
+    const uint64_t began_ms = clock_ms();
     enum outcome outcome = claim_check_path(self, report);
 
     if (outcome == DONE)
         outcome = blocking_flush(backup_place(self, fiber), report);
+    self->rounds.flush_ms = clock_ms() - began_ms;
     if (outcome == DONE && self->intake)
         outcome = intake_flushed(self->intake, report);
     return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
@@ -346,6 +351,24 @@ rounds_want(struct backup *self, bool at_once)
     if (at_once || rounds->waiting >= 2 * self->tune.flush_items) /* a row counts twice */
         rounds->latest_ms = 0;
     rounds->due_ms = now_ms + self->tune.flush_delay_ms;
+}
+
+/*
+ * A small file after a pause probably stays alone, so a delay would only make its copy late.  The
+ * length of the pause limits the disk's time for such rounds.  A bucket charges for each round.
+ */
+void
+rounds_note_offer(struct backup *self, const struct message_offer *offer, bool at_once)
+{
+    struct rounds *rounds = &self->rounds;
+    const uint64_t now_ms = clock_ms();
+    const uint64_t pause_ms =
+        MAX(PAUSE_FACTOR * rounds->flush_ms, self->tune.flush_delay_ms / PAUSE_FACTOR);
+    const bool is_alone =
+        offer->inlined && backup_has(self, IS_NEAR) && now_ms - rounds->offered_ms > pause_ms;
+
+    rounds->offered_ms = now_ms;
+    rounds_want(self, at_once || offer->awaited || is_alone);
 }
 
 enum outcome

@@ -370,6 +370,38 @@ needed_content_survives_without_its_item(void)
     end();
 }
 
+static const struct clock_source *real_clock;
+static _Atomic uint64_t skipped_ms;
+
+static uint64_t
+skipping_ns(void)
+{
+    return real_clock->monotonic_ns() + skipped_ms * 1000000;
+}
+
+static void
+a_small_file_after_a_pause_waits_for_no_other_row(void)
+{
+    const struct clock_source skipping = { skipping_ns, clock_source->wall_ns };
+
+    real_clock = clock_source;
+    clock_source = &skipping;
+    begin();
+    while (heard.saved < 1)
+        hear();
+    say((struct message){ .tag = TUNE,
+            .tune = { .window_bytes = 1 << 20,
+                .flush_delay_ms = HOUR_MS,
+                .flush_items = ROWS_MAX } },
+        view_of(""));
+    skipped_ms = HOUR_MS;
+    offer(2, "/b", "alone", inlined);
+    while (!shell("grep -qsx alone b"))
+        check(clock_ms() < deadline_ms);
+    end();
+    clock_source = real_clock;
+}
+
 static void
 wrong_bytes_never_replace_a_copy(void)
 {
@@ -574,6 +606,8 @@ static const struct test tests[] = {
     { "needed content survives a new file at its old name",
         needed_content_survives_a_new_file_at_its_old_name },
     { "needed content survives without its item", needed_content_survives_without_its_item },
+    { "a small file after a pause waits for no other row",
+        a_small_file_after_a_pause_waits_for_no_other_row },
     { "wrong bytes never replace a copy", wrong_bytes_never_replace_a_copy },
     { "a row is in the manifest before its file changes",
         a_row_is_in_the_manifest_before_its_file_changes },
