@@ -11,6 +11,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -118,7 +119,7 @@ is_unused(int root)
 
     do
         got = disk->list(root, &stream, &name, &type);
-    while (got == 1 && strcmp(name, "lost+found") == 0);
+    while (got == 1 && !name_shows_use(name));
     disk->list_end(&stream);
     return got == 0;
 }
@@ -153,7 +154,7 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
             self->name, self->place);
     }
-    if (!args->is_reader)
+    if (!args->is_reader && !args->is_trial)
         close_if_new(self->root, found.st_mode);
     self->device = found.st_dev;
     self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);

@@ -117,6 +117,12 @@ name_is_internal(struct view name, bool is_at_root)
 }
 
 bool
+name_shows_use(const char *name)
+{
+    return view_begins(view_of(name), INTERNAL_PREFIX) || !name_is_internal(view_of(name), true);
+}
+
+bool
 path_is_internal(struct view path)
 {
     struct view rest = path, part;

@@ -34,5 +34,7 @@ bool path_overlaps(struct view a, struct view b);           /* equal, or one bel
 /* True if any part is an internal name. */
 bool path_is_internal(struct view path);
 bool name_is_internal(struct view name, bool is_at_root);
+/* False for the names that an unused disk may have at its root, such as lost+found. */
+bool name_shows_use(const char *name);
 
 #endif

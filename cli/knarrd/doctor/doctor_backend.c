@@ -218,15 +218,16 @@ look_at_space(struct tested *self)
         check_pass(checks, label, "%.1f GB free", free_gb);
 }
 
-/* True if everybody may enter the directory, and each directory above. */
+/* True if everybody may enter the directory, and each directory above.  The server closes a new place. */
 static bool
 is_open_to_all(const char *place)
 {
-    char *path = realpath(place, NULL);
-    bool is_open = path;
+    char *path = realpath(place, NULL), *marker = memory_print("%s" PLACE_MARKER, place);
+    bool is_open = path && access(marker, F_OK) == 0;
 
     for (struct stat found; is_open && *path; *strrchr(path, '/') = '\0')
         is_open = stat(path, &found) == 0 && found.st_mode & S_IXOTH;
+    free(marker);
     free(path);
     return is_open;
 }

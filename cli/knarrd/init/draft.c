@@ -85,17 +85,6 @@ draft_text(const struct draft *self, char **text, struct report *report)
 
 #define RESTORE_HINT ". For the backup of a lost primary, add --for-restore"
 
-/* Systems put names such as lost+found on every disk.  The names of knarr do count. */
-static bool
-is_users(const char *name)
-{
-    char path[NAME_BYTES_MAX + 2];
-
-    snprintf(path, sizeof path, "/%s", name);
-    return strncmp(name, INTERNAL_PREFIX, strlen(INTERNAL_PREFIX)) == 0 ||
-        !path_is_internal(view_of(path));
-}
-
 static enum outcome
 check_empty(const char *path, struct report *report)
 {
@@ -109,7 +98,7 @@ check_empty(const char *path, struct report *report)
         return errno == ENOENT ? DONE
                                : report_errno_at(report, errno, path, "cannot open %s", path);
     while (outcome == DONE && disk->list(directory, &stream, &name, &type) > 0)
-        if (is_users(name))
+        if (name_shows_use(name))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
                 "%.150s has files, such as '%.60s', and init takes over no files. Choose a new or "
                 "empty directory, such as %.150s/knarr" RESTORE_HINT,
