@@ -197,7 +197,9 @@ local_close(struct backend **backend)
 
     if (!self)
         return;
-    parents_forget(self);
+    if (self->root >= 0)
+disk->lock(self->root, LOCK_UN); /* a starting child process may share the descriptor */
+parents_forget(self);
     parent_release(&self->top);
     free(self->names);
     free(self->name);
