@@ -49,7 +49,8 @@ void
 visitor_is_known(struct visitor *self, bool has_key)
 {
     self->has_shown_key |= has_key;
-    become(self, GUEST);
+    if (self->standing != DISMISSED)
+        self->standing = GUEST;
 }
 
 /* The requests of a stranger renew the deadline, but not the grace. */
@@ -59,9 +60,8 @@ visitor_is_answered(struct visitor *self)
     if (self->has_shown_key)
         become(self, RESTING);
     else if (self->standing == GUEST)
-        become(self, STRANGER);
-    else
-        self->deadline_ms = clock_ms() + STRANGER_MS;
+        self->standing = STRANGER;
+    self->deadline_ms = clock_ms() + STRANGER_MS;
 }
 
 static uint64_t

@@ -212,3 +212,14 @@ get_constant(struct call *call)
         i++;
     return reply_constant(call, rows[i][1], rows[i][2]);
 }
+
+/* Every policy that knarr accepts is public. */
+bool
+get_policy_status(struct call *call)
+{
+    return settings_load_own(call) &&
+        reply_constant(call, "PolicyStatus",
+            *settings_get(call, "policy") || *settings_get(call, "acl")
+                ? "<IsPublic>true</IsPublic>"
+                : "<IsPublic>false</IsPublic>");
+}

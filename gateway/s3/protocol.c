@@ -522,7 +522,6 @@ finish(struct request *request)
     answer_headers(request, bytes_view(&self->cors));
     if (call_is_outsider(self) || call_header(self, "origin"))
         answer_header(request, "Vary", "Origin");
-
     answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
 }
 

@@ -22,8 +22,20 @@ a_connection_rests_only_after_a_key(void)
     check(after_request(&visitor, false) == RESTING);
 }
 
+static void
+a_public_read_renews_no_grace(void)
+{
+    struct visitor visitor = { .standing = STRANGER, .since_ms = 1 };
+
+    visitor_is_known(&visitor, false);
+    check(visitor.standing == GUEST);
+    visitor_is_answered(&visitor);
+    check(visitor.standing == STRANGER && visitor.since_ms == 1);
+}
+
 static const struct test tests[] = {
     { "a connection rests only after a key", a_connection_rests_only_after_a_key },
+    { "a public read renews no grace", a_public_read_renews_no_grace },
 };
 
 TEST_MAIN(tests)

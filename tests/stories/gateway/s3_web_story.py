@@ -91,7 +91,9 @@ def a_policy_opens_keys(place, top=None):
     s3.do("PUT", "/photos", policy("photos", Action=["s3:ListBucket"], Principal={"AWS": ["*"]}), query=POLICY)
     same(s3.send("GET", "/photos").texts("Contents/Key"), ["open/a", "secret"])
     s3.send("GET", "/photos/open/a").fails(*DENIED)
+    same(s3.do("GET", "/photos", query={"policyStatus": ""}).text("IsPublic"), "true")
     s3.do("DELETE", "/photos", query=POLICY)
+    same(s3.do("GET", "/photos", query={"policyStatus": ""}).text("IsPublic"), "false")
     s3.send("GET", "/photos").fails(*DENIED)
 
 
