@@ -35,7 +35,8 @@ verdict_of(const struct request *request)
         return UNKNOWN_KEY;
     if (!shows_key(request))
         return NO_KEY;
-    return request->identity.role != ROLE_ANYONE ? RIGHT_KEY : WRONG_KEY;
+    return request->identity.role != ROLE_ANYONE || request->exchange->access_key ? RIGHT_KEY
+                                                                                  : WRONG_KEY;
 }
 
 static void

@@ -89,7 +89,9 @@ choose_part(struct call *call, const struct object *object, enum range *range)
     if (!part_number(call, &number))
         return false;
     count = parts_find(object->attributes, number, &part->offset, &part->length);
-    if (number > (count ? count : 1))
+    /* Another client, or a backup, may have forged the attribute. */
+    if (number > (count ? count : 1) || part->offset > object->size ||
+        part->length > object->size - part->offset)
         return refuse(&call->refusal, S3_INVALID_PART, "The object has no part %" PRIu64 ".",
             number);
     if (count > 0)

@@ -288,6 +288,25 @@ def readers_leave_room_for_keys(place):
     until(lambda: s3.send("HEAD", "/photos/a").status == 200, "readers are served again")
 
 
+def forged_parts_show_no_memory(place):
+    """Every client of the server's socket can write attributes, and so can a backup's manifest."""
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos", policy(), query=POLICY)
+    s3.do("PUT", "/photos/a", b"text")
+    for sizes in b"1*1 1*4", b"1*9000 1*1", b"1*-1 1*2", b"1*2 1*-1":
+        os.setxattr(place.path("data/viking/default/buckets/photos/a"), "user.knarr", b"parts: %s\n" % sizes)
+        s3.send("GET", "/photos/a?partNumber=2").fails(400, "InvalidPart")
+
+
+def a_signed_form_is_no_guess(place):
+    s3 = with_bucket(place)
+    post(s3, key="elsewhere").fails(*DENIED)
+    until(lambda: "s3_refused" in place.said(), "the refusal is in the log")
+    has(place.said(), "key=right")
+    post(Client(s3.url, key("all", secret_key="wrong")))
+    until(lambda: "key=wrong" in place.said(), "the guess is in the log")
+
+
 def tags_follow_the_object(place):
     s3 = with_bucket(place)
     tags, header = {"a b": "ä&=", "none": ""}, {"x-amz-tagging": "none&a+b=%C3%A4%26%3D"}
@@ -370,6 +389,8 @@ stories = [
     ("a form stores its file with the signed fields", a_form_stores_its_file),
     ("a form works with encryption", lambda place: a_form_stores_its_file(place, ENCRYPTED)),
     ("wrong forms store nothing", wrong_forms_store_nothing),
+    ("a signed form that breaks a condition bans no address", a_signed_form_is_no_guess),
+    ("forged sizes of parts show no memory of the gateway", forged_parts_show_no_memory),
     ("tags follow uploads in parts and copies", tags_follow_the_object),
     ("settings, tags and 2 KB of metadata survive a restore", all_survives_a_restore),
     ("settings, tags and metadata survive an encrypted restore", lambda place: all_survives_a_restore(place, ENCRYPTED)),
