@@ -61,11 +61,14 @@ block_signals(sigset_t *ends)
     pthread_sigmask(SIG_BLOCK, ends, NULL);
 }
 
-/* Ends this process with the server, even after a crash.  False: the server has already ended. */
+/*
+ * Ends this process with the server, even after a crash.  An attacker could ignore SIGTERM, and the
+ * next server would take this process for an operator.  False: the server has already ended.
+ */
 static bool
 follow(int server)
 {
-    return prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid() == server;
+    return prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == server;
 }
 
 /*

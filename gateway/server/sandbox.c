@@ -146,8 +146,7 @@ static const char calls[] =
     /* events */
     "epoll_create1 epoll_ctl epoll_pwait epoll_wait eventfd2 pipe2 poll ppoll ppoll_time64 "
     /* files */
-    "_llseek access close dup faccessat faccessat2 fadvise64 fadvise64_64 fallocate fcntl fcntl64 "
-    "fdatasync "
+    "_llseek access close dup faccessat faccessat2 fadvise64 fadvise64_64 fallocate fdatasync "
     "fgetxattr flock fstat fstat64 fstatat64 fstatfs fstatfs64 fsync ftruncate ftruncate64 "
     "getdents64 lseek newfstatat open openat openat2 pread64 preadv2 pwrite64 read readlink "
     "readlinkat readv stat stat64 statx unlinkat write writev "
@@ -170,6 +169,19 @@ allow_socket(scmp_filter_ctx filter, unsigned family, unsigned type, unsigned pr
         SCMP_A1(SCMP_CMP_MASKED_EQ, without_flags, type), SCMP_A2(SCMP_CMP_EQ, protocol, 0));
 }
 
+/* F_SETOWN would send signals to the server, and F_SETLEASE would keep the server from a file. */
+static void
+allow_fcntl(scmp_filter_ctx filter)
+{
+    static const unsigned commands[] = { F_DUPFD, F_DUPFD_CLOEXEC, F_GETFD, F_SETFD, F_GETFL,
+        F_SETFL, F_OFD_GETLK, F_OFD_SETLK };
+
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        allow_if(filter, SCMP_SYS(fcntl), SCMP_A1(SCMP_CMP_EQ, commands[i], 0));
+        allow_if(filter, SCMP_SYS(fcntl64), SCMP_A1(SCMP_CMP_EQ, commands[i], 0));
+    }
+}
+
 /* Returns 0 or an errno.  After ENOSYS, a library tries an older call: clone() for clone3(). */
 static int
 restrict_calls(const struct sandbox *self)
@@ -188,6 +200,7 @@ restrict_calls(const struct sandbox *self)
     /* Fast Open connects without Landlock's check. */
     allow_if(filter, SCMP_SYS(sendmsg), SCMP_A2(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
     allow_if(filter, SCMP_SYS(sendto), SCMP_A3(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
+    allow_fcntl(filter);
     allow_socket(filter, AF_UNIX, SOCK_STREAM, 0);
     if (self->looks_up_users)
         allow_socket(filter, AF_NETLINK, SOCK_DGRAM, NETLINK_SOCK_DIAG);

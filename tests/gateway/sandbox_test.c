@@ -73,6 +73,8 @@ attack(void *unused)
     check(kill(getppid(), 0) != 0 && ptrace(PTRACE_SEIZE, getppid(), 0, 0) != 0);
     check(process_vm_readv(getppid(), &memory, 1, &memory, 1, 0) < 0);
     check(socket(AF_INET, SOCK_DGRAM, 0) < 0);
+    check(fcntl(socket(AF_UNIX, SOCK_STREAM, 0), F_SETOWN, getppid()) != 0);
+    check(fcntl(open("primary/file", O_RDONLY), F_SETLEASE, F_RDLCK) != 0);
     return unused;
 }
 

@@ -6,14 +6,16 @@ import glob
 import json
 import os
 import re
+import select
 import shutil
+import signal
 
 import paths  # noqa: F401
 from envelope import seal
 from http_support import ask, found_at, gateway_of
 from s3_api_support import ALL, serve
 from services import free_ports
-from support import LeftOut, backup, content_of, has, main, replace, same, until
+from support import PATIENCE_SECONDS, LeftOut, backup, content_of, has, main, replace, same, until
 
 KEY = os.urandom(32)
 ROOT = "the root key of HTTP"
@@ -103,6 +105,19 @@ def no_pruning(place):
         place.stop()
 
 
+def no_survivor(place):
+    """The next server would take a survivor for an operator. SIGSTOP stands for an attacker who ignores signals."""
+    serve(place)
+    server = place.servers[-1].pid
+    gateway = os.pidfd_open(int(content_of("/proc/%d/task/%d/children" % (server, server))))
+    signal.pidfd_send_signal(gateway, signal.SIGSTOP)
+    place.knarr("reload")
+    place.stop()
+    if not select.select([gateway], [], [], PATIENCE_SECONDS)[0]:
+        signal.pidfd_send_signal(gateway, signal.SIGKILL)
+        raise AssertionError("the gateway has outlived the server")
+
+
 def encrypted_users(place):
     key = ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in (b"team", b"carl", b"5" * 64))
     os.makedirs(place.path("data/viking/team/_system"))
@@ -148,6 +163,7 @@ def closed_places(place):
 main([("a gateway's memory has only its own secrets", own_secrets),
       ("all threads of a gateway are confined", all_threads),
       ("a gateway cannot prune versions", no_pruning),
+      ("a gateway cannot outlive its server", no_survivor),
       ("the server decrypts OpenViking's users for the gateway", encrypted_users),
       ("with encryption, a body on the disk is encrypted", encrypted_uploads),
       ("new places are closed to other users", closed_places)])
