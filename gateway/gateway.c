@@ -21,6 +21,7 @@
 enum {
     JOB_THREADS = 512,
     CHECK_THREADS = 8,
+    READER_THREADS = 16,
     HASH_THREADS_MAX = 4, /* a hash of OpenViking takes 64 MiB */
     CONNECTIONS_MAX = 12000,
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
@@ -103,6 +104,7 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     }
     self->jobs = jobs_new(JOB_THREADS);
     self->checks = jobs_new(CHECK_THREADS);
+    self->readers = jobs_new(READER_THREADS);
     self->hashes = jobs_new(hash_threads());
     self->connections_max = connections_max() / HTTP_THREADS * HTTP_THREADS;
     self->sessions = sessions_new(conf->endpoint, &identity);

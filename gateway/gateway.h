@@ -34,6 +34,8 @@ struct gateway {
     struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */
+    struct jobs
+        *readers; /* the same for public reads, which must not fill the queues of the server */
     struct sessions *sessions;
     char *uploads;       /* directory for bodies that are too large for memory */
     struct watch *watch; /* the state of the backups */

@@ -121,6 +121,10 @@ sleep_for(struct exchange *self, void (*run)(struct job *))
 
     MHD_suspend_connection(self->connection);
     self->job.run = self->run = run;
+    if (self->is_anonymous) {
+        jobs_add_fairly(gateway->readers, &self->job, self->visitor->address, SIZE_MAX);
+        return;
+    }
     if (!is_stranger(self)) {
         jobs_add(gateway->jobs, &self->job);
         return;

@@ -288,6 +288,21 @@ def readers_leave_room_for_keys(place):
     until(lambda: s3.send("HEAD", "/photos/a").status == 200, "readers are served again")
 
 
+def listings_leave_room_for_keys(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos", headers=PUBLIC, query=ACL)
+    for i in range(1000):
+        s3.do("PUT", "/photos/%d" % i)
+    readers = [socket.create_connection((s3.connection.host, s3.connection.port)) for _ in range(800)]
+    for reader in readers:
+        reader.sendall(b"GET /photos HTTP/1.1\r\nHost: a\r\n\r\n")
+    for _ in range(20):
+        s3.do("GET", "/")
+    same(readers[0].recv(12), b"HTTP/1.1 200")
+    for reader in readers:
+        reader.close()
+
+
 def forged_parts_show_no_memory(place):
     """Every client of the server's socket can write attributes, and so can a backup's manifest."""
     s3 = with_bucket(place)
@@ -398,6 +413,7 @@ stories = [
 slow_stories = [
     ("only a signed form may take its time", a_slow_form_is_no_stranger),
     ("slow readers without a key leave room for keys", readers_leave_room_for_keys),
+    ("a flood of public listings leaves room for keys", listings_leave_room_for_keys),
     ("a backup in a bucket gives all metadata back, and changes some names", a_backup_in_a_bucket),
     ("forms, tags and public objects work with a primary in a bucket", a_primary_in_a_bucket),
 ]
