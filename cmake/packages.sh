@@ -15,7 +15,7 @@ packages_build="
 "
 
 # The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
-packages_test="
+packages_test="strace 
     clang-format git binutils dpkg-dev file
     python3 python3-zmq python3-msgpack python3-cryptography
     python3-fsspec python3-pip python3-setuptools python3-wheel
@@ -27,7 +27,7 @@ packages_test="
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
 # to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, a second S3 service, shells.
 packages_long="
-    g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap xfsprogs user-mode-linux libfaketime
+    g++ clang llvm libclang-rt-dev python3-yaml debootstrap xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
     s3cmd awscli python3-boto3 s3fs haproxy

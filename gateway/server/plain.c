@@ -7,6 +7,7 @@
 #include "base/mtime.h"
 #include "base/names/uri.h"
 #include "gateway/gateway.h"
+#include "gateway/server/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,7 +37,7 @@ open_path(const struct request *request, const char *path, int flags)
     };
 
     if (request->knarr)
-        return disk->openat(root, path + 1, flags, 0);
+        return sandbox_open(root, path + 1, flags);
     return (int) syscall(SYS_openat2, root, path + 1, &how, sizeof how);
 }
 

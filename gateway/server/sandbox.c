@@ -1,5 +1,6 @@
 #include "gateway/server/sandbox.h"
 
+#include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -54,12 +55,17 @@ static const char *const user_databases[] = { "/etc/passwd", "/etc/group", "/run
     "/run/nslcd", "/run/samba/winbindd", "/run/systemd/userdb", "/var/lib/sss/mc",
     "/var/lib/sss/pipes/nss", NULL };
 
+static long
+landlock_version(void)
+{
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+}
+
 /* Handles all rights that this version of Landlock knows. */
 static bool
 ruleset_open(struct ruleset *self, bool needs_abstract_socket)
 {
-    const long version =
-        syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+    const long version = landlock_version();
     const int file_rights = 13 + (version >= 2) + (version >= 3) + (version >= 5) + (version >= 9);
 
     *self = (struct ruleset){ .handled.files = (1U << file_rights) - 1 };
@@ -135,8 +141,7 @@ static const char calls[] =
     "exit exit_group futex futex_time64 membarrier restart_syscall rseq rt_sigaction "
     "rt_sigprocmask rt_sigreturn rt_sigtimedwait rt_sigtimedwait_time64 sched_get_priority_max "
     "sched_get_priority_min sched_getaffinity sched_getparam sched_getscheduler "
-    "sched_setscheduler sched_yield "
-    "set_robust_list sigaltstack sigreturn "
+    "sched_setscheduler sched_yield set_robust_list sigaltstack sigreturn "
     /* facts */
     "getcpu getcwd getegid getegid32 geteuid geteuid32 getgid getgid32 getpid getppid getrandom "
     "getrlimit getrusage gettid getuid getuid32 sysinfo ugetrlimit uname "
@@ -148,8 +153,8 @@ static const char calls[] =
     /* files */
     "_llseek access close dup faccessat faccessat2 fadvise64 fadvise64_64 fallocate fdatasync "
     "fgetxattr flock fstat fstat64 fstatat64 fstatfs fstatfs64 fsync ftruncate ftruncate64 "
-    "getdents64 lseek newfstatat open openat openat2 pread64 preadv2 pwrite64 read readlink "
-    "readlinkat readv stat stat64 statx unlinkat write writev "
+    "getdents64 lseek newfstatat pread64 preadv2 pwrite64 read readlink readlinkat readv stat "
+    "stat64 statx unlinkat write writev "
     /* sockets */
     "accept accept4 connect getpeername getsockname getsockopt recv recvfrom recvmsg send "
     "sendfile sendfile64 setsockopt shutdown";
@@ -182,6 +187,18 @@ allow_fcntl(scmp_filter_ctx filter)
     }
 }
 
+/* Landlock 1 and 2 let O_TRUNC empty any file, and seccomp cannot see the flags of openat2(). */
+static void
+allow_opening(scmp_filter_ctx filter)
+{
+    const long version = landlock_version();
+
+    allow_if(filter, SCMP_SYS(open), SCMP_A1(SCMP_CMP_MASKED_EQ, O_TRUNC, 0));
+    allow_if(filter, SCMP_SYS(openat), SCMP_A2(SCMP_CMP_MASKED_EQ, O_TRUNC, 0));
+    if (version != 1 && version != 2)
+        seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(openat2), 0);
+}
+
 /* Returns 0 or an errno.  After ENOSYS, a library tries an older call: clone() for clone3(). */
 static int
 restrict_calls(const struct sandbox *self)
@@ -201,6 +218,7 @@ restrict_calls(const struct sandbox *self)
     allow_if(filter, SCMP_SYS(sendmsg), SCMP_A2(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
     allow_if(filter, SCMP_SYS(sendto), SCMP_A3(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
     allow_fcntl(filter);
+    allow_opening(filter);
     allow_socket(filter, AF_UNIX, SOCK_STREAM, 0);
     if (self->looks_up_users)
         allow_socket(filter, AF_NETLINK, SOCK_DGRAM, NETLINK_SOCK_DIAG);
@@ -232,4 +250,30 @@ sandbox_enter(const struct sandbox *self)
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     has_landlock = has_worked("landlock", restrict_files(self));
     return has_worked("seccomp", restrict_calls(self)) && has_landlock;
+}
+
+static int
+open_name_by_name(int directory, const char *path, int flags)
+{
+    char *names = memory_print("%s", path), *rest = names;
+    int fd = directory;
+
+    while (rest && fd >= 0) {
+        const char *name = strsep(&rest, "/");
+        const int parent = fd;
+
+        fd = openat(parent, name, (rest ? O_PATH : flags) | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (parent != directory)
+            close(parent);
+    }
+    free(names);
+    return fd;
+}
+
+int
+sandbox_open(int directory, const char *path, int flags)
+{
+    const int fd = disk->openat(directory, path, flags, 0600);
+
+    return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, path, flags) : fd;
 }

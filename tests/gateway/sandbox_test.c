@@ -69,6 +69,7 @@ attack(void *unused)
     else
         fprintf(stderr, "left out: this kernel has no Landlock\n");
     check(link("key", "uploads/key") != 0 && chmod("key", 0644) != 0 && truncate("key", 0) != 0);
+    check(open("key", O_ACCMODE | O_TRUNC) < 0 && errno == ENOSYS);
     check(execl("/bin/false", "false", NULL) != 0 && fork() < 0);
     check(kill(getppid(), 0) != 0 && ptrace(PTRACE_SEIZE, getppid(), 0, 0) != 0);
     check(process_vm_readv(getppid(), &memory, 1, &memory, 1, 0) < 0);

@@ -143,6 +143,20 @@ def encrypted_uploads(place):
     assert ask(place, "GET", "/webdav/resources/e/d/a").body == content
 
 
+def old_kernel(place):
+    """strace answers the questions for Landlock's version as Debian 12 does."""
+    place.before = ["strace", "-Dfo", place.path("calls"), "-e", "trace=landlock_create_ruleset,openat2,openat",
+                    "-e", "inject=landlock_create_ruleset:retval=2:when=1+2"]
+    place.server_environment["LSAN_OPTIONS"] = "detect_leaks=0"  # needs ptrace
+    serve(place, server={"port": 0}, knarr={"http": True})
+    place.write("viking://resources/d/a", "mine")
+    same(ask(found_at(place), "COPY", "/webdav/resources/d", headers={"Destination": "/webdav/resources/e"}).status, 201)
+    same(ask(place, "GET", "/webdav/resources/e/a").body, b"mine")
+    os.symlink("e", place.path("data/viking/default/resources/link"))
+    assert ask(place, "GET", "/webdav/resources/link/a").status >= 400
+    has(content_of(place.path("calls")).decode(), "ENOSYS", '"a", O_RDONLY|O_NONBLOCK|O_NOFOLLOW')
+
+
 def closed_places(place):
     os.umask(0o022)
     os.chmod(place.directory, 0o755)
@@ -166,4 +180,5 @@ main([("a gateway's memory has only its own secrets", own_secrets),
       ("a gateway cannot outlive its server", no_survivor),
       ("the server decrypts OpenViking's users for the gateway", encrypted_users),
       ("with encryption, a body on the disk is encrypted", encrypted_uploads),
+      ("with an old Landlock, the gateway works without openat2", old_kernel),
       ("new places are closed to other users", closed_places)])
