@@ -24,6 +24,9 @@
 
 enum { PAGE_MAX = 1000, PAGE_SMALL = 32, PAGE_OF_PROBE = 4 };
 
+/* The tree below an early name is listed in vain.  For "./././a", each level would repeat that. */
+enum { EARLY_LEVELS_MAX = 2 };
+
 struct item {
     char *key; /* the whole key; of a directory, with a slash at the end */
     bool is_escaped;
@@ -46,6 +49,7 @@ struct directory {
     char after[NAME_BYTES_MAX + 1]; /* the last listed name */
     uint64_t page_size, listed;     /* `listed`: names in the last page */
     uint64_t ahead;                 /* files that have arrived below the name `after` */
+    unsigned early_levels;          /* names in the path that come early */
     bool has_escapes;               /* all escaped names are in `held` */
     bool wants_trees, gets_trees;   /* `gets_trees`: in the current request */
     bool is_empty, is_at_end;
@@ -402,7 +406,7 @@ enter(struct directory *self, struct directory *parent)
         self->is_empty = false;
     }
     self->parent = parent;
-    self->wants_trees = !*self->listing->delimiter;
+    self->wants_trees = !*self->listing->delimiter && self->early_levels <= EARLY_LEVELS_MAX;
     self->page_size = first_page_size(self->listing, self->key);
     return self;
 }
@@ -454,6 +458,7 @@ listing_walk(struct listing *self, listing_found *found)
             directory = leave(directory, found);
         } else if (item.object.is_directory && view_begins(view_of(item.key), self->prefix) &&
             matters(self, item.key)) {
+            item.below->early_levels = directory->early_levels + item.comes_early;
             directory = enter(item.below, directory);
             free(item.key);
         } else {
