@@ -15,11 +15,11 @@ packages_build="
 "
 
 # The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
-packages_test="strace 
+packages_test="
     clang-format git binutils dpkg-dev file
     python3 python3-zmq python3-msgpack python3-cryptography
     python3-fsspec python3-pip python3-setuptools python3-wheel
-    mount util-linux mandoc procps
+    mount util-linux mandoc procps strace
     radosgw ceph-mon ceph-osd ceph-common
     bindfs exfat-fuse exfatprogs ntfs-3g restic etcd-server e2fsprogs
 "

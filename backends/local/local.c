@@ -198,8 +198,8 @@ local_close(struct backend **backend)
     if (!self)
         return;
     if (self->root >= 0)
-disk->lock(self->root, LOCK_UN); /* a starting child process may share the descriptor */
-parents_forget(self);
+        disk->lock(self->root, LOCK_UN); /* a starting child process may share the descriptor */
+    parents_forget(self);
     parent_release(&self->top);
     free(self->names);
     free(self->name);
