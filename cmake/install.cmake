@@ -70,10 +70,10 @@ file(GLOB pages_8 docs/man/*.8)
 install(FILES ${pages_1} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages_5} DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
-install(FILES README.md LICENSE docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/ACCESS.md docs/PROTOCOL.md docs/examples/minimal.conf
+install(FILES README.md LICENSE SECURITY.md docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/ACCESS.md docs/PROTOCOL.md docs/examples/minimal.conf
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY docs/monitoring DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES docs/RECIPES.md docs/DAY.md docs/OPENVIKING.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md
+install(DIRECTORY docs/monitoring docs/operations DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES docs/RECIPES.md docs/DAY.md docs/OPENVIKING.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md docs/CLUSTER.md docs/SCALE.md
   packaging/copyright packaging/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)

@@ -77,7 +77,7 @@ struct conf_targets {
 
 /*
  * The numbers in storage.agfs.knarr. conf/settings.def has a row for each setting, and
- * docs/OPERATIONS.md has the same table.
+ * docs/operations/configuration.md has the same table.
  */
 struct conf_settings {
 #define SETTING(type, name, initial, least, most, unit, doc) type name;

@@ -1,4 +1,4 @@
-/* Each row of the tables in docs/OPERATIONS.md, chapter "Places". */
+/* Each row of the tables in docs/operations/disks.md, chapter "Places". */
 
 #include "backends/place/judge.h"
 

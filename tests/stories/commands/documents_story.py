@@ -9,6 +9,7 @@ accepts a refusal, but no mistake in the arguments.
 """
 
 import contextlib
+import glob
 import json
 import os
 import re
@@ -94,7 +95,7 @@ def unplugged(place):
 
 
 REFERENCE = ("README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md",
-             "docs/INTERNALS.md")
+             "docs/INTERNALS.md", *sorted(glob.glob("docs/operations/*.md", root_dir=os.path.join(HERE, "../../.."))))
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
 SHORT = "plan", "promote"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
