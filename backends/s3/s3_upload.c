@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/mtime.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <xxhash.h>
@@ -114,7 +115,7 @@ on_proof_element(void *context, const char *path, char *text)
 {
     const struct proven *proven = context;
 
-    if (strcmp(path, proven->path) == 0)
+    if (fnmatch(proven->path, path, FNM_PATHNAME) == 0)
         snprintf(proven->text, proven->room, "%s", text);
 }
 
@@ -137,7 +138,7 @@ upload_create(struct job *job, const char *key, char id[UPLOAD_ID_BYTES])
     enum outcome outcome;
 
     job->ask.query = query_of("uploads", "", (char *) NULL);
-    job->ask.proof = "InitiateMultipartUploadResult/UploadId";
+    job->ask.proof = "InitiateMultipartUpload*/UploadId"; /* rclone omits "Result" */
     outcome = ask_send(job, HTTP_POST, key);
     if (outcome == DONE)
         read_proof(&job->ask, id, UPLOAD_ID_BYTES);

@@ -6,6 +6,7 @@
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 
 enum { SKEW_MAX_S = 240 }; /* services allow 15 minutes */
@@ -90,7 +91,7 @@ on_element(void *context, const char *path, char *text)
     struct answer *answer = context;
     struct refusal *refusal = answer->refusal;
 
-    if (answer->proof && strcmp(path, answer->proof) == 0)
+    if (answer->proof && fnmatch(answer->proof, path, FNM_PATHNAME) == 0)
         answer->is_proven = true;
     else if (strcmp(path, "Error/Code") == 0)
         snprintf(refusal->code, sizeof refusal->code, "%s", text);

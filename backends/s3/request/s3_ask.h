@@ -26,7 +26,7 @@ struct ask {
     struct view body;
     char hash[SIGV4_HEX_BYTES]; /* of the body; "": not computed yet */
     /* The XML element that proves success in a 2xx response. NULL: a PUT needs an ETag header. */
-    const char *proof;
+    const char *proof; /* may have a wildcard */
     const char *tree;  /* of a batch delete: the prefix of all keys */
     bool is_of_folder; /* creates a directory, which concerns other changes, too */
 
