@@ -24,6 +24,7 @@ if(KNARR_SANITIZE MATCHES thread)
   return() # a world has one
 endif()
 simulation(logs long knarr-sim --scenario logs --seeds 150 --from 1)
+simulation(paths long knarr-sim --scenario paths --seeds 300 --from 1)
 simulation(known_seeds long knarr-sim --file ${tests}/seeds.txt)
 if(KNARR_SANITIZE)
   simulation(fixed_seeds quick knarr-sim --seeds 20 --from 1)

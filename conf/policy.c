@@ -4,12 +4,13 @@
 #include "base/names/path.h"
 
 #include <ctype.h>
+#include <sys/param.h>
 #include <uthash.h>
 
-struct row { /* an extension, and the first rule with this extension */
+struct row { /* an extension or a path, and the first rule with this key */
     UT_hash_handle hh;
     size_t rule;
-    char extension[];
+    char key[];
 };
 
 struct limit {
@@ -20,7 +21,7 @@ struct limit {
 struct policies {
     struct policy *rules;
     size_t count;
-    struct row *rows;
+    struct row *extensions, *paths;
     struct limit *limits; /* in the order of the rules, with decreasing sizes */
     size_t limit_count;
 };
@@ -35,21 +36,31 @@ policies_begin(struct policies **self, size_t index, char *take_text)
     *self = p;
 }
 
+static void
+add_row(struct row **rows, const char *key, size_t rule)
+{
+    struct row *row;
+
+    HASH_FIND_STR(*rows, key, row);
+    if (row)
+        return;
+    row = memory_new(sizeof *row + strlen(key) + 1);
+    row->rule = rule;
+    strcpy(row->key, key);
+    HASH_ADD_KEYPTR(hh, *rows, row->key, strlen(key), row);
+}
+
 void
 policies_add_extensions(struct policies *self, const struct extensions *list)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        size_t length = strlen(list->at[i]);
-        struct row *row;
+    for (size_t i = 0; i < list->count; i++)
+        add_row(&self->extensions, list->at[i], self->count - 1);
+}
 
-        HASH_FIND(hh, self->rows, list->at[i], length, row);
-        if (row)
-            continue;
-        row = memory_new(sizeof *row + length + 1);
-        row->rule = self->count - 1;
-        memcpy(row->extension, list->at[i], length);
-        HASH_ADD_KEYPTR(hh, self->rows, row->extension, length, row);
-    }
+void
+policies_add_path(struct policies *self, const char *path)
+{
+    add_row(&self->paths, path, self->count - 1);
 }
 
 /* After an equal or smaller limit, this limit can never match first. */
@@ -62,19 +73,27 @@ policies_add_limit(struct policies *self, uint64_t max_bytes)
     self->limits[self->limit_count++] = (struct limit){ max_bytes, self->count - 1 };
 }
 
+static void
+free_rows(struct row *rows)
+{
+    struct row *row, *next;
+
+    HASH_ITER(hh, rows, row, next)
+    {
+        HASH_DEL(rows, row);
+        free(row);
+    }
+}
+
 void
 policies_free(struct policies **self)
 {
     struct policies *p = *self;
-    struct row *row, *next;
 
     if (!p)
         return;
-    HASH_ITER(hh, p->rows, row, next)
-    {
-        HASH_DEL(p->rows, row);
-        free(row);
-    }
+    free_rows(p->extensions);
+    free_rows(p->paths);
     for (size_t i = 0; i < p->count; i++)
         free(p->rules[i].text);
     free(p->rules);
@@ -92,11 +111,11 @@ first_by_extension(const struct policies *self, struct view path)
     char folded[NAME_BYTES_MAX];
     const struct row *row;
 
-    if (!self->rows || extension.length == 0 || extension.length > sizeof folded)
+    if (!self->extensions || extension.length == 0 || extension.length > sizeof folded)
         return self->count;
     for (size_t i = 0; i < extension.length; i++)
         folded[i] = (char) tolower((unsigned char) extension.at[i]);
-    HASH_FIND(hh, self->rows, folded, extension.length, row);
+    HASH_FIND(hh, self->extensions, folded, extension.length, row);
     return row ? row->rule : self->count;
 }
 
@@ -109,17 +128,42 @@ first_by_size(const struct policies *self, uint64_t size)
     return self->count;
 }
 
+static size_t
+first_by_path(const struct policies *self, struct view path)
+{
+    size_t first = self->count;
+    const struct row *row;
+
+    for (; self->paths && path.length > 1; path = path_parent(path)) {
+        HASH_FIND(hh, self->paths, path.at, path.length, row);
+        if (row && row->rule < first)
+            first = row->rule;
+    }
+    return first;
+}
+
 const struct policy *
 policies_match(const struct policies *self, struct view path, uint64_t size)
 {
-    size_t by_extension, by_size, first;
+    size_t by_extension, by_size, by_path, first;
 
     if (!self)
         return NULL;
     by_extension = first_by_extension(self, path);
     by_size = first_by_size(self, size);
-    first = by_extension < by_size ? by_extension : by_size;
+    by_path = first_by_path(self, path);
+    first = MIN(by_path, MIN(by_extension, by_size));
     return first < self->count ? &self->rules[first] : NULL;
+}
+
+bool
+policies_tell_apart(const struct policies *self, const char *directory, const char *to)
+{
+    for (const struct row *row = self ? self->paths : NULL; row; row = row->hh.next)
+        if (path_is_under(view_of(row->key), view_of(directory)) ||
+            path_is_under(view_of(row->key), view_of(to)))
+            return true;
+    return self && first_by_path(self, view_of(directory)) != first_by_path(self, view_of(to));
 }
 
 void
@@ -130,42 +174,61 @@ policies_each_rule(const struct policies *self, void (*each)(void *context, cons
         each(context, &self->rules[i]);
 }
 
+static bool
+rows_equal(const struct row *a, const struct row *b)
+{
+    for (const struct row *row = a; row; row = row->hh.next) {
+        const struct row *other;
+
+        HASH_FIND_STR(b, row->key, other);
+        if (!other || other->rule != row->rule)
+            return false;
+    }
+    return HASH_COUNT(a) == HASH_COUNT(b);
+}
+
 bool
 policies_equal(const struct policies *a, const struct policies *b)
 {
     if (!a || !b)
         return a == b;
-    if (a->count != b->count || a->limit_count != b->limit_count ||
-        HASH_COUNT(a->rows) != HASH_COUNT(b->rows))
+    if (a->count != b->count || a->limit_count != b->limit_count)
         return false;
     for (size_t i = 0; i < a->limit_count; i++)
         if (a->limits[i].max_bytes != b->limits[i].max_bytes ||
             a->limits[i].rule != b->limits[i].rule)
             return false;
-    for (const struct row *row = a->rows; row; row = row->hh.next) {
-        const struct row *other;
-
-        HASH_FIND_STR(b->rows, row->extension, other);
-        if (!other || other->rule != row->rule)
-            return false;
-    }
-    return true;
+    return rows_equal(a->extensions, b->extensions) && rows_equal(a->paths, b->paths);
 }
 
-/* ---- extensions and limits -------------------------------------------------------------- */
+/* ---- paths, extensions and limits ------------------------------------------------------- */
+
+size_t
+policies_path_count(const struct policies *self)
+{
+    return self ? HASH_COUNT(self->paths) : 0;
+}
+
+void
+policies_each_path(const struct policies *self, void (*each)(void *context, const char *path),
+    void *context)
+{
+    for (const struct row *row = self ? self->paths : NULL; row; row = row->hh.next)
+        each(context, row->key);
+}
 
 size_t
 policies_extension_count(const struct policies *self)
 {
-    return self ? HASH_COUNT(self->rows) : 0;
+    return self ? HASH_COUNT(self->extensions) : 0;
 }
 
 void
 policies_each_extension(const struct policies *self,
     void (*each)(void *context, const char *extension), void *context)
 {
-    for (const struct row *row = self ? self->rows : NULL; row; row = row->hh.next)
-        each(context, row->extension);
+    for (const struct row *row = self ? self->extensions : NULL; row; row = row->hh.next)
+        each(context, row->key);
 }
 
 void

@@ -6,10 +6,11 @@
  *
  *     FileExtensionPolicy   matches extensions, see conf/extensions.h
  *     FileOverSizePolicy    matches files above a size in MiB
+ *     FilePathPolicy        matches files at or below a path
  *
  * Lists are compiled once: a hash table has the first rule for each extension, and limits that can
- * never match first are dropped. So a match costs a single lookup, however many rules exist. Rules
- * never match directories; callers only ask for files.
+ * never match first are dropped. So a match costs a single lookup, and with paths a lookup for each
+ * parent. Rules never match directories; callers only ask for files.
  */
 
 #include "conf/extensions.h"
@@ -24,10 +25,11 @@ struct policy {
 
 struct policies; /* NULL: an empty list */
 
-/* Add a rule, and create the list if necessary. Then add the extensions or the limit. */
+/* Add a rule, and create the list if necessary. Then add the extensions, limit or paths. */
 void policies_begin(struct policies **, size_t index, char *take_text);
 void policies_add_extensions(struct policies *, const struct extensions *);
 void policies_add_limit(struct policies *, uint64_t max_bytes);
+void policies_add_path(struct policies *, const char *path);
 void policies_free(struct policies **);
 
 /* The first rule that matches a file with this path and size, or NULL. */
@@ -38,7 +40,16 @@ void policies_each_rule(const struct policies *, void (*each)(void *context, con
 /* True if both lists match the same files with the same rules. */
 bool policies_equal(const struct policies *, const struct policies *);
 
-/* All extensions and limits in the rules. Files that differ in neither match the same rule. */
+/* False: each file below a renamed directory certainly keeps its rule. */
+bool policies_tell_apart(const struct policies *, const char *directory, const char *to);
+
+/* No rule knows this name. So the name stands for any small file of a directory. */
+#define POLICY_ANY_NAME "*"
+
+/* All paths, extensions and limits in the rules. Files that differ in none match the same rule. */
+size_t policies_path_count(const struct policies *);
+void policies_each_path(const struct policies *, void (*each)(void *context, const char *path),
+    void *context);
 size_t policies_extension_count(const struct policies *);
 void policies_each_extension(const struct policies *,
     void (*each)(void *context, const char *extension), void *context);

@@ -117,6 +117,7 @@ struct catalog_redirected {
     uint32_t mode;
     bool is_released; /* the primary no longer has the content */
     bool is_open;     /* work remains for this file */
+    bool is_moved;    /* a rename has brought the released file under another rule */
 };
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */

@@ -153,7 +153,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(SCAN_GET, "SELECT path, since_s, has_ended FROM scan WHERE place = ?1")              \
     STATEMENT(SCAN_PUT, "INSERT OR REPLACE INTO scan VALUES (?1, ?2, ?3, ?4)")                     \
     STATEMENT(REDIRECTED_PUT,                                                                      \
-        "INSERT OR REPLACE INTO redirected VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")               \
+        "INSERT OR REPLACE INTO redirected VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)")           \
     STATEMENT(REDIRECTED_GET, "SELECT * FROM redirected WHERE path = ?1")                          \
     STATEMENT(REDIRECTED_FIND, "SELECT * FROM redirected WHERE kept = ?1")                         \
     STATEMENT(REDIRECTED_ALL, "SELECT * FROM redirected WHERE kept > ?1 ORDER BY kept LIMIT ?2")   \
@@ -181,8 +181,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT kept, keepers FROM garbage"                                                        \
         " WHERE commits < ?1 AND kept > ?2 ORDER BY kept LIMIT ?3")                                \
     STATEMENT(KEPT_ALL,                                                                            \
-        "SELECT * FROM redirected UNION ALL SELECT x'', kept, keepers, 0, 0, 0, 0, 0 FROM garbage" \
-        " ORDER BY kept")                                                                          \
+        "SELECT * FROM redirected UNION ALL SELECT x'', kept, keepers, 0, 0, 0, 0, 0, 0"           \
+        " FROM garbage ORDER BY kept")                                                             \
     STATEMENT(GARBAGE_REOPEN, "UPDATE garbage SET commits = 0")
 
 enum statement {
@@ -198,7 +198,7 @@ struct finding_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 9 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 10 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {

@@ -30,6 +30,7 @@ get_redirected(sqlite3_stmt *statement, struct catalog_redirected *redirected, c
     redirected->mode = (uint32_t) catalog_column_number(statement, 5);
     redirected->is_released = catalog_column_number(statement, 6);
     redirected->is_open = catalog_column_number(statement, 7);
+    redirected->is_moved = catalog_column_number(statement, 8);
 }
 
 /* Fetch one row. The catalog keeps a copy of the keepers; the path is written to `path`. */
@@ -192,6 +193,7 @@ catalog_redirected_put(struct catalog *self, const struct catalog_redirected *re
     catalog_bind_number(statement, 6, redirected->mode);
     catalog_bind_number(statement, 7, redirected->is_released);
     catalog_bind_number(statement, 8, redirected->is_open);
+    catalog_bind_number(statement, 9, redirected->is_moved);
     return catalog_run(self, statement, report);
 }
 

@@ -303,6 +303,8 @@ check(struct journal *self, struct op *op, struct report *report)
     if (hides_from_standbys(self, op))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "in a cluster, a mode must let the owner read: 400 for a file, 500 for a directory");
+    if (op->kind == RENAME && crossing_check(self, op, report) != DONE)
+        return RETRY;
     if (op->kind == RELEASE)
         return redirected_check(self, op, report);
     if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))

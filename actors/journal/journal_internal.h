@@ -314,6 +314,9 @@ uint64_t content_id_now(void); /* above every id generated so far */
 void redirected_catch_up(struct journal *);
 /* Check that the file has not changed since the RELEASE was requested, and add the keepers to `op`. */
 enum outcome redirected_check(struct journal *, struct op *, struct report *);
+/* Before and after a rename; see redirect/crossing.c. */
+enum outcome crossing_check(struct journal *, const struct op *, struct report *);
+void crossing_note(struct journal *, const struct op *);
 void locates_answer(struct journal *); /* at the end of each turn */
 void locates_free(struct journal *);
 void on_locate(void *, struct envelope *);

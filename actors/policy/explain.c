@@ -56,15 +56,14 @@ name_readers(const struct conf *conf, const struct message_evaluate *m,
 void
 explain_path(const struct conf *conf, const struct message_evaluate *m, struct bytes *page)
 {
-    char uri[URI_BYTES_MAX + 1] = "", *path = view_dup(m->path);
+    char uri[URI_BYTES_MAX + 1] = "";
+    char *path = memory_print("%.*s%s", VIEW(m->path), m->is_directory ? "/" POLICY_ANY_NAME : "");
     const struct subject subject = { .kind = PUT,
         .path = path,
-        .size = m->size,
-        .is_directory = m->is_directory };
+        .size = m->is_directory ? 0 : m->size };
     const uint64_t targets = plan_targets(conf, conf_receivers(conf), &subject);
     const struct conf_targets *keepers = NULL;
-    const struct policy *redirect =
-        m->is_directory ? NULL : plan_redirect(conf, path, m->size, &keepers);
+    const struct policy *redirect = plan_redirect(conf, path, subject.size, &keepers);
     struct bytes readers = { NULL, 0, 0 };
 
     name_readers(conf, m, keepers, &readers);

@@ -57,6 +57,15 @@ plan_keepers(const struct conf *conf, const char *path, uint64_t size)
     return plan_redirect(conf, path, size, &targets) ? targets->set : 0;
 }
 
+bool
+plan_crosses_rules(const struct conf *conf, const char *directory, const char *to)
+{
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (policies_tell_apart(conf->backups[b].excludes, directory, to))
+            return true;
+    return policies_tell_apart(conf->redirects, directory, to);
+}
+
 enum placement
 plan_placement(const struct conf *conf, const char *path, uint64_t size, bool has_keeper,
     bool is_released)

@@ -4,7 +4,7 @@
 /*
  * plan - which backups get a change, according to their policies.
  *
- * Policies apply to files, by the name and the size after the change. A backup that excludes a file
+ * Policies apply to files, by the path and the size after the change. A backup that excludes a file
  * still gets its row. So the backup removes a file that has grown over a limit.
  *
  * All backups except the targets exclude a redirected file. All backups exclude the files of
@@ -34,6 +34,9 @@ const struct policy *plan_redirect(const struct conf *, const char *path, uint64
 
 /* The backups that are to keep the content of a file. 0: the content belongs on the primary. */
 uint64_t plan_keepers(const struct conf *, const char *path, uint64_t size);
+
+/* False: the rename of this directory brings no file under another rule. */
+bool plan_crosses_rules(const struct conf *, const char *directory, const char *to);
 
 /* The next step for the content of a file. */
 enum placement {

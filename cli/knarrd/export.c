@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/owner.h"
+#include "conf/policy.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -222,6 +223,16 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
             backup->name);
 }
 
+static bool
+has_path_rules(const struct conf *conf)
+{
+    size_t count = policies_path_count(conf->redirects);
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        count += policies_path_count(conf->backups[b].excludes);
+    return count > 0;
+}
+
 static void
 print_result(const struct exporting *self)
 {
@@ -232,6 +243,9 @@ print_result(const struct exporting *self)
     for (size_t b = 0; b < conf->backup_count; b++)
         warn_of_backup(self->catalog, &conf->backups[b]);
     printf("The workspace is exported: no file is redirected, or known to be missing.\n");
+    if (has_path_rules(conf))
+        printf("Remove each FilePathPolicy from the configuration: OpenViking has no rules by "
+               "path.\n");
     if (conf->s3.is_on)
         printf(
             "Remove s3_api from the configuration: older versions of OpenViking refuse the key.\n"

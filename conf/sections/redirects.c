@@ -1,10 +1,10 @@
 /*
  * storage.agfs.redirects: read the rules, and compare the rules with the excludes of the targets.
  *
- * Rules distinguish files only by extension and size, and contain a finite number of extensions and
- * limits. So a finite set of sample files represents all possible files: every named extension and
- * no extension, each with a size from every range between two limits. If a target excludes a
- * redirected file, the same happens to one of the samples.
+ * Rules distinguish files only by extension, size and path, and name a finite number of each. A
+ * contradiction has two rules, so it depends on at most two of the three. The sample files have
+ * every pair of a named extension, a named path, and a size from a range between two limits. If a
+ * target excludes a redirected file, the same happens to one of the samples.
  */
 #include "base/memory.h"
 #include "conf/sections/rules.h"
@@ -20,6 +20,7 @@ struct comparing {
     const struct policies *redirects;
     struct conf_targets *targets; /* for each rule */
     size_t backup;                /* the current target */
+    const char *directory;        /* of the current samples; NULL: outside of all named paths */
     uint64_t *sizes;
     size_t size_count;
     uint64_t told[4]; /* a bit for each reported rule */
@@ -88,11 +89,23 @@ static void
 compare_extension(void *context, const char *extension)
 {
     struct comparing *c = context;
-    char *path = memory_print("/x%s%s", *extension ? "." : "", extension);
+    char *path = memory_print("%s/%s%s%s", c->directory ? c->directory : "",
+        c->directory ? POLICY_ANY_NAME : "x", *extension ? "." : "", extension);
 
-    for (size_t i = 0; i < c->size_count; i++)
+    for (size_t i = 0; i < (c->directory && *extension ? 1 : c->size_count); i++)
         compare_file(c, path, c->sizes[i]);
     free(path);
+}
+
+static void
+compare_directory(void *context, const char *directory)
+{
+    struct comparing *c = context;
+
+    c->directory = directory;
+    compare_extension(c, "");
+    policies_each_extension(c->redirects, compare_extension, c);
+    policies_each_extension(c->reader->conf->backups[c->backup].excludes, compare_extension, c);
 }
 
 static void
@@ -115,9 +128,9 @@ compare_with(struct comparing *c, size_t backup)
     add_size(c, UINT64_MAX); /* adds the size 0 */
     policies_each_limit(c->redirects, add_size, c);
     policies_each_limit(excludes, add_size, c);
-    compare_extension(c, "");
-    policies_each_extension(c->redirects, compare_extension, c);
-    policies_each_extension(excludes, compare_extension, c);
+    compare_directory(c, NULL);
+    policies_each_path(c->redirects, compare_directory, c);
+    policies_each_path(excludes, compare_directory, c);
 }
 
 /* ---- targets ----------------------------------------------------------------------------- */

@@ -97,13 +97,25 @@ what_is_wrong_with_a_rule_is_said(void)
         const char *why, *rules, *said;
     } rows[] = {
         { "no object", "5", AT ": 5 is not an object" },
-        { "no type", "{}", AT ".type: missing: 'FileExtensionPolicy' or 'FileOverSizePolicy'" },
+        { "no type", "{}",
+            AT ".type: missing: 'FileExtensionPolicy', 'FileOverSizePolicy' or 'FilePathPolicy'" },
         { "misspelt type", "{\"type\":\"FileOversizePolicy\"}",
-            AT ".type: 'FileOversizePolicy' is not 'FileExtensionPolicy' or 'FileOverSizePolicy'; "
+            AT ".type: 'FileOversizePolicy' is not 'FileExtensionPolicy', 'FileOverSizePolicy' or "
+               "'FilePathPolicy'; "
                "did you mean 'FileOverSizePolicy'?" },
         { "misspelt key", "{\"type\":\"FileOverSizePolicy\",\"max_size_mb\":1,\"max_size\":1}",
             AT ".max_size: 'max_size' is not a key of a policy; did you mean 'max_size_mb'?" },
         { "no size", "{\"type\":\"FileOverSizePolicy\"}", AT ".max_size_mb: missing" },
+        { "no paths", "{\"type\":\"FilePathPolicy\"}", AT ".paths: missing" },
+        { "a local path", "{\"type\":\"FilePathPolicy\",\"paths\":[\"/srv\"]}",
+            AT ".paths[0]: '/srv' is not a URI" },
+        { "a wildcard", "{\"type\":\"FilePathPolicy\",\"paths\":[\"s3://abc/*\"]}",
+            AT ".paths[0]: 's3://abc/*' is not a URI without wildcards" },
+        { "paths for a size", "{\"type\":\"FileOverSizePolicy\",\"paths\":[],\"max_size_mb\":1}",
+            AT ": only a FilePathPolicy has paths" },
+        { "a size for paths",
+            "{\"type\":\"FilePathPolicy\",\"paths\":[\"s3://abc\"],\"max_size_mb\":1}",
+            AT ": a FilePathPolicy has no extensions and no size" },
         { "a fraction", SIZE(0.5), AT ".max_size_mb: 0.5 is not a whole number" },
         { "below zero", SIZE(-1), AT ".max_size_mb: -1 is not between 0 and" },
         { "no extensions", "{\"type\":\"FileExtensionPolicy\"}", AT ".extensions: missing" },

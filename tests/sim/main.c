@@ -214,7 +214,7 @@ main(int argc, char **argv)
         fprintf(stderr,
             "usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE "
             "[--scenario any|calm|crashes|devices|reloads|disks|bucket|"
-            "large|keys|guests|workers|logs] [--trace]\n");
+            "large|keys|guests|workers|logs|paths] [--trace]\n");
         return 2;
     }
     if (options.seconds > 0 && !options.has_first)

@@ -38,7 +38,6 @@
 enum {
     CHECKS_MAX = TASKS_MAX / 2, /* for one page of the tree */
     RENEWED_BYTES = 16 << 10,   /* of paths, in one turn */
-    RECALLS_MAX = 64,           /* in progress; more recalls delay the next page */
     BACKOFF_MIN_MS = 100,       /* delay before the next pass; grows each time */
     BACKOFF_MAX_MS = 10 * 60 * 1000,
 };

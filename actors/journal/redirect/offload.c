@@ -49,7 +49,7 @@ offload_soon(struct journal *self)
 }
 
 static void
-ask_router(struct journal *self, const char *path, uint64_t content_id)
+ask_router(struct journal *self, const char *path, uint64_t content_id, bool recalls)
 {
     if (offload_task_find(self, content_id))
         return;
@@ -57,7 +57,7 @@ ask_router(struct journal *self, const char *path, uint64_t content_id)
     host_post(self->host, "router",
         &(struct message){
             .tag = OFFLOAD,
-            .offload = { .path = view_of(path), .content_id = content_id },
+            .offload = { .path = view_of(path), .content_id = recalls ? 0 : content_id },
         },
         NULL);
 }
@@ -190,7 +190,7 @@ close_row(struct journal *self, const struct catalog_redirected *redirected)
     struct catalog_redirected closed = *redirected;
     struct report report;
 
-    closed.is_open = false;
+    closed.is_open = closed.is_moved = false;
     catalog_redirected_put(self->catalog, &closed, &report);
     forget_asked(self, redirected->content_id);
 }
@@ -236,6 +236,18 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
         forget_row(self, redirected);
 }
 
+/* A file that is still redirected leaves again, under a new id and only to its new targets. */
+static void
+bring_back(struct journal *self, const struct catalog_redirected *redirected, uint64_t keepers)
+{
+    if (self->offload.recalls >= RECALLS_MAX ||
+        offload_task_is_under_way(self, RECALLING, 0, redirected->content_id))
+        return;
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((keepers >> b & 1) && offload_task_may_start(self, b))
+            ask_router(self, redirected->path, redirected->content_id, true);
+}
+
 static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -257,6 +269,8 @@ consider(struct journal *self, const struct catalog_redirected *redirected)
         release(self, redirected);
     else if (placement == CONTENT_STAYS)
         forget_row(self, redirected);
+    else if (!(wanted & ~keepers) && keepers != wanted && redirected->is_moved)
+        bring_back(self, redirected, keepers);
     else if (!(wanted & ~keepers)) /* all targets are keepers */
         close_row(self, redirected);
 }
@@ -419,6 +433,7 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
         redirected.is_open = true;
         catalog_redirected_put(self->catalog, &redirected, &report);
         map_loses(self, task->path);
+        forget_asked(self, task->content_id);
         if (task->rewrites)
             migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
                 redirected.mode);
@@ -475,7 +490,7 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
     case RELEASING: /* the router notices a file that is gone or replaced */
         if (m->outcome == DONE || cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY ||
             m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
-            ask_router(self, task->path, task->content_id);
+            ask_router(self, task->path, task->content_id, false);
         break;
     case PRUNING:
         if (m->outcome == DONE)

@@ -14,8 +14,9 @@
 #include "actors/journal/journal_internal.h"
 
 enum {
-    BATCH = 32,      /* rows per step */
-    TASKS_MAX = 256, /* in flight */
+    BATCH = 32,       /* rows per step */
+    TASKS_MAX = 256,  /* in flight */
+    RECALLS_MAX = 64, /* in progress; further files wait, unless a client asks */
 };
 
 enum offload_task_kind {

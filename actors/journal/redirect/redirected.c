@@ -10,7 +10,7 @@
  *       if a policy redirects it         offload.c will move it
  *     RELEASE                          the primary no longer has the content
  *     RENAME of a released file,       the row moves; the content stays in place
- *     or of a directory
+ *     or of a directory              (but see crossing.c)
  *     any other change                 the row is deleted
  *
  * The content id is the seq of the change that wrote the content. So the location of
@@ -164,6 +164,7 @@ note_rename(struct journal *self, const struct op *op)
         maps_moved(self, op->path, op->to);
     if (op->inode != 0 || op->content_id != 0) {
         catalog_redirected_move(self->catalog, op->path, op->to);
+        crossing_note(self, op);
         return;
     }
     forget(self, op->path, false);

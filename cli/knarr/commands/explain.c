@@ -20,7 +20,7 @@ print_explained(void *context, const struct knarr_explained *explained)
     (void) context;
     text_print(stdout, explained->uri);
     if (explained->is_directory)
-        puts("  a directory: no policy is for it");
+        puts("  a directory; for its files, unless another rule matches:");
     else
         printf("  %s of %s\n", explained->exists ? "a file" : "a file, not there yet,",
             text_size(explained->size, size));

@@ -149,7 +149,8 @@ look_at_whole(unsigned place, struct snapshot *snapshot)
                 settings_is_in_bucket(&world->settings, place),
                 last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
     for (struct found *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
-        if (world->is_disarranged && strstr(row->path, WHOLE) && strstr(row->path, SCRIPT_EXCLUDED))
+        if (world->is_disarranged && strstr(row->path, WHOLE) &&
+            settings_is_ruled(&world->settings, row->path))
             row->mode = 0; /* new rules have excluded or included the file since */
 }
 

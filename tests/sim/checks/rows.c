@@ -35,7 +35,8 @@ check_path(struct catalog *catalog, struct keys *keys, const struct found *found
         return;
     if (row.size != found->size || row.mode != found->mode)
         world_complain("rows", "%s has another size or mode than its row", found->path);
-    if (look_read(keys, 0, found->path, &content) && !strstr(found->path, SCRIPT_EXCLUDED)) {
+    if (look_read(keys, 0, found->path, &content) &&
+        !settings_is_ruled(&world->settings, found->path)) {
         content_hash_of(bytes_view(&content), hash);
         if (memcmp(hash, row.hash, sizeof hash) != 0)
             world_complain("rows", "%s has another hash than its row", found->path);

@@ -12,13 +12,13 @@
 
 #define CLIENTS "/default/resources/" SIM_TOP "/"
 
-/* Policies may keep files that end in SCRIPT_EXCLUDED only on backups. A lost name is no copy. */
+/* Policies may keep some files only on backups. A lost name is no copy. */
 static bool
 may_rot(const struct found *found)
 {
     return !found->is_directory && strncmp(found->path, CLIENTS, strlen(CLIENTS)) == 0 &&
         !strstr(found->path, "-lost") &&
-        !(world->settings.has_redirected && strstr(found->path, SCRIPT_EXCLUDED));
+        !(world->settings.has_redirected && settings_is_ruled(&world->settings, found->path));
 }
 
 static char *

@@ -30,6 +30,7 @@ static const struct scenario scenarios[] = {
     { "guests", ANYTHING, .guests_per_mille = 1000 },
     { "workers", .faults = ~0U, .has_stores = true, .workers_per_mille = 1000,
         .large_per_mille = 400 },
+    { "paths", ANYTHING, .rules_paths = true },
     { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true,
         .workers_per_mille = 300 },
 };
@@ -238,6 +239,36 @@ add_interruptions(struct script *self, uint64_t seed, const struct scenario *sce
     }
 }
 
+static void
+choose_path_rules(struct settings *settings, uint64_t seed)
+{
+    settings->rules_paths = true;
+    settings->has_third_rule = seed % 2;
+    if (!settings->redirects)
+        settings_change_policies(settings, seed);
+}
+
+/* Clients write to few of these names, so many renames find a free name. */
+static void
+add_crossings(struct script *self, uint64_t seed)
+{
+    static const char *const names[2][4] = { { "/t0", "/t1", "/t2", "/t4" },
+        { "/t0/s0", "/t0/s1", "/t0/s2", "/t1/s2" } };
+    struct random random;
+
+    random_seed(&random, seed, 'x');
+    for (struct deed *deed = self->deeds; deed < self->deeds + self->count; deed++) {
+        const char *const *level = names[random_below(&random, 2)];
+
+        if (deed->kind != DEED_ASK || !random_chance(&random, 200))
+            continue;
+        deed->step = (struct step){ .kind = OP_RENAME };
+        strcpy(deed->step.path, level[random_below(&random, 4)]);
+        strcpy(deed->step.to, level[random_below(&random, 4)]);
+        deed->pause_ms = PICK(&random, 0, 10, 500);
+    }
+}
+
 void
 script_write(struct script *self, uint64_t seed, const struct scenario *scenario)
 {
@@ -256,6 +287,8 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     self->settings.encrypts |= scenario->replaces_keys;
     settings_choose_sizes(&self->settings, seed, scenario->large_per_mille);
     settings_choose_guests(&self->settings, seed, scenario->guests_per_mille);
+    if (scenario->rules_paths)
+        choose_path_rules(&self->settings, seed);
     self->count = random_between(&random, DEEDS_LEAST, DEEDS_MOST);
     changes = choose_changes(&random);
     faults = choose_faults(&random, scenario);
@@ -290,6 +323,8 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     }
     if (scenario->has_logs)
         add_appends(self, seed);
+    if (scenario->rules_paths)
+        add_crossings(self, seed);
     add_large(self, seed);
     add_rotations(self, seed, &plan);
     add_operations(self, seed, scenario);

@@ -69,6 +69,7 @@ struct scenario {
     uint64_t guests_per_mille;  /* worlds where OpenViking sometimes runs */
     bool replaces_keys;         /* every world is encrypted, and gets a new root key */
     bool has_logs;              /* most writes are appends, and can be made in place */
+    bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 
 /* NULL: no scenario has this name. */

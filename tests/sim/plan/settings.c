@@ -101,12 +101,28 @@ settings_change_backups(struct settings *s, uint64_t seed)
 }
 
 bool
+settings_is_ruled(const struct settings *s, const char *path)
+{
+    if (!s->rules_paths)
+        return strstr(path, SCRIPT_EXCLUDED);
+    return strrchr(path, '/')[1] == 'f' &&
+        (strstr(path, RULED_FIRST "/") || strstr(path, RULED_SECOND "/") ||
+            (s->has_third_rule && strstr(path, RULED_THIRD "/")));
+}
+
+unsigned
+settings_third_targets(const struct settings *s)
+{
+    return s->has_third_rule && s->redirects ? 1U << 1 & ~s->in_memory & ~s->left_out : 0;
+}
+
+bool
 settings_want(const struct settings *s, unsigned place, const char *path)
 {
-    const size_t length = strlen(path), end = strlen(SCRIPT_EXCLUDED);
-
-    if (length < end || strcmp(path + length - end, SCRIPT_EXCLUDED) != 0)
+    if (!settings_is_ruled(s, path))
         return true;
+    if (s->has_third_rule && strstr(path, RULED_THIRD "/"))
+        return !settings_third_targets(s) || settings_third_targets(s) >> place & 1;
     if (s->redirects)
         return s->redirects >> place & 1;
     return place == 0 || !(s->excludes >> place & 1);
@@ -317,12 +333,13 @@ void
 settings_print(const struct settings *s, FILE *out)
 {
     fprintf(out,
-        "%u backups, %s, %u clients, %s disks%s%s; bodies in the journal up to %" PRIu64
+        "%u backups, %s, %u clients, %s disks%s%s%s; bodies in the journal up to %" PRIu64
         ", checkpoints each %" PRIu64 " ms%s%s%s%s%s%s%s%s%s\n",
         s->backups, s->is_sync ? "sync" : "async", s->clients,
-        s->has_ordered_disks ? "ordered" : "loose", s->excludes ? ", some files excluded" : "",
-        s->redirects ? ", some files redirected" : "", s->body_bytes, s->checkpoint_ms,
-        s->drift_ppm ? "; the clock drifts" : "", s->has_guests ? "; OpenViking runs at times" : "",
+        s->has_ordered_disks ? "ordered" : "loose", s->rules_paths ? ", rules by path" : "",
+        s->excludes ? ", some files excluded" : "", s->redirects ? ", some files redirected" : "",
+        s->body_bytes, s->checkpoint_ms, s->drift_ppm ? "; the clock drifts" : "",
+        s->has_guests ? "; OpenViking runs at times" : "",
         !s->encrypts   ? ""
             : s->plain ? "; encrypted, but for some backups"
                        : "; encrypted",

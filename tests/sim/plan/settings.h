@@ -12,6 +12,10 @@
 enum { SCRIPT_BACKUPS_FIRST = 3, SCRIPT_BACKUPS_MAX = 4, SCRIPT_CLIENTS_MAX = 8 };
 
 #define SCRIPT_EXCLUDED ".x" /* the extension that policies match */
+/* Or policies match these directories. The third has other targets, and no excludes. */
+#define RULED_FIRST "resources/w/t0/s0"
+#define RULED_SECOND "resources/w/t1"
+#define RULED_THIRD "resources/w/t0/s1"
 #define SETTINGS_KEY_FILE "/d0/keys/master.key"
 
 /* The faults of a request to an object store. */
@@ -38,6 +42,8 @@ struct settings {
     unsigned excludes;   /* a bit for each backup that gets no files ending in SCRIPT_EXCLUDED */
     unsigned redirects;  /* likewise: keeps these files instead of the primary; 0: no backup */
     bool has_redirected; /* at any time: removing a backup would then lose its files */
+    bool rules_paths;    /* policies match directories instead of the extension */
+    bool has_third_rule; /* RULED_THIRD is redirected, too */
     bool encrypts;       /* encrypt stored files, except on backups with a bit in `plain` */
     unsigned plain;
     unsigned in_memory;  /* a bit for each backup in memory: empty after a start, then refilled */
@@ -85,6 +91,9 @@ void settings_change_policies(struct settings *, uint64_t seed);
 void settings_change_backups(struct settings *, uint64_t seed);
 
 bool settings_has(const struct settings *, unsigned backup);
+/* Can a policy match this file? The path may have a prefix. */
+bool settings_is_ruled(const struct settings *, const char *path);
+unsigned settings_third_targets(const struct settings *); /* like `redirects`, for RULED_THIRD */
 /* Do the policies want the path at this place? Place 0 is the primary. */
 bool settings_want(const struct settings *, unsigned place, const char *path);
 /* The place must encrypt every stored file. */

@@ -6,6 +6,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define PATHS(list) "\"type\": \"FilePathPolicy\", \"paths\": [\"viking://" list "\"]"
+#define BY_PATH PATHS(RULED_FIRST "\", \"viking://" RULED_SECOND)
+#define BY_EXTENSION "\"type\": \"FileExtensionPolicy\", \"extensions\": [\"(x)\"]"
+
 static char *
 redirects_conf(const struct settings *s)
 {
@@ -20,9 +24,9 @@ redirects_conf(const struct settings *s)
             free(targets);
             targets = more;
         }
-    text = memory_print("\"redirects\": [{\"type\": \"FileExtensionPolicy\", "
-                        "\"extensions\": [\"(x)\"], \"target\": [%s]}], ",
-        targets);
+    text = memory_print("\"redirects\": [{%s, \"target\": [%s]}%s], ",
+        s->rules_paths ? BY_PATH : BY_EXTENSION, targets,
+        settings_third_targets(s) ? ", {" PATHS(RULED_THIRD) ", \"target\": [\"b1\"]}" : "");
     free(targets);
     return text;
 }
@@ -61,9 +65,9 @@ backup_conf(const struct settings *s, unsigned backup)
     char *text = memory_print("{\"name\": \"b%u\", %s%s%s%s}", backup, place,
         s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
                                                      : "",
-        s->excludes >> backup & 1 ? ", \"excludes\": [{\"type\": \"FileExtensionPolicy\", "
-                                    "\"extensions\": [\"(x)\"]}]"
-                                  : "",
+        !(s->excludes >> backup & 1) ? ""
+            : s->rules_paths         ? ", \"excludes\": [{" BY_PATH "}]"
+                                     : ", \"excludes\": [{" BY_EXTENSION "}]",
         s->serves_reads ? ", \"operations\": [{\"operation\": \"read\", \"priority\": 1}, "
                           "{\"operation\": \"write\", \"priority\": 1}]"
                         : "");

@@ -1,0 +1,96 @@
+/*
+ * crossing - the rename of a directory brings files under other rules.
+ *
+ * The rename waits for no content. Each backup gets the new rows, and takes or drops its copies as
+ * after the rename of a file. The table `redirected` notes the other work, in the same transaction:
+ *
+ *     a file with other targets  gets                 and offload.c
+ *     -------------------------  -------------------  -------------------------------------------
+ *     is on the primary          a new row, if any    treats the file like a new write
+ *     is released                the mark `is_moved`  lets the new targets keep the content; then
+ *                                                     recalls the file, if a keeper is no target
+ *
+ * So the old keepers have the content until the primary and every new target have it. The mark
+ * follows later renames.
+ */
+#include "actors/journal/redirect/offload_internal.h"
+#include "actors/policy/plan.h"
+#include "backends/request.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { PAGE_ROWS = 256 };
+
+struct crossing {
+    struct journal *journal;
+    const struct op *op;
+    char last[PATH_BYTES_MAX + 1]; /* the last path that was found */
+};
+
+static bool
+may_cross(const struct journal *self, const struct op *op)
+{
+    return op->inode != 0 && plan_crosses_rules(self->conf, op->path, op->to);
+}
+
+static void
+find_unkept(void *context, const struct catalog_redirected *file)
+{
+    struct crossing *crossing = context;
+
+    if (file->is_released && file->keepers.length == 0 &&
+        path_is_under(view_of(file->path), view_of(crossing->op->path)))
+        strcpy(crossing->last, file->path);
+}
+
+/* After a restore, the only copy of a file may lie at its path on a target, without a keeper. */
+enum outcome
+crossing_check(struct journal *self, const struct op *op, struct report *report)
+{
+    struct crossing crossing = { self, op, "" };
+
+    if (may_cross(self, op))
+        catalog_redirected_files(self->catalog, true, 0, INT32_MAX, find_unkept, &crossing);
+    if (!crossing.last[0])
+        return DONE;
+    return report_set(report, RETRY, CAUSE_BUSY,
+        "no backup has confirmed the redirected file %s yet. Try again when its targets answer",
+        path_excerpt(crossing.last).text);
+}
+
+static void
+follow_row(void *context, const struct catalog_row *row)
+{
+    struct crossing *crossing = context;
+    struct journal *self = crossing->journal;
+    char *former = memory_print("%s%s", crossing->op->path, row->path + strlen(crossing->op->to));
+    const uint64_t former_targets = plan_keepers(self->conf, former, row->size);
+    struct catalog_redirected file;
+    struct report untold; /* a failure breaks the catalog */
+
+    free(former);
+    strcpy(crossing->last, row->path);
+    if (row->kind == MKDIR || plan_keepers(self->conf, row->path, row->size) == former_targets)
+        return;
+    if (catalog_redirected_get(self->catalog, row->path, &file) && file.is_released) {
+        file.is_open = file.is_moved = true;
+        catalog_redirected_put(self->catalog, &file, &untold);
+    } else {
+        migrate_redirect(self, row->path, row->size, row->mtime_ns, row->mode);
+    }
+}
+
+void
+crossing_note(struct journal *self, const struct op *op)
+{
+    struct crossing crossing = { self, op, "" };
+
+    if (!may_cross(self, op))
+        return;
+    while (catalog_rows(self->catalog, op->to, crossing.last, PAGE_ROWS, follow_row, &crossing) ==
+        PAGE_ROWS)
+        ;
+    offload_soon(self);
+}
