@@ -12,6 +12,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/rights.h"
+#include "conf/invitation.h"
 #include "conf/places.h"
 #include "conf/policy.h"
 #include "conf/sections/sections.h"
@@ -23,7 +24,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <openssl/crypto.h>
+#include <sys/xattr.h>
+#include <unistd.h>
 
 static void
 backend_fini(struct conf_backend *backend)
@@ -344,6 +348,45 @@ read_file(struct reader *reader, const char *file, size_t *length)
     bytes = read_open_file(reader, fd, length);
     disk->close(fd);
     return bytes;
+}
+
+#define ACL "system.posix_acl_access"
+
+static bool
+copy_rights(const char *path, int fd)
+{
+    char acl[4096];
+    const ssize_t length = getxattr(path, ACL, acl, sizeof acl);
+    struct stat old;
+
+    fremovexattr(fd, ACL); /* from the directory */
+    return disk->statat(AT_FDCWD, path, &old) == 0 && fchown(fd, old.st_uid, old.st_gid) == 0 &&
+        (length <= 0 || fsetxattr(fd, ACL, acl, (size_t) length, 0) == 0) &&
+        disk->chmod(fd, old.st_mode & 0777) == 0;
+}
+
+enum outcome
+conf_replace(const char *file, const char *text, struct report *report)
+{
+    enum outcome outcome = DONE;
+    char path[PATH_MAX], *next;
+    int fd;
+
+    if (!realpath(file, path))
+        return report_errno(report, errno, "cannot find %.200s", file);
+    next = memory_print("%s.knarr-new", path);
+    disk->unlinkat(AT_FDCWD, next, 0);
+    fd = disk->openat(AT_FDCWD, next, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0 || !copy_rights(path, fd) || disk_write_all(fd, text, strlen(text), 0) != 0 ||
+        disk->sync(fd) != 0 || disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0 ||
+        !invitation_sync_parent(path))
+        outcome = report_errno(report, errno, "cannot replace %.200s%s", path,
+            errno == EPERM && geteuid() != 0 ? " without sudo" : "");
+    if (fd >= 0)
+        disk->close(fd);
+    disk->unlinkat(AT_FDCWD, next, 0);
+    free(next);
+    return outcome;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */

@@ -201,6 +201,9 @@ enum outcome conf_load_worker(struct conf **, const char *named, struct conf_pro
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,
     struct conf_problems *);
 
+/* Replace the file, or the target of a link, atomically.  Owner, group, mode and ACL stay. */
+enum outcome conf_replace(const char *file, const char *text, struct report *);
+
 /* Each holder calls conf_free(), in any thread. Both accept NULL. */
 struct conf *conf_hold(const struct conf *);
 void conf_free(struct conf **);

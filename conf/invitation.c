@@ -84,8 +84,8 @@ invitation_parse(struct invitation *self, const char *line)
 
 /* ---- files ------------------------------------------------------------------------------------ */
 
-static bool
-sync_parent(const char *path)
+bool
+invitation_sync_parent(const char *path)
 {
     char *copy = memory_print("%s", path);
     const int fd = disk->openat(AT_FDCWD, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -107,7 +107,7 @@ invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, st
         return report_errno_at(report, errno, path, "cannot create %.200s", path);
     if (fchown(fd, owner, (gid_t) -1) != 0 || disk->chmod(fd, mode) != 0 ||
         disk_write_all(fd, text, strlen(text), 0) != 0 || disk->sync(fd) != 0 ||
-        !sync_parent(path)) {
+        !invitation_sync_parent(path)) {
         outcome = report_errno(report, errno, "cannot write %.200s", path);
         disk->unlinkat(AT_FDCWD, path, 0);
     }

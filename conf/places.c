@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/path.h"
+#include <dirent.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -317,4 +318,76 @@ mounts_resolve(const struct mounts *mounts, const char *path, const char *home)
     if (walk.at[0] == '\0')
         return strcpy(memory_resize(walk.at, 2), "/");
     return walk.at;
+}
+
+/* ---- which disk ---------------------------------------------------------------------------- */
+
+/* In the kernel's tree of devices, the disk is the directory above its partition. */
+static bool
+is_partition(const char *device)
+{
+    char *file = memory_print("/sys/dev/block/%s/partition", device);
+    const bool is_so = access(file, F_OK) == 0;
+
+    free(file);
+    return is_so;
+}
+
+/* Encrypted devices and LVM volumes: the first device below. */
+static bool
+find_below(char device[DISK_NAME_BYTES])
+{
+    char *path = memory_print("/sys/dev/block/%s/slaves", device), *file = NULL;
+    DIR *slaves = opendir(path);
+    struct dirent *entry = NULL;
+    FILE *number = NULL;
+    bool is_found;
+
+    while (slaves && (entry = readdir(slaves)) && entry->d_name[0] == '.')
+        ;
+    if (entry) {
+        file = memory_print("%s/%s/dev", path, entry->d_name);
+        number = fopen(file, "re");
+    }
+    is_found = number && fscanf(number, "%63s", device) == 1;
+    if (number)
+        fclose(number);
+    if (slaves)
+        closedir(slaves);
+    free(file);
+    free(path);
+    return is_found;
+}
+
+static void
+disk_of(const struct location *location, char name[DISK_NAME_BYTES])
+{
+    char target[PATH_BYTES_MAX], *link;
+    ssize_t length;
+
+    snprintf(name, DISK_NAME_BYTES, "%.*s", (int) strcspn(location->mounted + 1, "/"),
+        location->mounted + 1);
+    for (unsigned depth = 0; depth < 8 && find_below(name); depth++)
+        ;
+    link = memory_print("/sys/dev/block/%s", name);
+    length = readlink(link, target, sizeof target - 1);
+    free(link);
+    if (length <= 0)
+        return; /* no disk, for example tmpfs: keep the device number */
+    target[length] = '\0';
+    if (is_partition(name))
+        *strrchr(target, '/') = '\0';
+    snprintf(name, DISK_NAME_BYTES, "%.60s", strrchr(target, '/') + 1);
+}
+
+bool
+location_shares_disk(const struct location *a, const struct location *b, char name[DISK_NAME_BYTES])
+{
+    char other[DISK_NAME_BYTES];
+
+    if (!a->mounted || !b->mounted)
+        return false;
+    disk_of(a, name);
+    disk_of(b, other);
+    return strcmp(name, other) == 0;
 }

@@ -33,6 +33,12 @@ enum relation { APART, SAME, INSIDE, AROUND }; /* INSIDE: the first is inside th
 
 enum relation location_compare(const struct location *, const struct location *);
 
+enum { DISK_NAME_BYTES = 64 };
+
+/* Also true for two partitions.  `name` becomes "sda", or "0:45" for a place without a disk. */
+bool location_shares_disk(const struct location *, const struct location *,
+    char name[DISK_NAME_BYTES]);
+
 /*
  * The absolute path for a path in a configuration, on the heap. "~" and "~user" are home
  * directories. Relative paths start at the working directory. NULL if the home directory does not

@@ -84,6 +84,7 @@ struct offload {
     uint64_t swept;        /* backups that got the list of content that is still needed */
     uint64_t unswept;      /* backups that need the list again after the next checkpoint */
     uint64_t generated_id; /* the last generated content id */
+    uint64_t reachable;    /* the released files up to this content id have a configured keeper */
     uint64_t doubted;      /* an open file up to this change may have an unknown keeper */
     struct offload_task *tasks;
     size_t recalls;                         /* tasks that bring a file back */
@@ -303,6 +304,8 @@ void recovery_note_stop(struct journal *); /* after the last checkpoint of a sto
 
 /* redirected.c */
 void redirected_open(struct journal *);
+/* Adds a sentence, and returns true, if a released file has no configured keeper. */
+bool redirected_describe(struct journal *, char text[FINDINGS_TEXT_BYTES]);
 /* Update the table of redirected files for a change that the primary has applied. */
 void redirected_note(struct journal *, const struct op *);
 /* A failed change may have left a file at a released path. */

@@ -265,6 +265,7 @@ pack_tally(struct packing *p)
             message.tally.set_aside = catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
             message.tally.faults = findings_describe(p->journal, 0, findings);
             message.tally.faults += folders_describe(p->journal, findings);
+            message.tally.faults += redirected_describe(p->journal, findings);
             message.tally.findings = view_of(findings);
             message.tally.scanned_s = scan_ended_s(p->journal, 0);
             pack(p, &message);

@@ -19,6 +19,7 @@
 #include "actors/server/server.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "conf/changes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -63,13 +64,16 @@ begin(struct server *s)
     struct report report;
 
     s->conf->next = next;
+    s->accepted.is_removal = next && s->accepted.is_forced &&
+        conf_find_backup(s->conf, s->accepted.name) && !conf_find_backup(next, s->accepted.name);
     if (!next) {
         end(s, NULL);
     } else if (server_check_descriptors(next, &report) != DONE ||
         (next->http.is_on && check_tls(&next->http.door, &report) != DONE) ||
         check_tls(&next->s3.door, &report) != DONE ||
         workers_reach(&s->workers, next, false, &report) != DONE ||
-        (s->accepted.name[0] && acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
+        (s->accepted.name[0] && !s->accepted.is_removal &&
+            acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
         keep_old(s, &report);
     } else {
         s->router_args.connections_max = server_connections_max(next);

@@ -115,8 +115,11 @@ describe_next(void *context, struct catalog *catalog, struct journal_backup *bac
     struct report *report)
 {
     struct server *s = context;
+    const char *lost = s->accepted.is_removal ? s->accepted.name : "";
 
-    if (s->accepted.name[0] && acceptance_note(&s->accepted, catalog, report) != DONE)
+    if (places_check_removed(s->conf, s->conf->next, lost, catalog, report) != DONE)
+        return REFUSED;
+    if (s->accepted.name[0] && !*lost && acceptance_note(&s->accepted, catalog, report) != DONE)
         return REFUSED;
     places_read(s->conf->next, catalog, &s->places);
     describe_backups(s, s->conf->next, backups);

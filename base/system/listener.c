@@ -86,3 +86,20 @@ listener_url(int listener, const char *scheme, char url[LISTENER_URL_BYTES])
     snprintf(url, LISTENER_URL_BYTES, strchr(host, ':') ? "%s://[%s]:%s" : "%s://%s:%s", scheme,
         host, port);
 }
+
+unsigned
+listener_free_port(unsigned usual)
+{
+    enum { STEP = 10, ATTEMPTS = 10 }; /* the ports after 1933 are for ZeroMQ */
+    struct report untold;
+
+    for (unsigned port = usual; port < usual + ATTEMPTS * STEP; port += STEP) {
+        const int listener = listener_open("127.0.0.1", port, &untold);
+
+        if (listener >= 0) {
+            close(listener);
+            return port;
+        }
+    }
+    return usual;
+}

@@ -21,4 +21,7 @@ int listener_dial(const char *host, unsigned port);
 /* The real address, for example "http://127.0.0.1:1933". */
 void listener_url(int listener, const char *scheme, char url[LISTENER_URL_BYTES]);
 
+/* The usual port; or a free port above, if another server on this machine has the usual port. */
+unsigned listener_free_port(unsigned usual);
+
 #endif

@@ -40,7 +40,7 @@ program_spawn(pid_t *child, const char *program, char *const arguments[], struct
     if (gets.socket >= 0)
         posix_spawn_file_actions_adddup2(&files, gets.socket, PROGRAM_SOCKET);
     posix_spawn_file_actions_addclosefrom_np(&files, PROGRAM_SOCKET + (gets.socket >= 0));
-    error = posix_spawn(child, program, &files, &how, arguments, gets.environment);
+    error = posix_spawnp(child, program, &files, &how, arguments, gets.environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     return error;

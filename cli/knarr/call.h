@@ -98,6 +98,8 @@ bool call_keep_named(void *kept, const struct knarr_entry *); /* with `uri`, on 
  * Executes the server's program with the command's name and arguments; returns only after an error.
  */
 enum exit_code become_server(struct call *);
+/* The server's program, on the heap: beside the client's program, or a name for the search path. */
+char *call_find_server(void);
 
 /* The answer of knarr_describe or knarr_describe_copy, kept after the callback. */
 struct described {

@@ -32,6 +32,7 @@
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/help.h"
+#include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/init/init.h"
 #include "cli/knarrd/openviking/state.h"
 #include "cli/knarrd/owner.h"
@@ -133,6 +134,12 @@ do_rename(struct run *run)
             run->arguments[1], &run->report);
     workspace_close(&workspace);
     return finish(outcome, &run->report);
+}
+
+static int
+do_check(struct run *run)
+{
+    draft_check_backup(run->conf, run->arguments[0]);
 }
 
 static int
@@ -274,6 +281,7 @@ static const struct command {
     { "", NULL, 0, 0, do_serve, "" },
     { "accept", NULL, 1, 1, do_accept, "NAME|primary [--force]" },
     { "backup", "accept", 1, 1, do_accept, backup_usage },
+    { "backup", "check", 1, 1, do_check, backup_usage }, /* only for the program knarr */
     { "backup", "rename", 2, 2, do_rename, backup_usage },
     { "key", "init", 0, 0, do_key_init, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, key_usage },

@@ -3,6 +3,7 @@
 #include "actors/server/places/identity.h"
 #include "base/disk.h"
 
+#include <czmq.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -25,7 +26,7 @@ give(const char *directory, const struct stat *owner, struct report *report)
     struct stat found;
 
     if (disk->statat(AT_FDCWD, directory, &found) != 0 || found.st_uid != 0 ||
-        chown(directory, owner->st_uid, owner->st_gid) == 0)
+        lchown(directory, owner->st_uid, owner->st_gid) == 0)
         return DONE;
     return report_errno(report, errno, "cannot change the owner of %.200s", directory);
 }
@@ -74,4 +75,18 @@ owner_become(const struct conf *conf, bool may_be_new, struct report *report)
     if (outcome == DONE && !become(&owner))
         outcome = report_errno(report, errno, "cannot act as user %u", (unsigned) owner.st_uid);
     return outcome;
+}
+
+void
+owner_provide(const struct conf *conf, const char *directory)
+{
+    struct report untold;
+    struct stat owner;
+
+    if (geteuid() != 0 || !find_owner(conf->workspace, &owner))
+        return;
+    umask(022); /* the user must pass through new parents */
+    if (access(directory, F_OK) != 0 && zsys_dir_create("%s", directory) == 0)
+        chmod(directory, 0750);
+    give(directory, &owner, &untold);
 }

@@ -12,4 +12,7 @@
 /* `may_be_new`: the user also gets a workspace that is missing, or belongs to root. */
 enum outcome owner_become(const struct conf *, bool may_be_new, struct report *);
 
+/* Root makes a directory for the server's user.  The caller checks the result: exFAT has no owners. */
+void owner_provide(const struct conf *, const char *directory);
+
 #endif

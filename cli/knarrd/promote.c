@@ -102,26 +102,6 @@ make_local(const struct conf *conf, size_t b, const char *settings, struct conf 
 }
 
 static enum outcome
-replace_file(const char *file, const char *text, struct report *report)
-{
-    char path[PATH_MAX], *next;
-    enum outcome outcome;
-    struct stat old;
-
-    if (!realpath(file, path) || disk->statat(AT_FDCWD, path, &old) != 0)
-        return report_errno(report, errno, "cannot find %.200s", file);
-    next = memory_print("%s.promoted", path);
-    disk->unlinkat(AT_FDCWD, next, 0);
-    outcome = invitation_save(next, text, old.st_mode & 0777, OWNER_UNCHANGED, report);
-    if (outcome == DONE &&
-        ((geteuid() == 0 && lchown(next, old.st_uid, old.st_gid) != 0) ||
-            disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0))
-        outcome = report_errno(report, errno, "cannot replace %.200s", path);
-    free(next);
-    return outcome;
-}
-
-static enum outcome
 rewrite(struct conf **conf, size_t b, const struct conf_backend *here, struct report *report)
 {
     json_t *json = json_pack("{s:{s:s}, s:I}", "local", "local_dir", here->place, "keep_days",
@@ -129,7 +109,7 @@ rewrite(struct conf **conf, size_t b, const struct conf_backend *here, struct re
     char *settings = json_dumps(json, JSON_EMBED);
     struct conf *next = NULL;
     char *text = settings ? make_local(*conf, b, settings, &next) : NULL;
-    const enum outcome outcome = text ? replace_file((*conf)->file, text, report)
+    const enum outcome outcome = text ? conf_replace((*conf)->file, text, report)
                                       : report_set(report, REFUSED, CAUSE_CONFIG,
                                             "edit %.150s: make '%s' a local backup in %.150s, "
                                             "outside of the primary. Then repeat the command",

@@ -36,6 +36,7 @@ VARYING = re.compile("|".join([
     r"\b\d+\.\d+\.\d+\b",  # versions
 ]))
 NEXT_PROBE = re.compile(r"^ +next probe in .*\n", re.M)  # missing during a probe
+ONE_DISK = re.compile(r"^knarr: warning: (.* is on the primary's disk|nothing is mounted at).*\n", re.M)  # a test has a single disk
 END = "\x1e"  # follows the output of a command, with the exit status
 
 Step = collections.namedtuple("Step", "kind command output span")  # span: of the output, in the text
@@ -91,6 +92,7 @@ class Shell:
         before, status, after = re.split(END + r"(\d+)\n", self.unread)
         self.unread = ""
         output = replaced(before + after, {here: text for text, here in self.stand_ins.items()})
+        output = ONE_DISK.sub("", output)
         output += "\n" if output and not output.endswith("\n") else ""
         return int(status), output + ("[exit status %s]\n" % status if status != "0" else "")
 

@@ -52,6 +52,7 @@ redirected_open(struct journal *self)
     if (self->offload.are_used)
         catalog_note_number(self->catalog, WERE_USED, 1);
     self->offload.due_ms = self->offload.are_used ? 0 : UINT64_MAX;
+    self->offload.reachable = 0;
     self->offload.doubted = self->next_seq - 1;
     catalog_redirected_files(self->catalog, true, self->offload.doubted, INT32_MAX,
         redirected_note_id, &self->offload.doubted);
@@ -258,7 +259,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
     }
     if (!plan_keepers(self->conf, op->path, op->size)) /* asked for before a reload */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
-    if (redirected.keepers.length == 0)
+    if (!journal_targets(self, redirected.keepers)) /* a reload may have removed the keeper */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
     body_copy(&op->body, redirected.keepers);
@@ -281,6 +282,56 @@ name_absent(void *context, const struct catalog_backup *row)
     if (catalog_is_keeper(naming->keepers, row->id))
         snprintf(naming->names + used, sizeof naming->names - used, "%s%s", used ? ", " : "",
             row->name);
+}
+
+struct search {
+    struct journal *journal;
+    char *text;
+    bool has_retired, is_found;
+};
+
+static void
+see_backup(void *context, const struct catalog_backup *row)
+{
+    ((struct search *) context)->has_retired |= row->retired;
+}
+
+static void
+see_file(void *context, const struct catalog_redirected *redirected)
+{
+    struct search *search = context;
+    struct naming naming = { .keepers = redirected->keepers };
+    const size_t used = strlen(search->text);
+
+    if (search->is_found)
+        return;
+    search->is_found = redirected->is_released && redirected->keepers.length > 0 &&
+        !journal_targets(search->journal, redirected->keepers);
+    if (!search->is_found) {
+        search->journal->offload.reachable = redirected->content_id;
+        return;
+    }
+    catalog_backups(search->journal->catalog, name_absent, &naming);
+    snprintf(search->text + used, FINDINGS_TEXT_BYTES - used,
+        "%sredirected files, such as %.400s, are only on %s, which is not in use (bring that "
+        "backup back, or remove the files; knarr drill names them)",
+        used ? ", " : "", redirected->path, naming.names);
+}
+
+/* Each status continues the search of the previous status. */
+bool
+redirected_describe(struct journal *self, char text[FINDINGS_TEXT_BYTES])
+{
+    enum { AT_ONCE = 256 };
+    struct search search = { .journal = self, .text = text };
+
+    if (self->offload.are_used && !self->node.standby)
+        catalog_backups(self->catalog, see_backup, &search);
+    while (search.has_retired && !search.is_found &&
+        catalog_redirected_files(self->catalog, false, self->offload.reachable, AT_ONCE, see_file,
+            &search) == AT_ONCE)
+        ;
+    return search.is_found;
 }
 
 /* Keepers that are up come first. Within both groups, keep the order of the targets. */

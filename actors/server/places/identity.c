@@ -8,6 +8,7 @@
 #include "backends/openviking/redirectmap.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "conf/changes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -151,6 +152,7 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
 
 /* Redirected files that only one backup has. */
 struct sole {
+    const struct conf *next; /* only its backups count as other keepers; or NULL */
     uint32_t id, *others;
     size_t other_count;
     uint64_t count, last;
@@ -162,7 +164,8 @@ take_other(void *context, const struct catalog_backup *row)
 {
     struct sole *sole = context;
 
-    if (row->retired || row->id == sole->id)
+    if (row->retired || row->id == sole->id ||
+        (sole->next && !conf_find_backup(sole->next, row->name)))
         return;
     sole->others = memory_resize(sole->others, (sole->other_count + 1) * sizeof *sole->others);
     sole->others[sole->other_count++] = row->id;
@@ -183,15 +186,48 @@ count_sole(void *context, const struct catalog_redirected *redirected)
         snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
 }
 
-static enum outcome
-check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+static struct sole
+find_sole(struct catalog *catalog, uint32_t id, const struct conf *next)
 {
-    struct sole sole = { .id = row->id };
+    struct sole sole = { .next = next, .id = id };
 
     catalog_backups(catalog, take_other, &sole);
     while (catalog_redirected_files(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
         ;
     free(sole.others);
+    sole.others = NULL;
+    return sole;
+}
+
+enum outcome
+places_check_removed(const struct conf *conf, const struct conf *next, const char *lost,
+    struct catalog *catalog, struct report *report)
+{
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const char *name = conf->backups[b].name;
+        struct catalog_backup row;
+        struct sole sole;
+
+        if (conf_find_backup(next, name) || strcmp(name, lost) == 0 ||
+            !catalog_backup_find(catalog, name, &row))
+            continue;
+        sole = find_sole(catalog, row.id, next);
+        if (sole.count > 0)
+            return report_set(report, REFUSED, CAUSE_CONFLICT,
+                "removing '%s' would lose %" PRIu64
+                " redirected file%s, such as %s. Keep the backup, remove it only from the rules, "
+                "and run: knarr plan --apply --wait. If the backup is lost for good: knarr backup "
+                "remove %s --lost",
+                name, sole.count, sole.count == 1 ? "" : "s", log_quote(sole.path), name);
+    }
+    return DONE;
+}
+
+static enum outcome
+check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+{
+    const struct sole sole = find_sole(catalog, row->id, NULL);
+
     if (sole.count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFLICT,

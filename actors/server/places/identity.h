@@ -43,6 +43,10 @@ enum outcome places_know(const struct conf *, const char *directory, struct know
 void places_read(const struct conf *, struct catalog *,
     struct known_places *); /* only the backups */
 
+/* REFUSED: redirected files are only on backups that `next` lacks.  The backup `lost` may go. */
+enum outcome places_check_removed(const struct conf *, const struct conf *next, const char *lost,
+    struct catalog *, struct report *);
+
 /* The operator's command, while no server uses the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,
     const char *to, struct report *);
@@ -58,7 +62,8 @@ struct acceptance {
     char name[MARKER_NAME_BYTES];
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
     bool is_forced;                /* even if redirected files are lost with the old place */
-    bool is_served;                /* a server runs */
+    bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
+    bool is_served;  /* a server runs */
 };
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,

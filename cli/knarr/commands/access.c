@@ -6,6 +6,8 @@
 #include "base/hex.h"
 #include "base/names/moment.h"
 #include "base/names/object.h"
+#include "base/system/listener.h"
+#include "cli/knarr/config/revision.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "conf/conf.h"
@@ -15,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NAME_LENGTH_MAX = 64, SALT_BYTES = 16, ATTEMPTS = 100 /* while other commands write */ };
+enum { NAME_LENGTH_MAX = 64, RANDOM_BYTES = 16, ATTEMPTS = 100 /* while other commands write */ };
 
 static char **buckets, *duration, *until; /* the options */
 static int is_admin, is_read_only, is_add_only;
@@ -91,11 +93,95 @@ run_at_desk(struct call *call, enum exit_code (*run)(struct desk *))
 
     if (!self.conf)
         return EXIT_USAGE;
-    self.account = self.account ? self.account : self.conf->default_account;
+    if (!self.account)
+        self.account = options.account = memory_print("%s", self.conf->default_account);
     code = run(&self);
     json_decref(self.record);
     conf_free(&self.conf);
     return code;
+}
+
+/* ---- the first key ------------------------------------------------------------------------- */
+
+enum { S3_PORT = 9000 };
+
+static json_t *
+random_text(void)
+{
+    char text[2 * RANDOM_BYTES + 1];
+    uint8_t random[RANDOM_BYTES];
+
+    if (getrandom(random, sizeof random, 0) != sizeof random)
+        abort();
+    hex_write(text, random, sizeof random);
+    return json_string(text);
+}
+
+/* Another command may have been faster, so *conf is replaced even without a change. */
+static enum exit_code
+end_setup(struct revision *revision, struct conf **conf)
+{
+    if (revision->code == EXIT_DONE) {
+        conf_free(conf);
+        *conf = conf_hold(revision->conf);
+    }
+    return revision_end(revision);
+}
+
+static enum exit_code
+set_up_http(struct conf **conf)
+{
+    struct revision revision;
+
+    if (!revision_begin(&revision) || revision.conf->http.auth == AUTH_KEY)
+        return end_setup(&revision, conf);
+    revision.has_secret = true;
+    revision_set(&revision, "server.auth_mode", json_string("api_key"));
+    if (!revision.conf->http.root_key)
+        revision_set(&revision, "server.root_api_key", random_text());
+    if (revision_apply(&revision))
+        call_notice("from now on, the page, HTTP and WebDAV ask everybody for a key. The key with "
+                    "all rights is server.root_api_key in %s",
+            revision.conf->file);
+    return end_setup(&revision, conf);
+}
+
+static enum exit_code
+explain_s3(const struct conf *conf, const char *account)
+{
+    return call_failed("%s. Take a secret from 'openssl rand -hex 20', and give it%s to: knarr "
+                       "config set 's3_api.keys[]' '{\"access_key\": \"root-%s\", \"account\": "
+                       "\"%s\", \"buckets\": [\"*\"]}' 's3_api.keys[%zu].secret_key' -",
+        conf->s3.is_on ? "s3_api.keys has no key with these rights"
+                       : "this command needs the S3 API, which is off",
+        conf->cluster.name ? " on each node" : "", account, account, conf->s3.key_count);
+}
+
+enum exit_code
+access_set_up_s3(struct conf **conf, const char *account, bool maps_resources)
+{
+    struct revision revision;
+
+    if ((*conf)->cluster.name)
+        return explain_s3(*conf, account);
+    if (!revision_begin(&revision) || revision.conf->s3.is_on)
+        return end_setup(&revision, conf);
+    revision.has_secret = true;
+    revision_set(&revision, "s3_api.listen",
+        json_sprintf("127.0.0.1:%u", listener_free_port(S3_PORT)));
+    revision_set(&revision, "s3_api.keys[]",
+        json_pack("{s:s+, s:o, s:s, s:[s]}", "access_key", "root-", account, "secret_key",
+            random_text(), "account", account, "buckets", "*"));
+    if (maps_resources)
+        revision_set(&revision, "s3_api.buckets.knarr-resources",
+            json_string("viking://resources"));
+    if (revision_apply(&revision))
+        call_notice("the S3 API is now on at %s, with the key 'root-%s' in %s%s",
+            revision.conf->s3.listen, account, revision.conf->file,
+            maps_resources
+                ? ". Keys for all buckets see viking://resources as the bucket 'knarr-resources'"
+                : "");
+    return end_setup(&revision, conf);
 }
 
 /* ---- add ----------------------------------------------------------------------------------- */
@@ -120,15 +206,13 @@ add_for_http(struct desk *self, const struct listed_key *key)
     char *text;
 
     if (!http->is_on)
-        return call_failed("HTTP is off. Set storage.agfs.knarr.http to true in %s; then run: "
-                           "knarr reload. For an S3 key, give --bucket",
-            self->conf->file);
+        return call_failed(
+            "HTTP is off; run: knarr config set knarr.http true. For an S3 key, give --bucket");
     if (http->auth != AUTH_KEY)
         return call_failed(
-            "HTTP does not ask for the keys of users. Add to %s: \"server\": {\"auth_mode\": "
-            "\"api_key\", \"root_api_key\": \"SECRET\"}, with a secret from 'openssl rand -hex "
-            "20'; then run: knarr reload. For an S3 key, give --bucket",
-            self->conf->file);
+            "HTTP does not ask for the keys of users. Take a secret from 'openssl rand -hex 20', "
+            "and give it%s to: knarr config set server.auth_mode api_key server.root_api_key -",
+            self->conf->cluster.name ? " on each node" : "");
     if (secret_is_unset(http->root_key))
         return call_failed("server.root_api_key names a variable that is not set for this command");
     if (change_list(self, insert_key) != EXIT_DONE)
@@ -137,17 +221,6 @@ add_for_http(struct desk *self, const struct listed_key *key)
     puts(text);
     free(text);
     return EXIT_DONE;
-}
-
-enum exit_code
-access_explain_s3(const struct conf *conf, const char *account)
-{
-    return call_failed("%s. Add to %s: \"s3_api\": {\"keys\": [{\"access_key\": \"root-%s\", "
-                       "\"secret_key\": \"SECRET\", \"account\": \"%s\", \"buckets\": [\"*\"]}]}, "
-                       "with a secret from 'openssl rand -hex 20'; then run: knarr reload",
-        conf->s3.is_on ? "s3_api.keys has no key with these rights"
-                       : "this command needs the S3 API, which is off",
-        conf->file, account, account);
 }
 
 static enum exit_code
@@ -164,7 +237,7 @@ add_for_s3(struct desk *self, const struct listed_key *key)
         }
     if (!parent_secret)
         return *report.text ? call_failed("%s", report.text)
-                            : access_explain_s3(self->conf, self->account);
+                            : explain_s3(self->conf, self->account);
     listed_key_secret(key, parent_secret, secret);
     free(parent_secret);
     if (change_list(self, insert_key) != EXIT_DONE)
@@ -221,20 +294,29 @@ new_record(const struct desk *self, uint64_t end_ns)
         : buckets               ? "read-write"
                                 : "user";
     json_t *names = buckets ? json_array() : NULL;
-    char salt[2 * SALT_BYTES + 1];
-    uint8_t random[SALT_BYTES];
 
-    if (getrandom(random, sizeof random, 0) != sizeof random)
-        abort();
-    hex_write(salt, random, sizeof random);
     for (size_t i = 0; buckets && buckets[i]; i++)
         json_array_append_new(names, json_string(buckets[i]));
-    return json_pack("{s:s, s:s, s:s*, s:o*, s:I, s:s}", "role", role, "account", self->account,
+    return json_pack("{s:s, s:s, s:s*, s:o*, s:I, s:o}", "role", role, "account", self->account,
         "user",
         buckets          ? NULL
             : self->user ? self->user
                          : self->name,
-        "buckets", names, "end", (json_int_t) (end_ns / 1000000000), "salt", salt);
+        "buckets", names, "end", (json_int_t) (end_ns / 1000000000), "salt", random_text());
+}
+
+/* The nodes of a cluster need the same secret, so the operator sets that secret. */
+static enum exit_code
+set_up(struct desk *self)
+{
+    const struct conf *conf = self->conf;
+
+    if (conf->cluster.name ||
+        (buckets ? conf->s3.is_on : !conf->http.is_on || conf->http.auth != AUTH_DEV))
+        return EXIT_DONE;
+    if (!call_connect(self->call))
+        return self->call->status;
+    return buckets ? access_set_up_s3(&self->conf, self->account, false) : set_up_http(&self->conf);
 }
 
 static enum exit_code
@@ -249,6 +331,8 @@ add(struct desk *self)
     if (until && (!moment_parse(until, now_ns, &end_ns) || end_ns <= now_ns))
         return call_usage(self->call,
             "--until: '%s' is no time in the future, as YYYY-MM-DD [HH:MM]", until);
+    if (set_up(self) != EXIT_DONE)
+        return EXIT_FAILED;
     self->record = new_record(self, duration ? now_ns + ms * 1000000 : end_ns);
     listed_key_read(&key, self->name, self->record);
     return (buckets ? add_for_s3 : add_for_http)(self, &key);

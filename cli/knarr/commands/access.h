@@ -11,7 +11,7 @@
 /* Leaves the call connected to the account of the list.  NULL: the reason is printed. */
 json_t *access_read(struct call *, uint64_t *version);
 
-/* Prints how to switch the S3 API on, or how to give ov.conf a key with all rights. */
-enum exit_code access_explain_s3(const struct conf *, const char *account);
+/* Switches the S3 API on, with a key that has all rights.  Replaces *conf. */
+enum exit_code access_set_up_s3(struct conf **, const char *account, bool maps_resources);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/commands/restore.h"
 #include "cli/knarr/commands/verify.h"
+#include "cli/knarr/config/config.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
@@ -104,6 +105,7 @@ static enum exit_code
 run_reload(struct call *call)
 {
     struct told told = { .json = { stdout, false } };
+    const bool warns = !options.endpoint && !options.json;
     struct knarr_result result;
     enum exit_code code;
 
@@ -122,6 +124,8 @@ run_reload(struct call *call)
         json_close(&told.json, '}');
         json_end(&told.json);
     }
+    if (warns && code == EXIT_DONE)
+        config_warn_of_disks(NULL);
     knarr_result_clear(&result);
     return code;
 }
@@ -162,9 +166,8 @@ run_health(struct call *call)
     return call_end(&result);
 }
 
-/* Looks beside the client's program first, then in the search path. */
-static char *
-find_server(void)
+char *
+call_find_server(void)
 {
     char *path = program_beside(SERVER);
 
@@ -179,7 +182,7 @@ enum exit_code
 become_server(struct call *call)
 {
     char **arguments = memory_new(((size_t) call->count + 6) * sizeof *arguments);
-    char *server = find_server(), option[] = "--config";
+    char *server = call_find_server(), option[] = "--config";
     char *name = memory_print("%s", call->command->name), *rest = name;
     size_t count = 0;
 
@@ -287,6 +290,11 @@ const struct command server_commands[] = {
     { "ping", "", "The same as health.", json_option, 0, 0, run_health },
     { "reload", "", "Let the server follow its configuration as it is now.", json_option, 0, 0,
         run_reload },
+    { "config set", "SETTING VALUE",
+        "Change settings in ov.conf, and reload. The value - is read from standard input.",
+        no_options, 2, MANY, run_config_set },
+    { "config unset", "SETTING", "Remove settings from ov.conf, and reload.", no_options, 1, MANY,
+        run_config_unset },
     { "doctor", "[--json]", "Check the configuration and every backend, for real.", no_options, 0,
         -1, become_server },
     { "verify", "", "Let the server compare the primary and every backup with the catalog.",
@@ -312,6 +320,14 @@ const struct command server_commands[] = {
     { "accept", "NAME|primary [--force]",
         "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
         no_options, 0, -1, run_accept },
+    { "backup add disk", "NEW DIR", "Add a backup in a new or empty directory on another disk.",
+        add_disk_options, 2, 2, run_add_disk },
+    { "backup add s3", "NEW BUCKET/PREFIX", "Add a backup in an S3 bucket.", add_s3_options, 2, 2,
+        run_add_s3 },
+    { "backup add region", "NEW", "Add a backup on another machine, and print its invitation.",
+        add_region_options, 1, 1, run_add_region },
+    { "backup remove", "NAME", "Stop using a backup; deletes no file there.", remove_backup_options,
+        1, 1, run_remove_backup },
     { "backup rename", "OLD NEW", "Record the new name of a backup; stop the server first.",
         no_options, 0, -1, become_server },
     { "backup accept", "NAME [--force]", "The same as accept, without a running server.",

@@ -20,7 +20,7 @@
 static char *duration, *access_key; /* the options */
 
 struct sharing {
-    const struct conf *conf;
+    struct conf *conf;
     const char *account;
     char path[PATH_BYTES_MAX + 1];
     struct listed_key listed; /* the key of --access-key, if the list has that key */
@@ -149,13 +149,17 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
     enum exit_code code;
     char *url;
 
+    if (!self->conf->s3.is_on &&
+        access_set_up_s3(&self->conf, self->account,
+            view_begins(view_of(uri), "viking://resources/")) != EXIT_DONE)
+        return EXIT_FAILED;
     (is_object ? try_own_bucket : try_mapped_buckets)(self);
     if (!self->has_bucket && is_object)
         return call_failed("%s is not an object that S3 clients can read", uri);
     if (!self->has_bucket)
-        return call_failed("%s is in no bucket. Add a bucket for its directory to s3_api in %s: "
-                           "\"buckets\": {\"shared\": \"%.*s\"}; then run: knarr reload",
-            uri, self->conf->file, (int) (strrchr(uri, '/') - uri), uri);
+        return call_failed("%s is in no bucket. Make its directory a bucket, which every key for "
+                           "all buckets can use: knarr config set s3_api.buckets.shared-%zu '%.*s'",
+            uri, self->conf->s3.bucket_count + 1, (int) (strrchr(uri, '/') - uri), uri);
     if (!self->key)
         return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: "
                            "knarr access add ID --bucket BUCKET --read-only",
@@ -194,22 +198,22 @@ find_listed(struct sharing *self, struct call *call)
 static enum exit_code
 share(struct call *call, const struct conf *conf, uint64_t seconds)
 {
-    struct sharing self = { .conf = conf };
+    struct sharing self = { .conf = NULL };
     struct knarr_result result;
     enum exit_code code;
     char *uri = NULL; /* in the server's spelling */
 
     self.account = options.account ? options.account : conf->default_account;
-    if (!conf->s3.is_on)
-        return access_explain_s3(conf, self.account);
     if (!call_connect(call))
         return call->status;
+    self.conf = conf_hold(conf);
     if (knarr_stat(call->knarr, call->arguments[0], keep_file, &uri, &result) != KNARR_DONE)
         code = call_refused(&result);
     else if (!uri || !find_path(&self, uri, self.path))
         code = call_failed("%s is a directory; a link leads to one file", call->arguments[0]);
     else
         code = find_listed(&self, call) ? share_file(&self, uri, seconds) : EXIT_FAILED;
+    conf_free(&self.conf);
     json_decref(self.listed.record);
     knarr_result_clear(&result);
     bytes_free(&self.object);

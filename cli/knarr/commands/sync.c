@@ -6,6 +6,7 @@
 #include "base/names/uri.h"
 #include "base/outcome.h"
 #include "cli/knarr/call.h"
+#include "cli/knarr/config/config.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
@@ -274,6 +275,7 @@ static enum exit_code
 print_status(struct call *call)
 {
     const char *uri = first_argument(call);
+    const bool warns = !options.endpoint && !options.json && !uri;
     struct knarr_result result;
     char path[PATH_BYTES_MAX + 1];
     struct status status = { .uri = uri, .path = path, .json = { stdout, false } };
@@ -288,6 +290,8 @@ print_status(struct call *call)
         status_end_json(&status, result.outcome == KNARR_DONE);
     else
         status_end(&status, result.outcome == KNARR_DONE);
+    if (warns)
+        config_warn_of_disks(NULL);
     return call_end(&result);
 }
 
@@ -409,6 +413,7 @@ static const struct poptOption wait_options[] = {
 };
 
 const struct command sync_commands[] = {
+    { "status", "[URI]", "The same as sync status.", status_options, 0, 1, run_status },
     { "sync status", "[URI]", "Print how the backups are, and what they have of each path.",
         status_options, 0, 1, run_status },
     { "sync retry", "[URI]", "Try again now what failed or is quarantined.", retry_options, 0, 1,

@@ -103,7 +103,7 @@ table_print_group(const char **words, int count)
 
 /* ---- mistakes ---------------------------------------------------------------------------- */
 
-/* For "status": the command "sync status". */
+/* For "pause": the command "sync pause". */
 static const struct command *
 find_by_last_word(const char *word)
 {

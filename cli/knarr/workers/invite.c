@@ -13,7 +13,7 @@
 
 #include <czmq.h>
 
-enum { VALID_MS = 15 * 60 * 1000, VALID_MAX_MS = 24 * 3600 * 1000 };
+enum { VALID_MAX_MS = 24 * 3600 * 1000 };
 
 static char *given_host, *given_valid;
 
@@ -35,7 +35,7 @@ is_same_directory(const char *path, const char *other_path)
             found.st_ino == other.st_ino);
 }
 
-/* False: the missing lines of ov.conf are printed. */
+/* False: the reason is printed. */
 static bool
 is_prepared(const struct conf *conf, const char *name)
 {
@@ -57,15 +57,11 @@ is_prepared(const struct conf *conf, const char *name)
     }
     if (kind && listens)
         return true;
-    call_failed("add this to %s, and repeat the command:", conf->file);
     if (!kind)
-        fprintf(stderr,
-            "  in storage.agfs.backups.items:  { \"name\": \"%s\", \"backend\": \"remote\" }\n",
-            name);
-    if (!listens)
-        fprintf(stderr,
-            "  in storage.agfs.knarr:          \"worker_endpoint\": \"tcp://*:1935\", "
-            "\"worker_curve_dir\": \"%s\"\n",
+        call_failed("there is no backup '%s'; run: knarr backup add region %s", name, name);
+    else
+        call_failed("workers need a port and keys; run: knarr config set knarr.worker_endpoint "
+                    "'tcp://*:1935' knarr.worker_curve_dir %s",
             strncmp(conf->file, "/etc/", 5) == 0 ? "/etc/knarr/workers" : "~/.openviking/workers");
     return false;
 }
@@ -159,7 +155,7 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     puts(line);
     fflush(stdout);
     fprintf(stderr,
-        "\nIf ov.conf has changed, run knarr reload now. Then, on the other machine:\n"
+        "\nOn the other machine:\n"
         "    sudo knarr-worker join LINE\n"
         "That machine must reach %s; --host sets a different address.\n"
         "Keep the line secret: the first machine that uses the line gets the backup '%s'.\n"
@@ -169,47 +165,57 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
 }
 
 static enum exit_code
-invite(const struct call *call, const struct conf *conf, uint64_t valid_ms)
+prepare(const struct call *call, const struct conf *conf, struct invitation *invitation,
+    uint64_t *valid_ms)
 {
-    const uint64_t expires_s = (clock_wall_ns() / 1000000 + valid_ms) / 1000;
-    struct invitation invitation = { .backup = "" }, parsed;
+    const char *name = call->arguments[0];
+    struct invitation parsed;
     struct report report;
     bool is_well_formed;
     char *line;
 
-    snprintf(invitation.backup, sizeof invitation.backup, "%s", call->arguments[0]);
-    choose_address(&invitation, conf->worker_endpoint);
-    line = invitation_print(&invitation);
+    if (!invitation_allows_name(name))
+        return call_usage(call,
+            "'%s' cannot be invited: use letters, digits, '-', '_' and '.', and not 'server'",
+            name);
+    if (!option_seconds(call, "--valid", given_valid ? given_valid : "15m", valid_ms))
+        return EXIT_USAGE;
+    if (*valid_ms > VALID_MAX_MS)
+        return call_usage(call, "--valid: at most 24h");
+    if (!conf || !is_prepared(conf, name))
+        return EXIT_FAILED;
+    snprintf(invitation->backup, sizeof invitation->backup, "%s", name);
+    choose_address(invitation, conf->worker_endpoint);
+    line = invitation_print(invitation);
     is_well_formed = invitation_parse(&parsed, line);
     free(line);
     if (!is_well_formed)
         return call_usage(call, "'%s' is no address; for example: --host storage.example.com",
-            invitation.address);
-    if (load_server_key(conf, &invitation, &report) != DONE ||
-        record(conf, &invitation, expires_s, &report) != DONE)
-        return call_failed("%s", report.text);
-    print_line(&invitation, expires_s);
-    return EXIT_DONE;
+            invitation->address);
+    return load_server_key(conf, invitation, &report) == DONE ? EXIT_DONE
+                                                              : call_failed("%s", report.text);
+}
+
+enum exit_code
+invite_prepare(const struct call *call, const struct conf *conf)
+{
+    return prepare(call, conf, &(struct invitation){ .backup = "" }, &(uint64_t){ 0 });
 }
 
 enum exit_code
 run_worker_invite(struct call *call)
 {
-    enum exit_code code = EXIT_FAILED;
-    struct conf *conf;
-    uint64_t valid_ms;
+    struct conf *conf = call_conf(true);
+    struct invitation invitation = { .backup = "" };
+    uint64_t valid_ms = 0;
+    enum exit_code code = prepare(call, conf, &invitation, &valid_ms);
+    const uint64_t expires_s = (clock_wall_ns() / 1000000 + valid_ms) / 1000;
+    struct report report;
 
-    if (!invitation_allows_name(call->arguments[0]))
-        return call_usage(call,
-            "'%s' cannot be invited: use letters, digits, '-', '_' and '.', and not 'server'",
-            call->arguments[0]);
-    if (!option_seconds(call, "--valid", given_valid, &valid_ms))
-        return EXIT_USAGE;
-    if (valid_ms > VALID_MAX_MS)
-        return call_usage(call, "--valid: at most 24h");
-    conf = call_conf(true);
-    if (conf && is_prepared(conf, call->arguments[0]))
-        code = invite(call, conf, valid_ms ? valid_ms : VALID_MS);
+    if (code == EXIT_DONE && record(conf, &invitation, expires_s, &report) != DONE)
+        code = call_failed("%s", report.text);
+    if (code == EXIT_DONE)
+        print_line(&invitation, expires_s);
     conf_free(&conf);
     return code;
 }

@@ -13,6 +13,8 @@ enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 
 extern const struct poptOption invite_options[];
+/* Checks the words of an invitation, and makes the server's key if necessary. */
+enum exit_code invite_prepare(const struct call *, const struct conf *);
 enum exit_code run_worker_invite(struct call *);
 enum exit_code run_worker_list(struct call *);
 

@@ -15,7 +15,7 @@
 
 #include <jansson.h>
 
-enum { CHECK_LABEL_BYTES = 160, DISK_NAME_BYTES = 64 };
+enum { CHECK_LABEL_BYTES = 160 };
 
 enum check_status { CHECK_PASS, CHECK_WARN, CHECK_FAIL };
 
@@ -94,8 +94,8 @@ void look_at_endpoints(struct patient *);
 
 /* doctor_mount.c: warns if a disk is not mounted. */
 void look_at_mount(struct patient *, const struct location *, const char *label);
-/* "sda", or "0:45" for a place without a disk. */
-void disk_of(const struct location *, char name[DISK_NAME_BYTES]);
+/* The mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
+char *find_unmounted(const struct location *, bool *is_listed);
 
 /* doctor_store.c: only for object stores. */
 const char *fix_at_store(enum cause);

@@ -1,5 +1,5 @@
 /*
- * Finds disks that are not mounted, and places on the same disk.
+ * Finds disks that are not mounted.
  */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
@@ -8,14 +8,11 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <unistd.h>
-
-/* ---- missing mounts --------------------------------------------------------------------- */
 
 static bool
 is_mount_point(const struct mounts *mounts, const char *path)
@@ -99,85 +96,34 @@ find_empty(const struct mounts *mounts, const char *place)
     return NULL;
 }
 
+char *
+find_unmounted(const struct location *location, bool *is_listed)
+{
+    struct mounts mounts;
+    char *point;
+
+    if (!location->name)
+        return NULL;
+    mounts_read(&mounts);
+    point = find_in_fstab(&mounts, location->name);
+    *is_listed = point;
+    if (!point)
+        point = find_empty(&mounts, location->name);
+    mounts_free(&mounts);
+    return point;
+}
+
 void
 look_at_mount(struct patient *patient, const struct location *location, const char *label)
 {
-    struct mounts mounts;
-    char *listed, *empty = NULL;
+    bool is_listed;
+    char *point = find_unmounted(location, &is_listed);
 
-    if (!location->name)
-        return;
-    mounts_read(&mounts);
-    listed = find_in_fstab(&mounts, location->name);
-    if (!listed)
-        empty = find_empty(&mounts, location->name);
-    if (listed)
+    if (point && is_listed)
         check_warn(patient->checks, label, "mount it, or correct the path",
-            "%s is in /etc/fstab, and nothing is mounted there", listed);
-    else if (empty)
+            "%s is in /etc/fstab, and nothing is mounted there", point);
+    else if (point)
         check_warn(patient->checks, label, "mount the disk, if there is to be one",
-            "nothing is mounted at %s", empty);
-    free(listed);
-    free(empty);
-    mounts_free(&mounts);
-}
-
-/* ---- which disk ---------------------------------------------------------------------------- */
-
-/* In the kernel's tree of devices, the disk is the directory above its partition. */
-static bool
-is_partition(const char *device)
-{
-    char *file = memory_print("/sys/dev/block/%s/partition", device);
-    const bool is_so = access(file, F_OK) == 0;
-
-    free(file);
-    return is_so;
-}
-
-/* Encrypted devices and LVM volumes: the first device below. */
-static bool
-find_below(char device[DISK_NAME_BYTES])
-{
-    char *path = memory_print("/sys/dev/block/%s/slaves", device), *file = NULL;
-    DIR *slaves = opendir(path);
-    struct dirent *entry = NULL;
-    FILE *number = NULL;
-    bool is_found;
-
-    while (slaves && (entry = readdir(slaves)) && entry->d_name[0] == '.')
-        ;
-    if (entry) {
-        file = memory_print("%s/%s/dev", path, entry->d_name);
-        number = fopen(file, "re");
-    }
-    is_found = number && fscanf(number, "%63s", device) == 1;
-    if (number)
-        fclose(number);
-    if (slaves)
-        closedir(slaves);
-    free(file);
-    free(path);
-    return is_found;
-}
-
-void
-disk_of(const struct location *location, char name[DISK_NAME_BYTES])
-{
-    char target[PATH_BYTES_MAX], *link;
-    ssize_t length;
-
-    snprintf(name, DISK_NAME_BYTES, "%.*s", (int) strcspn(location->mounted + 1, "/"),
-        location->mounted + 1);
-    for (unsigned depth = 0; depth < 8 && find_below(name); depth++)
-        ;
-    link = memory_print("/sys/dev/block/%s", name);
-    length = readlink(link, target, sizeof target - 1);
-    free(link);
-    if (length <= 0)
-        return; /* no disk, for example tmpfs: keep the device number */
-    target[length] = '\0';
-    if (is_partition(name))
-        *strrchr(target, '/') = '\0';
-    snprintf(name, DISK_NAME_BYTES, "%.60s", strrchr(target, '/') + 1);
+            "nothing is mounted at %s", point);
+    free(point);
 }

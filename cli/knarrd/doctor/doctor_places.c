@@ -225,16 +225,11 @@ compare_disks(struct patient *self, size_t number)
 {
     const struct conf_backend *primary = &self->conf->primary;
     const struct conf_backend *backup = &self->conf->backups[number - 1];
-    char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES], ours[DISK_NAME_BYTES],
-        its[DISK_NAME_BYTES];
+    char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES], its[DISK_NAME_BYTES];
 
-    if (!primary->location.mounted || !backup->location.mounted)
-        return;
     label_place(self->conf, number, name);
     snprintf(label, sizeof label, "%.140s disk", name);
-    disk_of(&primary->location, ours);
-    disk_of(&backup->location, its);
-    if (strcmp(ours, its) == 0)
+    if (location_shares_disk(&primary->location, &backup->location, its))
         check_warn(self->checks, label, "choose a place on another disk, or a bucket",
             "%s is on the disk of the primary (%s): one disk failure destroys both", backup->place,
             its);

@@ -1,12 +1,19 @@
 #include "cli/knarrd/init/draft.h"
 
 #include "actors/server/places/identity.h"
+#include "actors/server/places/workspace.h"
 #include "backends/place/place.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "cli/knarrd/doctor/doctor_checks.h"
+#include "cli/knarrd/owner.h"
+#include "conf/changes.h"
 #include "conf/conf.h"
+#include "conf/text/edit.h"
+#include "conf/text/expand.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -59,26 +66,14 @@ draft_json(const struct draft *self)
         "workspace", failed ? NULL : path_json(self->directory), "agfs", agfs);
 }
 
-/* Plain JSON, which OpenViking can read, too.  '$' is escaped, because conf expands $NAME. */
+/* Plain JSON, which OpenViking can read, too. */
 static enum outcome
 draft_text(const struct draft *self, char **text, struct report *report)
 {
-    json_t *json = draft_json(self);
-    char *plain = json ? json_dumps(json, JSON_INDENT(2)) : NULL, *into;
-
-    json_decref(json);
-    if (!plain)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "an answer is not UTF-8, or names the home directory of an unknown user");
-    *text = into = memory_new(strlen(plain) * strlen("\\u0024") + 2);
-    for (const char *at = plain; *at; at++)
-        if (*at == '$')
-            into = stpcpy(into, "\\u0024");
-        else
-            *into++ = *at;
-    *into = '\n';
-    free(plain);
-    return DONE;
+    *text = edit_literal(draft_json(self), JSON_INDENT(2));
+    return *text ? DONE
+                 : report_set(report, REFUSED, CAUSE_CONFIG,
+                       "an answer is not UTF-8, or names the home directory of an unknown user");
 }
 
 /* ---- checks -------------------------------------------------------------------------------- */
@@ -132,19 +127,29 @@ check_directory(const char *path, struct report *report)
     return outcome == DONE ? check_writable(path, report) : outcome;
 }
 
+static bool
+keeps_versions(const struct conf *conf, const struct conf_backend *backup)
+{
+    struct backend_args args;
+    struct s3_keeping keeping;
+    struct report untold;
+
+    backend_args_of(conf, backup, &args);
+    return s3_examine_keeping(&args, &keeping, &untold) == DONE &&
+        (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
+}
+
 static enum outcome
 check_bucket(struct draft *self, const struct conf *conf, const struct conf_backend *backup,
     struct report *report)
 {
     struct backend_args args;
     struct place place;
-    struct s3_keeping keeping;
     enum outcome outcome;
 
     backend_args_of(conf, backup, &args);
     outcome = place_look(backend_kind_of(conf, backup), &args, &place, report);
-    self->has_versioning = outcome == DONE && s3_examine_keeping(&args, &keeping, report) == DONE &&
-        (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
+    self->has_versioning = outcome == DONE && keeps_versions(conf, backup);
     if (outcome != DONE || self->is_for_restore || (place.is_empty && !place.marker.id[0]))
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
@@ -190,6 +195,92 @@ draft_check(struct draft *self, struct report *report)
     return outcome;
 }
 
+/* ---- a later change of the backups --------------------------------------------------------- */
+
+enum { ANSWER_MS = 20000 };
+
+/* An earlier backup of this workspace may return. */
+static enum outcome
+check_unused(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct place place, primary;
+
+    if (place_look_at(conf, backup, NULL, ANSWER_MS, &place, report) != DONE)
+        return REFUSED;
+    if (!place.marker.id[0] && place.is_empty)
+        return DONE;
+    if (!place.marker.id[0])
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.200s has files. Choose a new or empty %s, such as %.200s/knarr", backup->place,
+            backup->bucket ? "prefix" : "directory", backup->place);
+    if (place_look_at(conf, &conf->primary, NULL, ANSWER_MS, &primary, report) != DONE)
+        return REFUSED;
+    if (primary.marker.id[0] && strcmp(place.marker.workspace, primary.marker.workspace) != 0)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.200s has the files of another server: %.200s", backup->place, place.marker.used_by);
+    return DONE;
+}
+
+static enum outcome
+check_added(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    char *point;
+
+    if ((backup->bucket && owner_become(conf, false, report) != DONE) ||
+        check_unused(conf, backup, report) != DONE)
+        return REFUSED;
+    if (backup->bucket)
+        return DONE;
+    point = find_unmounted(&backup->location, &(bool){ false });
+    if (point)
+        fprintf(stderr, "knarr: warning: nothing is mounted at %s\n", point);
+    free(point);
+    owner_provide(conf, backup->place);
+    return owner_become(conf, false, report) == DONE ? check_writable(backup->place, report)
+                                                     : REFUSED;
+}
+
+static enum outcome
+check_removed(const struct conf *conf, const struct conf *next, struct report *report)
+{
+    struct workspace workspace = { .lock = -1, .primary = -1 };
+    struct catalog *catalog = NULL;
+    enum outcome outcome = owner_become(conf, false, report);
+
+    if (outcome == DONE && (access(conf->workspace, F_OK) == 0 || errno != ENOENT))
+        outcome = workspace_open(&workspace, conf, report);
+    if (outcome == DONE && workspace.directory && !workspace.is_new)
+        outcome = catalog_open(&catalog, workspace.directory, report);
+    if (outcome == DONE && catalog)
+        outcome = places_check_removed(conf, next, "", catalog, report);
+    catalog_close(&catalog);
+    workspace_close(&workspace);
+    return outcome;
+}
+
+_Noreturn void
+draft_check_backup(const struct conf *conf, const char *name)
+{
+    char *text = memory_new(CONF_BYTES_MAX + 1);
+    struct report report = { .text = "standard input is no file with a configuration" };
+    const struct conf_backend *added;
+    struct conf_problems problems;
+    struct conf *next;
+    int status = EXIT_FAILURE;
+
+    log_setup(LEVEL_ERROR, false);
+    disk_read_all(STDIN_FILENO, text, CONF_BYTES_MAX, 0);
+    conf_parse(&next, text, strlen(text), conf->file, &problems);
+    added = next ? conf_find_backup(next, name) : NULL;
+    if (next &&
+        (added ? check_added(next, added, &report) : check_removed(conf, next, &report)) == DONE)
+        status = added && added->bucket && !keeps_versions(next, added) ? EXIT_NO_VERSIONS
+                                                                        : EXIT_SUCCESS;
+    else
+        fprintf(stderr, "knarr: %s\n", report.text);
+    _exit(status); /* a look at the place may still hang */
+}
+
 /* ---- the file ------------------------------------------------------------------------------ */
 
 /* O_EXCL also refuses a file or a link that has appeared during the questions. */
@@ -201,7 +292,7 @@ write_new(const char *file, const char *text, struct report *report)
 
     if (fd < 0)
         return report_errno_at(report, errno, file, "cannot create %s", file);
-    if (dprintf(fd, "%s", text) < 0 || fsync(fd) != 0) {
+    if (dprintf(fd, "%s\n", text) < 0 || fsync(fd) != 0) {
         outcome = report_errno(report, errno, "cannot write %s", file);
         unlink(file);
     }

@@ -6,6 +6,7 @@
  */
 
 #include "base/outcome.h"
+#include "conf/conf.h"
 
 enum { KEEP_DAYS = 30 };
 
@@ -28,5 +29,14 @@ enum outcome draft_check(struct draft *, struct report *);
 enum outcome draft_save(const struct draft *, const char *file, struct report *);
 
 void draft_fini(struct draft *);
+
+/*
+ * For `knarr backup add` and `remove`; standard input has the next configuration.  Checks the place of
+ * a new backup as the server's user, or the redirected files of a removed backup.  The exit status
+ * is the answer.
+ */
+_Noreturn void draft_check_backup(const struct conf *, const char *name);
+
+enum { EXIT_NO_VERSIONS = 3 }; /* the bucket is usable, but keeps no versions for KEEP_DAYS */
 
 #endif

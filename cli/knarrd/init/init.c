@@ -24,8 +24,8 @@
 #define DIRECTORY "~/knarr"
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
-enum { HTTP_PORT = 1933, PORT_STEP = 10, PORTS_TRIED = 10 }; /* 1934 and 1935 are for ZeroMQ */
-enum { ATTEMPTS_MAX = 10 };                                  /* for each question */
+enum { HTTP_PORT = 1933 };
+enum { ATTEMPTS_MAX = 10 }; /* for each question */
 
 struct setup {
     struct draft draft;
@@ -175,23 +175,6 @@ choose_file(struct setup *self)
     return named ? DONE : check_service(self);
 }
 
-/* Another server on this machine may have the usual port. */
-static int
-free_port(void)
-{
-    struct report report;
-
-    for (int port = HTTP_PORT; port < HTTP_PORT + PORTS_TRIED * PORT_STEP; port += PORT_STEP) {
-        const int listener = listener_open("127.0.0.1", (unsigned) port, &report);
-
-        if (listener >= 0) {
-            close(listener);
-            return port;
-        }
-    }
-    return HTTP_PORT; /* doctor reports the conflict */
-}
-
 /* ---- questions ----------------------------------------------------------------------------- */
 
 static void
@@ -317,7 +300,8 @@ finish(const struct setup *self)
                "its\nversioning, and set \"keep_days\". See ov.conf(5).\n",
             KEEP_DAYS);
     if (!self->draft.disk && !self->draft.bucket)
-        puts("\nThere is no backup yet, so each file has only a single copy. See ov.conf(5).");
+        puts(
+            "\nThere is no backup yet, so each file has only a single copy. See knarr backup add.");
     puts("\nNext, start the server, write a file, and look at the backups:\n");
     print_command(self, "knarrd", "&");
     print_command(self, "knarr", "write hello.txt --content hello --wait");
@@ -368,7 +352,7 @@ run(struct setup *self, const char *surplus)
         return move_openviking(self->openviking, self->draft.directory, self->undoes) ? EXIT_DONE
                                                                                       : EXIT_FAILED;
     if (self->draft.port < 0)
-        self->draft.port = free_port();
+        self->draft.port = (int) listener_free_port(HTTP_PORT);
     outcome = choose_file(self);
     if (outcome == DONE)
         outcome = self->asks ? ask_all(self) : take_options(self);

@@ -302,7 +302,6 @@ def links(place):
     started(place)
     for uri in ("s3://pics/%=a b", "public/a", "private/a"):
         place.write(uri, "x")
-    has(place.refused("share", "public/a"), "needs the S3 API", '"s3_api"')
     with_s3(place, public_url="https://S3.example.com:443/", buckets={"docs": "viking://resources/public"}, keys=[
         {"access_key": "writer", "secret_key": "hush", "buckets": ["*"]},
         {"access_key": "foreign", "secret_key": "hush", "buckets": ["*"], "read_only": True, "account": "other"},
@@ -313,7 +312,7 @@ def links(place):
     has(place.knarr("share", "public/a", "--access-key", "writer"), "=writer%2F")
     same(place.knarr("cat", "s3://docs/a"), "x")
     has(place.refused("share", "public/a", "--for", "8d", code=2), "at most 7d")
-    has(place.refused("share", "private/a"), '"buckets": {"shared": "viking://resources/private"}')
+    has(place.refused("share", "private/a"), "knarr config set s3_api.buckets.", "'viking://resources/private'")
     has(place.refused("share", "s3://pics/none"), "not found")
     has(place.refused("share", "s3://pics"), "is a directory")
     has(place.refused("share", "s3://pics/%=a b", "--access-key", "reader"), "no key reader")

@@ -43,6 +43,7 @@ def new_machine(place, more=()):
         shutil.copy(os.path.join(place.programs, name), place.path("bin"))
     stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
+                 "backup add region ": "backup add region --port %d " % workers,
                  "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
     environment = {"HOME": place.path("home/ann"), "PATH": place.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
                    **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
@@ -140,6 +141,7 @@ def reference(place):
         os.mkdir(place.path(directory))
     for name in "file", "*.jpg":
         open(place.path(name), "w").close()
+    place.knarr("config", "set", "knarr.worker_endpoint", "tcp://127.0.0.1:%d" % free_ports(1)[0])
     mistakes = {}
     for command in commands:
         mistakes[" ".join(command)] = mistake_in(place, *command)

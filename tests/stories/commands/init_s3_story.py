@@ -40,7 +40,28 @@ def bucket(place):
         has(refused("no-such-bucket", service.secret), "NoSuchBucket")
 
 
-stories = [("init checks the bucket first, and shows no secret", bucket)]
+def added(place):
+    with Swift() as service:
+        def add(bucket, secret):
+            done = place.run("backup", "add", "s3", "cloud", bucket, "--s3-endpoint", service.url, "--access-key", service.key,
+                             stdin=secret.encode() + b"\n")
+            assert secret.encode() not in done.stdout + done.stderr
+            return done.returncode, (done.stdout + done.stderr).decode()
+
+        place.configure([])
+        place.start()
+        before = content_of(place.conf)
+        service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
+        for name, secret, reason in ((service.bucket, "wrong-secret", "Signature"), ("no-such-bucket", service.secret, "NoSuchBucket"),
+                                     (service.bucket + "/photos", service.secret, "has files")):
+            status, said = add(name, secret)
+            same((status, reason in said, content_of(place.conf)), (1, True, before), said)
+        status, said = add("s3://%s/new" % service.bucket, service.secret)
+        same((status, "enable the bucket's versioning" in said, b"keep_days" in content_of(place.conf)), (0, True, False), said)
+        place.knarr("write", "a", "--content", "a", "--acks", "1")
+
+
+stories = [("init checks the bucket first, and shows no secret", bucket), ("backup add s3 does the same", added)]
 
 if __name__ == "__main__":
     main(stories)

@@ -142,7 +142,7 @@ def thief_with_a_program(place):
 def mistakes(place):
     """No mistake uses up the line."""
     place.configure([backup("b1", place.path("b1"))])
-    has(place.refused("worker", "invite", "far"), '{ "name": "far", "backend": "remote" }', '"worker_endpoint"')
+    has(place.refused("worker", "invite", "far"), "knarr backup add region far")
     has(place.refused("worker", "invite", "b1"), 'only a "remote" backup')
     place.configure(BACKUPS, knarr={"worker_endpoint": "tcp://*:1935", "worker_curve_dir": place.path("keys"),
                                     "endpoint": "tcp://*:1934", "curve_dir": place.path("keys")})

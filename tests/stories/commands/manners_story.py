@@ -138,7 +138,7 @@ def sizes(place):
 
 def command_names(place):
     """All commands, from the help text."""
-    names = re.findall(r"^  ((?:[a-z][-a-z]*)(?: [a-z][-a-z]*| --apply)*)(?: .*)?\n      [A-Z]", place.knarr("--help"), re.M)
+    names = re.findall(r"^  ((?:[a-z][-a-z]*)(?: [a-z][-a-z0-9]*| --apply)*)(?: .*)?\n      [A-Z]", place.knarr("--help"), re.M)
     assert {"cp", "key audit", "system backend sync-status"} <= set(names), names
     return names
 
@@ -159,7 +159,7 @@ def helps(place):
 
 def suggestions(place):
     prepare(place)
-    for words, meant in [(("snyc",), "sync"), (("sync", "stauts"), "sync status"), (("status",), "sync status"),
+    for words, meant in [(("snyc",), "sync"), (("sync", "stauts"), "sync status"), (("pause",), "sync pause"),
                          (("key", "rotat"), "key rotate"), (("ls", "--recursiv"), "--recursive"),
                          (("--confg=x", "ls"), "--config"), (("verify", "--contnt"), "--content")]:
         has(one_error(place, *words, code=2), "did you mean '%s'?" % meant)

@@ -291,10 +291,10 @@ def group_member(place):
 
 def mistakes(place):
     place.configure(knarr={"http": False})
-    has(place.refused("access", "add", "ann"), "storage.agfs.knarr.http")
+    has(place.refused("access", "add", "ann"), "knarr config set knarr.http true")
     place.configure(knarr={"http": True})
-    has(place.refused("access", "add", "ann"), "root_api_key", "knarr reload")
-    has(place.refused("access", "add", "app", "--bucket", "*"), '"s3_api"', "knarr reload")
+    place.knarr("config", "set", "server.auth_mode", "trusted")
+    has(place.refused("access", "add", "ann"), "knarr config set", "root_api_key")
     serve(place, {"keys": [{**ALL, "buckets": ["photos"]}]})
     has(place.refused("access", "add", "app", "--bucket", "*"), "no key with these rights")
     has(place.refused("access", "revoke", "all"), "Remove the key from")

@@ -1,0 +1,363 @@
+#include "cli/knarr/config/config.h"
+
+#include "base/memory.h"
+#include "base/system/program.h"
+#include "cli/knarr/config/revision.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarr/workers/workers.h"
+#include "cli/knarrd/init/draft.h"
+#include "conf/changes.h"
+
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { ITEM_KEY_BYTES = 64, LOOKS = 10, LOOK_MS = 100 };
+
+static char *keep_days, *s3_endpoint, *region, *access_key; /* the options */
+static int port = 1935, is_lost;
+
+void
+config_warn_of_disks(const char *name)
+{
+    struct conf *conf = call_conf(false);
+    char disk[DISK_NAME_BYTES];
+
+    for (size_t b = 0; conf && b < conf->backup_count; b++)
+        if ((!name || strcmp(name, conf->backups[b].name) == 0) &&
+            location_shares_disk(&conf->primary.location, &conf->backups[b].location, disk))
+            call_notice("warning: %s is on the primary's disk. Is the disk of '%s' mounted?",
+                conf->backups[b].place, conf->backups[b].name);
+    conf_free(&conf);
+}
+
+/* ---- backups --------------------------------------------------------------------------------- */
+
+/* Only knarrd can open a place or the catalog: see draft_check_backup().  Returns its exit status. */
+static int
+check_backup(struct revision *revision, const char *name)
+{
+    char *program = call_find_server();
+    char *const words[] = { program, "--config", revision->conf->file, "--", "backup", "check",
+        (char *) (uintptr_t) name, NULL };
+    const int input = memfd_create("ov.conf", MFD_CLOEXEC);
+    int status = EXIT_FAILED;
+    pid_t child;
+
+    if (dprintf(input, "%s", revision->text) < 0 ||
+        program_spawn(&child, program, words, (struct inheritance){ input, -1, environ }) != 0 ||
+        waitpid(child, &status, 0) < 0 || !WIFEXITED(status))
+        revision->code = call_failed("%s could not check the backup", program);
+    else if (WEXITSTATUS(status) != EXIT_DONE && WEXITSTATUS(status) != EXIT_NO_VERSIONS)
+        revision->code = EXIT_FAILED;
+    close(input);
+    free(program);
+    return WEXITSTATUS(status);
+}
+
+static bool
+begin_adding(struct revision *revision, const char *name, json_t *take_item)
+{
+    if (revision_begin(revision) && conf_find_backup(revision->conf, name))
+        revision->code = call_failed("the backup '%s' exists; choose another name", name);
+    revision_set(revision, KEY_BACKUPS "[]", take_item);
+    return revision->code == EXIT_DONE;
+}
+
+static bool
+judge_newest(void *context, const struct knarr_lag *lag)
+{
+    struct revision *revision = context;
+    const struct conf *conf = revision->conf;
+
+    if (strcmp(lag->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
+        strcmp(lag->state, "down") == 0)
+        revision->code = call_failed("but the server cannot use the backup yet: %s", lag->reason);
+    return true;
+}
+
+/* The server has other rights and variables than this command, and remembers earlier disks. */
+static void
+watch_newest(struct revision *revision)
+{
+    struct knarr_result result;
+
+    for (int i = 0; i < LOOKS && revision->server.knarr && revision->code == EXIT_DONE; i++) {
+        usleep(LOOK_MS * 1000);
+        knarr_status(revision->server.knarr, NULL, NULL, judge_newest, NULL, revision, &result);
+        knarr_result_clear(&result);
+    }
+}
+
+static enum exit_code
+end_adding(struct revision *revision, const char *name)
+{
+    const struct conf_backend *added;
+    char key[ITEM_KEY_BYTES];
+
+    if (!revision_check(revision))
+        return revision_end(revision);
+    snprintf(key, sizeof key, KEY_BACKUPS "[%zu].keep_days", revision->conf->backup_count - 1);
+    if (check_backup(revision, name) == EXIT_NO_VERSIONS && !keep_days)
+        revision_edit(revision, key, NULL);
+    if (!revision_apply(revision))
+        return revision_end(revision);
+    added = &revision->conf->backups[revision->conf->backup_count - 1];
+    text_line(stdout, "Added the backup '%s' at %s.", name, added->place);
+    if (added->keep_days > 0)
+        printf("Deleted and overwritten files stay there for %u day%s.\n",
+            (unsigned) added->keep_days, added->keep_days == 1 ? "" : "s");
+    else if (!keep_days)
+        text_line(stdout,
+            "To keep deleted files, enable the bucket's versioning, and run: knarr config set "
+            "backup.%s.keep_days %d",
+            name, KEEP_DAYS);
+    config_warn_of_disks(name);
+    watch_newest(revision);
+    return revision_end(revision);
+}
+
+enum exit_code
+run_add_disk(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+    uint64_t days;
+    char *path;
+
+    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
+        return EXIT_USAGE;
+    path = *call->arguments[1] ? places_absolute(call->arguments[1]) : NULL;
+    if (!path)
+        return call_usage(call, "'%s' is no path of a directory", call->arguments[1]);
+    begin_adding(&revision, name,
+        json_pack("{s:s, s:s, s:I, s:{s:s}}", "name", name, "backend", "local", "keep_days",
+            (json_int_t) days, "local", "local_dir", path));
+    free(path);
+    return end_adding(&revision, name);
+}
+
+enum exit_code
+run_add_s3(struct call *call)
+{
+    const char *name = call->arguments[0], *given = call->arguments[1];
+    const char *bucket = given + (view_begins(view_of(given), URI_S3) ? strlen(URI_S3) : 0);
+    const char *slash = strchr(bucket, '/');
+    struct revision revision;
+    char key[ITEM_KEY_BYTES];
+    uint64_t days;
+    json_t *item;
+
+    if (options.endpoint)
+        return call_usage(call, "give the address of the S3 service with --s3-endpoint");
+    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
+        return EXIT_USAGE;
+    item = json_pack("{s:s, s:s, s:I, s:{s:s%, s:s*, s:s*, s:s*, s:s*}}", "name", name, "backend",
+        "s3", "keep_days", (json_int_t) days, "s3", "bucket", bucket, strcspn(bucket, "/"),
+        "prefix", slash ? slash + 1 : NULL, "endpoint", s3_endpoint, "region", region, "access_key",
+        access_key);
+    if (begin_adding(&revision, name, item) && access_key) {
+        snprintf(key, sizeof key, KEY_BACKUPS "[%zu].s3.secret_key", revision.conf->backup_count);
+        revision_ask(&revision, key, "Secret key (not shown): ");
+    }
+    return end_adding(&revision, name);
+}
+
+static void
+listen_for_workers(struct revision *revision)
+{
+    char *beside = memory_print("%.*s/workers",
+        (int) (strrchr(revision->path, '/') - revision->path), revision->path);
+    const bool is_service = strcmp(revision->conf->file, SERVICE_CONF) == 0;
+
+    revision_set(revision, KEY_KNARR ".worker_endpoint", json_sprintf("tcp://*:%d", port));
+    if (!revision->conf->worker_curve_dir)
+        revision_set(revision, KEY_KNARR ".worker_curve_dir",
+            json_string(is_service ? "/etc/knarr/workers" : beside));
+    free(beside);
+}
+
+enum exit_code
+run_add_region(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+
+    if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")) &&
+        !revision.conf->worker_endpoint)
+        listen_for_workers(&revision);
+    if (revision_check(&revision))
+        revision.code = invite_prepare(call, revision.conf);
+    if (revision_apply(&revision))
+        revision.code = run_worker_invite(call);
+    return revision_end(&revision);
+}
+
+static bool
+cross_off(void *context, const struct knarr_lag *lag)
+{
+    const char **name = context;
+
+    if (*name && strcmp(*name, lag->backup) == 0)
+        *name = NULL;
+    return true;
+}
+
+static bool
+is_served(struct revision *revision, const char *name)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (revision->server.knarr)
+        knarr_status(revision->server.knarr, NULL, NULL, cross_off, NULL, &name, &result);
+    knarr_result_clear(&result);
+    return !name;
+}
+
+static void
+remove_item(struct revision *revision, const struct conf_backend *backup)
+{
+    const size_t b = (size_t) (backup - revision->conf->backups);
+    char key[ITEM_KEY_BYTES];
+
+    for (size_t rule = 0; rule < revision->conf->redirect_count && revision->code == EXIT_DONE;
+         rule++)
+        if (revision->conf->redirect_targets[rule].set >> b & 1)
+            revision->code =
+                call_failed("a rule redirects files to '%s'. First give the rule another target, "
+                            "or remove the rule: knarr config unset 'storage.agfs.redirects[%zu]'",
+                    backup->name, rule);
+    snprintf(key, sizeof key, KEY_BACKUPS "[%zu]", b);
+    revision_edit(revision, key, NULL);
+}
+
+/* After a refused reload, only the server still has the lost backup. */
+enum exit_code
+run_remove_backup(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+
+    if (!revision_begin(&revision))
+        return revision_end(&revision);
+    revision.lost = is_lost ? name : NULL;
+    if (conf_find_backup(revision.conf, name))
+        remove_item(&revision, conf_find_backup(revision.conf, name));
+    else if (!is_lost || !is_served(&revision, name))
+        revision.code = call_failed("the configuration has no backup '%s'", name);
+    if (revision_check(&revision) && !revision.server.knarr && !is_lost)
+        check_backup(&revision, name);
+    if (revision_apply(&revision))
+        text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
+            conf_receivers(revision.conf) ? "" : " Your files now have no backup.");
+    return revision_end(&revision);
+}
+
+/* ---- single settings ------------------------------------------------------------------------- */
+
+/* Expands "knarr.KEY" and "backup.NAME.KEY".  A name may have dots, so the longest name counts. */
+static char *
+full_key(const struct conf *conf, const char *key)
+{
+    const char *name = strchrnul(key, '.') + 1;
+    size_t length;
+
+    if (view_begins(view_of(key), "knarr."))
+        return memory_print(KEY_KNARR ".%s", name);
+    if (!view_begins(view_of(key), "backup."))
+        return memory_print("%s", key);
+    length = strcspn(name, ".");
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const char *known = conf->backups[b].name;
+
+        if (strlen(known) > length && view_begins(view_of(name), known) &&
+            name[strlen(known)] == '.')
+            length = strlen(known);
+    }
+    return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
+}
+
+/* A '$' in a word stays a variable. */
+static void
+set_word(struct revision *revision, const char *key, const char *word)
+{
+    json_t *parsed = json_loads(word, JSON_DECODE_ANY, NULL), *text = json_string(word);
+    char *quoted = json_dumps(text, JSON_ENCODE_ANY);
+
+    if (strcmp(word, "-") == 0)
+        revision_ask(revision, key, "Value (not shown): ");
+    else
+        revision_edit(revision, key, parsed || !quoted ? word : quoted);
+    free(quoted);
+    json_decref(text);
+    json_decref(parsed);
+}
+
+static enum exit_code
+change_settings(const struct call *call, bool has_values)
+{
+    struct revision revision;
+    struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
+
+    for (int i = 0; old && i < call->count; i += 1 + has_values) {
+        char *key = full_key(old, call->arguments[i]);
+
+        if (has_values)
+            set_word(&revision, key, call->arguments[i + 1]);
+        else
+            revision_edit(&revision, key, NULL);
+        free(key);
+    }
+    revision_check(&revision);
+    for (size_t b = 0; old && b < old->backup_count && revision.code == EXIT_DONE; b++)
+        if (!revision.server.knarr && !conf_find_backup(revision.conf, old->backups[b].name))
+            check_backup(&revision, old->backups[b].name);
+    if (revision_apply(&revision))
+        text_line(stdout, "Changed %s.", revision.conf->file);
+    conf_free(&old);
+    return revision_end(&revision);
+}
+
+enum exit_code
+run_config_set(struct call *call)
+{
+    return call->count % 2 ? call_usage(call, "each setting needs a value")
+                           : change_settings(call, true);
+}
+
+enum exit_code
+run_config_unset(struct call *call)
+{
+    return change_settings(call, false);
+}
+
+const struct poptOption add_disk_options[] = {
+    { "keep-days", 0, POPT_ARG_STRING, &keep_days, 0,
+        "keep deleted and overwritten files; default: 30", "DAYS" },
+    POPT_TABLEEND,
+};
+
+const struct poptOption add_s3_options[] = {
+    { "s3-endpoint", 0, POPT_ARG_STRING, &s3_endpoint, 0,
+        "the address of the S3 service; default: AWS", "URL" },
+    { "region", 0, POPT_ARG_STRING, &region, 0, "default: us-east-1", "REGION" },
+    { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
+        "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) add_disk_options, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+const struct poptOption add_region_options[] = {
+    { "port", 0, POPT_ARG_INT, &port, 0,
+        "for workers, if the server has no such port yet; default: 1935", "PORT" },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) invite_options, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+const struct poptOption remove_backup_options[] = {
+    { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
+        "give up the redirected files that only this backup has", NULL },
+    POPT_TABLEEND,
+};

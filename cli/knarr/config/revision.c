@@ -1,0 +1,187 @@
+#include "cli/knarr/config/revision.h"
+
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "cli/knarr/options.h"
+#include "conf/text/edit.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum exit_code
+lock_and_read(struct revision *self, const char *name)
+{
+    const bool exists = realpath(name, self->path);
+    char *directory = exists ? view_dup(path_parent(view_of(self->path))) : NULL;
+    FILE *file = NULL;
+    bool is_read;
+
+    if (exists && access(directory, W_OK) == 0 && access(self->path, W_OK) == 0)
+        self->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    free(directory);
+    if (self->directory >= 0 && flock(self->directory, LOCK_EX) == 0)
+        file = fopen(self->path, "re");
+    if (!file)
+        return call_failed("this command must change %s: %s%s", name, strerror(errno),
+            errno == EACCES ? ". Run the command with sudo" : "");
+    is_read = getdelim(&self->old, &(size_t){ 0 }, '\0', file) > 0 && !ferror(file);
+    fclose(file);
+    if (!is_read)
+        return call_failed("cannot read %s", name);
+    self->text = memory_print("%s", self->old);
+    return EXIT_DONE;
+}
+
+/* Connects first, because the new text may have another endpoint. */
+bool
+revision_begin(struct revision *self)
+{
+    static const struct command reload = { .name = "reload" }; /* reaches this node of a cluster */
+
+    *self = (struct revision){ EXIT_USAGE, call_conf(true), .server = { .command = &reload },
+        .directory = -1 };
+    if (self->conf && options.endpoint && strcmp(options.endpoint, self->conf->endpoint) != 0)
+        call_failed(
+            "this command must change ov.conf: run it on the server's machine, without --endpoint");
+    else if (self->conf)
+        self->code = lock_and_read(self, self->conf->file);
+    if (revision_check(self) && call_is_served() && !call_connect(&self->server))
+        self->code = self->server.status;
+    return self->code == EXIT_DONE;
+}
+
+void
+revision_edit(struct revision *self, const char *key, const char *value)
+{
+    struct report report;
+
+    if (self->code == EXIT_DONE && edit_text(&self->text, key, value, &report) != DONE)
+        self->code = call_failed("%s", report.text);
+}
+
+void
+revision_set(struct revision *self, const char *key, json_t *take_value)
+{
+    char *value = edit_literal(take_value, 0);
+
+    if (self->code == EXIT_DONE && !value)
+        self->code = call_failed("the value for %s is missing, or is not UTF-8", key);
+    revision_edit(self, key, value);
+    free(value);
+}
+
+void
+revision_ask(struct revision *self, const char *key, const char *question)
+{
+    char buffer[8192];
+    const char *line;
+
+    if (self->code != EXIT_DONE)
+        return;
+    line = isatty(STDIN_FILENO) ? getpass(question) : fgets(buffer, sizeof buffer, stdin);
+    if (line && strcspn(line, "\r\n") > 0)
+        revision_set(self, key, json_stringn(line, strcspn(line, "\r\n")));
+    else
+        self->code = call_failed("%s needs a line on standard input", key);
+    self->has_secret = true;
+}
+
+bool
+revision_check(struct revision *self)
+{
+    struct conf *next;
+
+    if (self->code != EXIT_DONE)
+        return false;
+    conf_problems_free(&self->problems);
+    if (conf_parse(&next, self->text, strlen(self->text), self->conf->file, &self->problems) ==
+        DONE) {
+        conf_free(&self->conf);
+        self->conf = next;
+    } else {
+        conf_problems_print(&self->problems);
+        self->code = call_failed("the configuration would be wrong; nothing was changed");
+    }
+    return next;
+}
+
+static bool
+save(struct revision *self, const char *text)
+{
+    struct report report;
+    const bool is_saved = conf_replace(self->path, text, &report) == DONE;
+
+    if (!is_saved)
+        self->code = call_failed("%s", report.text);
+    return is_saved;
+}
+
+static bool
+judge_remark(void *context, const struct knarr_remark *remark)
+{
+    struct revision *self = context;
+
+    if (strcmp(remark->what, "restart") == 0)
+        self->code = call_failed("%s needs a restart: stop the server, and repeat the command",
+            remark->path);
+    else if (strcmp(remark->what, "problem") == 0)
+        self->code = call_failed("%s", remark->text);
+    else if (*remark->text)
+        call_notice("%s", remark->text);
+    return true;
+}
+
+static void
+reload(struct revision *self)
+{
+    struct knarr_result result;
+
+    knarr_reload(self->server.knarr, judge_remark, self, &result);
+    if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
+        knarr_result_clear(&result);
+        knarr_accept(self->server.knarr, self->lost, true, &result);
+    }
+    if (call_end(&result) != EXIT_DONE)
+        self->code = EXIT_FAILED;
+    if (self->code != EXIT_DONE && save(self, self->old))
+        call_notice("%s is as before", self->conf->file);
+}
+
+bool
+revision_apply(struct revision *self)
+{
+    struct stat file, directory;
+
+    if (revision_check(self) && save(self, self->text) && self->server.knarr)
+        reload(self);
+    if (self->code != EXIT_DONE)
+        return false;
+    if (!self->server.knarr) {
+        conf_problems_print(&self->problems);
+        call_notice("no server is running; the change takes effect at the next start");
+    }
+    if (self->conf->cluster.name)
+        call_notice("each node has its own ov.conf: make the same change on the other nodes");
+    if (self->has_secret && stat(self->path, &file) == 0 && (file.st_mode & S_IROTH) &&
+        fstat(self->directory, &directory) == 0 && (directory.st_mode & S_IXOTH))
+        call_notice("warning: %s now has a secret, and its mode lets every user read the file",
+            self->path);
+    return true;
+}
+
+enum exit_code
+revision_end(struct revision *self)
+{
+    knarr_close(&self->server.knarr);
+    if (self->directory >= 0)
+        close(self->directory);
+    conf_free(&self->conf);
+    conf_problems_free(&self->problems);
+    free(self->old);
+    free(self->text);
+    return self->code;
+}
