@@ -365,7 +365,8 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     if (is_in(span, id) &&
         (is_forgotten(message) || (self->nodes && id > 0 && is_misdirected(message)))) {
         outcome = ask_again(self, span, 0,
-            is_forgotten(message) ? "has given our place to others" : "is no longer the leader",
+            is_forgotten(message) ? "has closed this session for other clients"
+                                  : "is no longer the leader",
             report);
         *silence = (struct silence){ .since_ms = clock_ms() };
         envelope_close(envelope);

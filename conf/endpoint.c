@@ -39,7 +39,7 @@ given_ipc(struct reader *reader, const struct spot *spot, const char *given)
     absolute = places_given(reader->conf->file, path);
     if (absolute)
         return settle_ipc(reader, spot, absolute);
-    complain(reader, spot, "%s: nobody of that name has a home here", show_text(given, &shown));
+    complain(reader, spot, "%s: that user has no home directory", show_text(given, &shown));
     return NULL;
 }
 

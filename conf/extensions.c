@@ -283,7 +283,7 @@ settle(struct parsing *self, struct extensions *list)
         const char *text = list->at[i] + (list->at[i][0] == '.');
 
         if (*text == '\0')
-            fail(self, self->at, "is reached with nothing matched, and that is no extension");
+            fail(self, self->at, "is reached with nothing matched, and that is not an extension");
         else if (strpbrk(text, "./"))
             fail(self, self->pattern,
                 "begins what has a '.' or '/' in it, which no extension has: that of 'x.tar.gz' "

@@ -453,7 +453,7 @@ job_await_round(struct job *job, struct report *report)
     rounds_want(self, job->offer.awaited);
     while (self->rounds.flushed < round)
         if (!job_await_news(job))
-            return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+            return report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
     if (!job->offer.awaited)
         fiber_pause(job->fiber);
     return DONE;

@@ -132,7 +132,7 @@ gap_of(struct journal *self, unsigned b)
     if (self->has_unknown_maps)
         return "is not compared until a start reaches the targets of all redirected files";
     if (scan_is_incomplete(self->catalog))
-        return "lacks directories that the server may not list; mend their rights, and restart";
+        return "lacks directories that the server may not list; fix their rights, and restart";
     if (leader_lacks(self, b))
         return "is a node that cannot lead now";
     if (feed_is_filling(self, b))

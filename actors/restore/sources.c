@@ -313,7 +313,7 @@ warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
             &untold) == DONE)
         summary_warn(self,
             "the last changes of '%s' may be only in its log " INTAKE_NAME
-            ". Make the place writable, and repeat the command",
+            ". Make the location writable, and repeat the command",
             source->name);
 }
 

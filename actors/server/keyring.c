@@ -160,10 +160,9 @@ keyring_rotate(const struct conf *conf, struct report *report)
     char *name = keeper_of(conf)->name(conf);
 
     if (outcome == DONE)
-        printf(
-            "There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
-            "Restart the server, and say `knarr plan --apply --wait`: then no file needs the old "
-            "one any more, as `knarr key audit` tells.\n",
+        printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
+               "Restart the server, and run `knarr plan --apply --wait`: then no file needs the "
+               "old one any more, as `knarr key audit` tells.\n",
             name);
     free(name);
     return outcome;

@@ -180,7 +180,7 @@ decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
         (json_string_length(plain) != BASE64_KEY ||
             EVP_DecodeBlock(key, (const uint8_t *) json_string_value(plain), BASE64_KEY) !=
                 KEY_BYTES + 1))
-        outcome = nonsense(self, "it is no key of 32 bytes", report);
+        outcome = nonsense(self, "it is not a key of 32 bytes", report);
     if (outcome == DONE)
         memcpy(root, key, KEY_BYTES);
     OPENSSL_cleanse(key, sizeof key);
@@ -360,7 +360,7 @@ retire(const struct vault *self, json_t *fields, struct report *report)
 
     if (json_array_size(retired) >= ROOTS_MAX - 1)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
-            "the secret has %zu retired keys already: say `knarr key audit`, and remove its "
+            "the secret has %zu retired keys already: run `knarr key audit`, and remove its "
             "field " RETIRED " if none is needed",
             json_array_size(retired));
     outcome = make_root(self, &kept, report);

@@ -34,7 +34,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 
     if (strlen(key) != CURVE_TEXT_BYTES - 1 || !zmq_z85_decode(bytes, key))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "an invitation is no key of a worker; use 'knarr-worker join'");
+            "an invitation is not a key of a worker; use 'knarr-worker join'");
     /* A copy of the key of a second backup could lock out the worker of that backup. */
     if (roster_has(&self->keys, key))
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "the key is in use");

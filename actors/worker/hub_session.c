@@ -303,7 +303,7 @@ session_receive(struct hub *self, struct parcel *parcel)
     }
     session->heard_ms = clock_ms();
     if (!link_receive(&session->link, parcel))
-        session_end(self, session, "what the worker says makes no sense");
+        session_end(self, session, "the worker's message is invalid");
     else if (parcel->has_header)
         relay_to_server(self, session, parcel);
 }

@@ -45,7 +45,7 @@ static enum outcome
 not_encrypted(const struct backend *self, const struct reading *reading, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is not encrypted, but all files in this place must be", self->name,
+        "%s: %s is not encrypted, but all files in this location must be", self->name,
         path_excerpt(reading->path).text);
 }
 

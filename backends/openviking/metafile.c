@@ -69,7 +69,7 @@ read_open(const struct metafile *self, int fd, size_t bytes_max, char **text, si
     if (disk->stat(fd, &found) != 0)
         return failed(self, "look at", report);
     if (!S_ISREG(found.st_mode))
-        return report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "it is not a file");
     if ((uintmax_t) found.st_size > bytes_max)
         return report_set(report, REFUSED, CAUSE_DAMAGED, "it has %ju bytes, more than %zu",
             (uintmax_t) found.st_size, bytes_max);
@@ -103,7 +103,7 @@ metafile_read(const struct metafile *self, size_t bytes_max, char **text, size_t
     if (fd >= 0)
         outcome = read_open(self, fd, bytes_max, text, length, report);
     else if (errno == ELOOP || errno == ENXIO)
-        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is not a file");
     else if (errno != ENOENT)
         outcome = failed(self, "open", report);
     if (fd >= 0)

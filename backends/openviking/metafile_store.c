@@ -67,7 +67,7 @@ stored_read(const struct metafile *self, size_t bytes_max, char **text, size_t *
         backend_look(self->home->kind, self->home->backend, path, &entry, report);
 
     if (outcome == DONE && entry.is_directory)
-        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is not a file");
     else if (outcome == DONE && entry.size > bytes_max)
         outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it has %ju bytes, more than %zu",
             (uintmax_t) entry.size, bytes_max);

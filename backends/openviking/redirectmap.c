@@ -42,7 +42,7 @@ redirectmap_read(struct view text, const char *directory, struct report *report)
     if (!map)
         report_set(report, REFUSED, CAUSE_DAMAGED, "%s", flaw.text);
     else if (!json_is_object(map) || (entries && !json_is_object(entries)))
-        report_set(report, REFUSED, CAUSE_DAMAGED, "it is no map of redirects");
+        report_set(report, REFUSED, CAUSE_DAMAGED, "it is not a map of redirects");
     else
         found = json_object();
     json_object_foreach(entries, name, entry)

@@ -88,13 +88,13 @@ judge_unmarked(const struct question *q, bool has_others, struct report *report)
     const char *name = q->backup->name;
 
     if (q->backup->id[0] || q->backup->may_be_marked)
-        return AWAY("there is nothing of '%s' at %.200s. Is the disk mounted? For a new disk: "
+        return AWAY("backup '%s' is not found at %.200s. Is the disk mounted? For a new disk: "
                     "knarr accept %s",
             name, q->where, name);
     if (has_others)
         return AWAY(
-            "there are files at %.200s that are not knarr's, such as photos. Choose an "
-            "empty directory, or say knarr accept %s: they stay, and %s is kept beside them",
+            "there are files at %.200s that are not knarr's, such as photos. Choose an empty "
+            "directory, or run knarr accept %s: they stay, and %s is kept beside them",
             q->where, name, name);
     return IS_NEW;
 }
@@ -114,14 +114,14 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
         if (since < found->seq) /* without the journal, the number is unknown */
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
         AWAY("'%s' has changes up to %" PRIu64
-             " (%s), this primary %s: it was set back. To get them, stop "
-             "the server and say: knarr restore %s. Give them up: knarr accept %s",
+             " (%s), this primary %s: it was set back. To get them, stop the server and run: knarr "
+             "restore %s. Give them up: knarr accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return IS_AHEAD;
     case FORKED: break;
     }
-    return AWAY("another server wrote to '%s' since %s. Stop it, then say knarr accept %s. If this "
-                "primary was set back instead, first stop this server and say knarr restore %s",
+    return AWAY("another server wrote to '%s' since %s. Stop it, then run knarr accept %s. If this "
+                "primary was set back instead, first stop this server and run knarr restore %s",
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -139,7 +139,7 @@ judge_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
-        "server. To return to this machine, stop both servers, and say: knarr restore %.100s. To "
+        "server. To return to this machine, stop both servers, and run: knarr restore %.100s. To "
         "give up the new server's changes: knarr accept %.100s",
         backup, backup, backup);
 }
@@ -152,21 +152,22 @@ judge_marked(const struct question *q, struct report *report)
     const struct known_place *backup = q->backup, *owner;
 
     if (strcmp(found->id, q->known->primary.id) == 0 || !found->name[0])
-        return AWAY("%.200s is the place of the primary", q->where);
+        return AWAY("%.200s is the location of the primary", q->where);
     if (found->promoted_s > q->known->primary.promoted_s) {
         judge_replaced(backup->name, report);
         return IS_PROMOTED;
     }
     owner = find_by_id(q->known, found->id);
     if (owner && owner != backup)
-        return AWAY("%.200s is the place of '%s'", q->where, owner->name);
+        return AWAY("%.200s is the location of '%s'", q->where, owner->name);
     if (owner)
         return judge_line(q, IS_OURS, report);
     owner = find_by_name(q->known, found->name);
     if (owner && owner != backup)
-        return AWAY("%.200s is the place of '%s'", q->where, owner->name);
+        return AWAY("%.200s is the location of '%s'", q->where, owner->name);
     if (backup->id[0] && !is_other_disk(q->known, found->id))
-        return AWAY("%.200s is another disk of this workspace. To use it as '%s': knarr accept %s",
+        return AWAY("%.200s is a backup disk of this server, but not the expected disk. To use it "
+                    "as '%s': knarr accept %s",
             q->where, backup->name, backup->name);
     return judge_line(q, IS_NEW, report);
 }
@@ -240,7 +241,7 @@ judge_primary(const struct known_primary *known, const char *where, const struct
 
     if (found->name[0])
         return STOPPED("%.200s: these are the files of backup '%s'. Give the primary an empty "
-                       "place, and say: knarr restore",
+                       "directory, and run: knarr restore",
             where, found->name);
     if (!known->is_known)
         return judge_new(place);

@@ -139,7 +139,7 @@ marker_make_id(char id[PLACE_ID_BYTES], struct report *report)
     unsigned char b[16];
 
     if (RAND_bytes(b, sizeof b) != 1)
-        return report_set(report, RETRY, CAUSE_INTERNAL, "there is no randomness to be had");
+        return report_set(report, RETRY, CAUSE_INTERNAL, "the system gives no random numbers");
     b[6] = (unsigned char) ((b[6] & 0x0f) | 0x40); /* a version 4 uuid */
     b[8] = (unsigned char) ((b[8] & 0x3f) | 0x80);
     snprintf(id, PLACE_ID_BYTES,

@@ -379,6 +379,6 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
             args->name, args->place);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%s: what is stored at %.200s is not encrypted, and the configuration says that it is: "
-        "begin with an empty place, or say \"legacy_plaintext\": \"allow\"",
+        "begin with an empty location, or set \"legacy_plaintext\": \"allow\"",
         args->name, args->place);
 }

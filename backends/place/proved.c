@@ -142,7 +142,7 @@ proved_read(struct proved *self, struct blocking place, struct reading *reading,
     DL_APPEND(copy->turns, &turn);
     outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
     if (!fiber_wait(place.fiber, &turn.has_come))
-        outcome = report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+        outcome = report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
     if (outcome == DONE)
         outcome = judge_piece(self, copy, place, reading, wanted, first_bytes, report);
     DL_DELETE(copy->turns, &turn);

@@ -60,10 +60,10 @@ read_open(int fd, const char *file, char *text, ssize_t *got, struct report *rep
     if (disk->stat(fd, &found) != 0)
         return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
     if (!S_ISREG(found.st_mode))
-        return report_set(report, REFUSED, CAUSE_CONFIG, "the key file %.200s is no file", file);
+        return report_set(report, REFUSED, CAUSE_CONFIG, "the key file %.200s is not a file", file);
     if (found.st_mode & OTHERS)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "others could read the key file %.200s: say chmod 600", file);
+            "others could read the key file %.200s: run chmod 600", file);
     *got = disk_read_all(fd, text, FILE_BYTES_MAX, 0);
     if (*got < 0)
         return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
@@ -213,7 +213,7 @@ write_new(const char *file, bool replaces, struct report *report)
     enum outcome outcome;
 
     if (RAND_priv_bytes(root[0], KEY_BYTES) != 1)
-        return report_set(report, RETRY, CAUSE_INTERNAL, "there is no randomness to be had");
+        return report_set(report, RETRY, CAUSE_INTERNAL, "the system gives no random numbers");
     outcome = write_file(file, root, 1, replaces, report);
     OPENSSL_cleanse(root, sizeof root);
     return outcome;
@@ -239,7 +239,7 @@ keys_rotate(const char *file, struct report *report)
     /* ROOTS_MAX includes the new key */
     if (outcome == DONE && old_count >= ROOTS_MAX - 1)
         outcome = report_set(report, REFUSED, CAUSE_TOO_LARGE,
-            "%.200s has %d keys already: say `knarr key audit`, and remove it if none is needed",
+            "%.200s has %d keys already: run `knarr key audit`, and remove it if none is needed",
             retired, old_count);
     if (outcome == DONE)
         outcome = write_file(retired, roots, 1 + old_count, true, report);

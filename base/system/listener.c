@@ -39,7 +39,7 @@ listener_open(const char *host, unsigned port, struct report *report)
     snprintf(service, sizeof service, "%u", port);
     problem = getaddrinfo(host, service, &hints, &found);
     if (problem != 0) {
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s is no address of this machine: %s", host,
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s is not an address of this machine: %s", host,
             gai_strerror(problem));
         return -1;
     }

@@ -224,7 +224,7 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
         return print_line(advice,
             RIGHTS_ADVICE "%s, who is in the group %s from the next login on: %s", user,
             group_name(gid).text, again);
-    return print_line(advice, RIGHTS_ADVICE "%s; say: sudo usermod -aG %s %s, and %s", user,
+    return print_line(advice, RIGHTS_ADVICE "%s; run: sudo usermod -aG %s %s, and %s", user,
         group_name(gid).text, user, again);
 }
 
@@ -237,7 +237,7 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
     if (geteuid() < FIRST_PERSON || owner >= FIRST_PERSON ||
         (owner == 0 && !S_ISREG(denial->stat.st_mode)))
         return false;
-    return print_line(advice, RIGHTS_ADVICE "%s; say this as the user %s: sudo -u %s ...", user,
+    return print_line(advice, RIGHTS_ADVICE "%s; run this as the user %s: sudo -u %s ...", user,
         user_name(owner).text, user_name(owner).text);
 }
 
@@ -249,16 +249,16 @@ by_owner(struct advice *advice, const struct denial *denial, const char *user, s
     if (!quote(at, missing.length > 0 ? missing : view_of(denial->path)))
         return;
     if (denial->stat.st_uid == geteuid())
-        print_line(advice, RIGHTS_ADVICE "%s; say: chmod u+rwX %s", user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; run: chmod u+rwX %s", user, at);
     else if (denial->is_above && !denial->is_inside)
-        print_line(advice, RIGHTS_ADVICE "%s; say: sudo chmod %s+x %s", user,
+        print_line(advice, RIGHTS_ADVICE "%s; run: sudo chmod %s+x %s", user,
             is_member(denial->stat.st_gid) ? "g" : "o", at);
     else if (!has_owners(denial))
         print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user, user);
     else if (missing.length > 0)
-        print_line(advice, RIGHTS_ADVICE "%s; say: sudo install -d -o %s %s", user, user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; run: sudo install -d -o %s %s", user, user, at);
     else
-        print_line(advice, RIGHTS_ADVICE "%s; say: sudo chown %s%s: %s", user,
+        print_line(advice, RIGHTS_ADVICE "%s; run: sudo chown %s%s: %s", user,
             denial->is_inside ? "-R " : "", user, at);
 }
 

@@ -5,7 +5,7 @@
  * rights - an explanation for "Permission denied": the user, and a command that repairs the
  * permissions.
  *
- *     cannot open /mnt/b: Permission denied for the user knarr; say: sudo chown knarr: /mnt/b
+ *     cannot open /mnt/b: Permission denied for the user knarr; run: sudo chown knarr: /mnt/b
  */
 
 enum { ADVICE_BYTES = 320 };

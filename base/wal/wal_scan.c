@@ -161,7 +161,7 @@ judge_tail(struct wal_scan *scan, struct window *window, struct report *report)
             break;
         if (is_whole && found.group > hole && !may_have_holes)
             return wal_damaged(report, scan->number, hole,
-                "what is here is no record, and later commits are whole behind it");
+                "what is here is not a record, and later commits are whole behind it");
         if (is_whole)
             torn_end = at + found.bytes;
         else if (at == hole && found.has_marks)
@@ -180,7 +180,7 @@ judge_end(struct wal_scan *scan, struct window *window, struct report *report)
         return judge_tail(scan, window, report);
     if (scan->end != scan->until)
         return wal_damaged(report, scan->number, scan->end,
-            "what is here is no record, and the next segment says that more were committed");
+            "what is here is not a record, and the next segment says that more were committed");
     return DONE;
 }
 

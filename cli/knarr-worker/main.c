@@ -92,7 +92,7 @@ prune(const struct conf_backend *backup, const char *time, bool removes)
     bool is_done;
 
     if (!moment_parse(time, clock_wall_ns(), &old.before_ns) || old.before_ns > clock_wall_ns()) {
-        fprintf(stderr, "knarr-worker: '%s' is no past time. Examples: '2026-05-12 10:02', 3d\n",
+        fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: '2026-05-12 10:02', 3d\n",
             time);
         return EXIT_USAGE;
     }
@@ -118,7 +118,7 @@ run_join(const char *line, const char *config, const char *directory)
     if (streq(line, "-"))
         line = scanf("%1023s", typed) == 1 ? typed : "";
     if (!invitation_parse(&invitation, line)) {
-        fprintf(stderr, "knarr-worker: this is no complete line of 'knarr worker invite'\n");
+        fprintf(stderr, "knarr-worker: this is not a complete line of 'knarr worker invite'\n");
         return EXIT_USAGE;
     }
     if (join(&invitation, config, directory, &report) == DONE)
@@ -134,7 +134,8 @@ main(int argc, char **argv)
     int wants_version = 0, yes = 0, status = EXIT_USAGE, got;
     const struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &named, 0, "the configuration; join writes it", "FILE" },
-        { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the place of the files", "DIR" },
+        { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the directory for the files",
+            "DIR" },
         { "versions-before", 0, POPT_ARG_STRING, &before, 0,
             "measure the kept versions that ended before this time or age", "TIME" },
         { "yes", 0, POPT_ARG_NONE, &yes, 0, "remove these versions", NULL },

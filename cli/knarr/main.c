@@ -23,7 +23,7 @@
 const struct section sections[] = {
     { "Files", file_commands },
     { "Transfers", transfer_commands },
-    { "What there is", list_commands },
+    { "Listings", list_commands },
     { "Names", tree_commands },
     { "Copies", copy_commands },
     { "Links", share_commands },

@@ -11,13 +11,12 @@ struct options options;
 
 const struct poptOption global_options[] = {
     { "endpoint", 0, POPT_ARG_STRING, &options.endpoint, 0,
-        "where the server listens; else as the configuration says", "ENDPOINT" },
+        "the server's address; default: from the configuration", "ENDPOINT" },
     { "server-key", 0, POPT_ARG_STRING, &options.server_key, 0,
-        "encrypt: the server's public key, as keygen wrote it there", "FILE" },
-    { "key", 0, POPT_ARG_STRING, &options.key, 0, "with --server-key: one's own, from keygen",
-        "FILE" },
-    { "config", 0, POPT_ARG_STRING, &options.config, 0, "the configuration to find the server by",
-        "FILE" },
+        "encrypt: the server's public key, from keygen", "FILE" },
+    { "key", 0, POPT_ARG_STRING, &options.key, 0,
+        "with --server-key: this client's key, from keygen", "FILE" },
+    { "config", 0, POPT_ARG_STRING, &options.config, 0, "the server's configuration", "FILE" },
     { "account", 0, POPT_ARG_STRING, &options.account, 0, "the account with the files", "ACCOUNT" },
     { "user", 0, POPT_ARG_STRING, &options.user, 0, "what ~ means in viking://~", "USER" },
     { "help", 0, POPT_ARG_NONE, &options.help, 0, "print this text", NULL },
@@ -32,12 +31,12 @@ const struct poptOption json_option[] = {
 };
 
 const struct poptOption change_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0,
-        "return when every backup that policy names has it", NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all of its backups have the change",
+        NULL },
     { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
-        "for --wait and --acks; else as configured", "SECONDS" },
-    { "acks", 0, POPT_ARG_STRING, &options.acks, 0, "backups that must have it; else as configured",
-        "COUNT" },
+        "for --wait and --acks; default: as configured", "SECONDS" },
+    { "acks", 0, POPT_ARG_STRING, &options.acks, 0,
+        "backups that must have it; default: as configured", "COUNT" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
         "print its number, size, hash, and what each backup has", NULL },
     { "json", 0, POPT_ARG_NONE, &options.json, 0, "print the receipt as JSON", NULL },
@@ -46,13 +45,13 @@ const struct poptOption change_options[] = {
 
 const struct poptOption need_options[] = {
     { "consistency", 0, POPT_ARG_STRING, &options.consistency, 0,
-        "who may answer: fresh, any, primary, or backups that lack no change older than so many "
-        "milliseconds; else as configured",
+        "the source of the answer: fresh, any, primary, or backups that lack no change older than "
+        "so many milliseconds; default: as configured",
         "WHICH" },
     { "min-seq", 0, POPT_ARG_STRING, &options.min_seq, 0,
         "the answer contains this change, by the number in its receipt", "SEQ" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
-        "print who answered, and how old that may be", NULL },
+        "print the source of the answer, and its possible age", NULL },
     { "json", 0, POPT_ARG_NONE, &options.json, 0, "print the receipt as JSON", NULL },
     POPT_TABLEEND,
 };

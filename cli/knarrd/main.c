@@ -360,11 +360,11 @@ main(int argc, const char **argv)
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
         { "node", 0, POPT_ARG_STRING, &options.node, 0,
-            "this node of a cluster; else the host name", "NAME" },
+            "this node of a cluster; default: the host name", "NAME" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
             "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that the old place alone has (accept)", NULL },
+            "give up redirected files that only the old location has (accept)", NULL },
         { "accept-loss", 0, POPT_ARG_NONE, &options.accepts_loss, 0,
             "let an incomplete node lead (cluster promote)", NULL },
         { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,

@@ -178,7 +178,7 @@ print_backup(const struct backup_preview *backup)
 {
     printf("%-8s  backup '%s'", fate_names[backup->fate], who(backup)->name);
     if (backup->fate == RENAMED)
-        printf(", until now '%s': say `knarrd backup rename %s %s`", backup->was->name,
+        printf(", until now '%s': run `knarrd backup rename %s %s`", backup->was->name,
             backup->was->name, backup->is->name);
     if (backup->fate == REMOVED)
         printf("  what it has stays there");

@@ -26,7 +26,7 @@ load_worker(struct conf **worker, const char *name, const char *file, struct rep
 
     if (outcome != DONE || strcmp((*worker)->backups->name, name) != 0)
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s is no configuration of a worker for '%.100s'. On the worker's machine, say: "
+            "%.200s is not a configuration of a worker for '%.100s'. On the worker's machine, run: "
             "knarr promote %.100s WORKER.conf",
             file ? file : usual, name, name);
     conf_problems_free(&problems);
@@ -138,7 +138,7 @@ promote_prepare(struct conf **conf, const char *name, const char *worker_file,
 
     if ((*conf)->cluster.name)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s has the section cluster. For a node, say: knarr cluster promote. If all nodes "
+            "%.200s has the section cluster. For a node, run: knarr cluster promote. If all nodes "
             "are lost, remove that section first",
             (*conf)->file);
     if (!backup || !backup->receives)

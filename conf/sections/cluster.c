@@ -24,7 +24,8 @@ read_etcd(struct reader *self, json_t *value, const struct spot *spot, void *tar
     cluster->etcd = read_text_list(self, value, spot);
     for (char **url = cluster->etcd; url && *url; url++)
         if (!view_begins(view_of(*url), "http://") && !view_begins(view_of(*url), "https://"))
-            complain(self, spot, "%s is no URL such as 'https://a:2379'", show_text(*url, &shown));
+            complain(self, spot, "%s is not a URL such as 'https://a:2379'",
+                show_text(*url, &shown));
         else if ((*url)[strlen(*url) - 1] == '/')
             (*url)[strlen(*url) - 1] = '\0';
 }

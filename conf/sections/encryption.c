@@ -97,7 +97,7 @@ settle_key(struct reader *self)
         return;
     }
     if (!absolute)
-        complain(self, &file_spot, "%s is no path of a file", show_text(given, &shown));
+        complain(self, &file_spot, "%s is not a path of a file", show_text(given, &shown));
     else
         read_key(self, &file_spot);
     free(given);

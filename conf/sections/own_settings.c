@@ -90,8 +90,7 @@ settle_listener(struct reader *self, const struct spot *parent, const char *endp
         return;
     *keys = places_given(self->conf->file, directory);
     if (!*keys)
-        complain(self, &spot, "%s: nobody of that name has a home here",
-            show_text(directory, &shown));
+        complain(self, &spot, "%s: that user has no home directory", show_text(directory, &shown));
     else if (*endpoint && strncmp(*endpoint, "tcp://", 6) != 0)
         complain(self, &spot,
             "only tcp is encrypted; set an endpoint, for instance 'tcp://*:%s', or leave this out",

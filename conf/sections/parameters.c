@@ -22,8 +22,8 @@ is_apart(struct reader *self, const struct spot *spot, const struct conf_backend
     enum relation relation = location_compare(&backup->location, location);
 
     if (relation != APART)
-        complain(self, spot, "%s %s %s, the place of %s", backup->place, relations[relation], other,
-            whose);
+        complain(self, spot, "%s %s %s, the location of %s", backup->place, relations[relation],
+            other, whose);
     return relation == APART;
 }
 
@@ -92,7 +92,7 @@ settle_local(struct reader *self, const struct spot *item_spot, const struct spo
     if (given && !*given)
         complain(self, &key, "the directory is empty");
     else if (!backup->place)
-        complain(self, &key, "%s: nobody of that name has a home here", show_text(given, &shown));
+        complain(self, &key, "%s: that user has no home directory", show_text(given, &shown));
     else if (!is_printable(backup->place))
         complain(self, &key, "%s has bytes that cannot be printed",
             show_text(backup->place, &shown));

@@ -34,7 +34,7 @@ settle_file(struct reader *self, char **file, const struct spot *spot)
         return;
     *file = places_given(self->conf->file, given);
     if (!*file)
-        complain(self, spot, "%s: nobody of that name has a home here", show_text(given, &shown));
+        complain(self, spot, "%s: that user has no home directory", show_text(given, &shown));
     free(given);
 }
 

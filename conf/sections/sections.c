@@ -97,8 +97,9 @@ settle_primary_place(struct reader *self, const struct spot *workspace_spot)
     location_find(&conf->primary.location, conf->primary.place, conf->workspace);
     location_find(&journal, own, conf->workspace);
     if (location_compare(&conf->primary.location, &journal) != APART)
-        complain(self, workspace_spot, "%s, the place of the primary, and %s lead into one another",
-            conf->primary.place, own);
+        complain(self, workspace_spot,
+            "%s, the location of the primary, and %s lead into one another", conf->primary.place,
+            own);
     location_fini(&journal);
     free(own);
 }
@@ -165,7 +166,7 @@ settle_workspace(struct reader *self, const struct spot *storage_spot)
     if (!*given)
         complain(self, &spot, "the workspace is empty; './data' is the default");
     else if (!absolute)
-        complain(self, &spot, "%s: nobody of that name has a home here", show_text(given, &shown));
+        complain(self, &spot, "%s: that user has no home directory", show_text(given, &shown));
     else if (!is_printable(absolute))
         complain(self, &spot, "%s has bytes that cannot be printed", show_text(absolute, &shown));
     else if (strlen(absolute) >= PATH_BYTES_MAX - NAME_BYTES_MAX)

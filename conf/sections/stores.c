@@ -72,7 +72,7 @@ read_headers(struct reader *self, json_t *json, const struct spot *spot, void *t
 
         if (!json_is_string(value) || strpbrk(json_string_value(value), "\r\n") ||
             strspn(name, HEADER_BYTES) != strlen(name) || !*name)
-            complain(self, &header, "that is no header");
+            complain(self, &header, "that is not a header");
         else if (is_header_ours(name))
             complain(self, &header, "this one is knarr's own");
         else {
@@ -201,7 +201,7 @@ check_given(struct reader *self, const struct spot *spot, struct store_parameter
     if (!given->bucket || !*given->bucket)
         complain(self, &(struct spot){ spot, "bucket", 0 }, "missing: in which bucket?");
     else if (strpbrk(given->bucket, "/?#% "))
-        complain(self, &(struct spot){ spot, "bucket", 0 }, "that is no name of a bucket");
+        complain(self, &(struct spot){ spot, "bucket", 0 }, "that is not a name of a bucket");
     if (!given->access_key && !given->secret_key)
         /* from the environment, or later from a file or the role of this machine */
         credentials_find(given);
@@ -258,7 +258,7 @@ is_apart(struct reader *self, const struct spot *above, const struct conf_backen
     into = leads_into(backend->bucket->prefix, other->bucket->prefix);
     out_of = leads_into(other->bucket->prefix, backend->bucket->prefix);
     if (into || out_of)
-        complain(self, &spot, "%s %s %s, the place of %s", show_text(backend->place, &place),
+        complain(self, &spot, "%s %s %s, the location of %s", show_text(backend->place, &place),
             into && out_of ? "is the same as"
                 : into     ? "is inside"
                            : "contains",

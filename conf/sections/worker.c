@@ -31,7 +31,7 @@ settle_file(struct reader *self, const char *key, char **path)
         return;
     *path = places_absolute(given);
     if (!*path)
-        complain(self, &(struct spot){ NULL, key, 0 }, "%s: nobody of that name has a home here",
+        complain(self, &(struct spot){ NULL, key, 0 }, "%s: that user has no home directory",
             show_text(given, &shown));
     free(given);
 }
@@ -47,7 +47,8 @@ check_server(struct reader *self)
         complain(self, &spot,
             "missing: where the server is, for instance 'tcp://example.com:1935'");
     else if (strncmp(given->server, "tcp://", 6) != 0 && strncmp(given->server, "ipc://", 6) != 0)
-        complain(self, &spot, "%s is no address of a server; for instance 'tcp://example.com:1935'",
+        complain(self, &spot,
+            "%s is not an address of a server; for instance 'tcp://example.com:1935'",
             show_text(given->server, &shown));
     if (!given->key != !given->server_key)
         complain(self, &(struct spot){ NULL, given->key ? "server_key" : "key", 0 },
@@ -78,7 +79,7 @@ read_worker(struct reader *self, json_t *json)
         (strcmp(conf->backups[0].kind, "remote") == 0 ||
             strcmp(conf->backups[0].kind, "memory") == 0))
         complain(self, &(struct spot){ &spot, "backend", 0 },
-            "a worker has its place in a directory: 'local'");
+            "a worker keeps its files in a directory: 'local'");
     if (conf->backup_count > 0 && conf->backups[0].kind && strcmp(conf->backups[0].kind, "s3") == 0)
         complain(self, &(struct spot){ &spot, "backend", 0 },
             "a worker cannot have a bucket: configure the bucket at the server, as an 's3' backup "

@@ -193,7 +193,7 @@ print_findings(struct bytes *out, const struct watch_view *view)
 {
     static const char *const metrics[][2] = {
         { "knarr_place_well",
-            "0: the place has open findings or an overdue scan, or is a backup that fails." },
+            "0: the location has open findings or an overdue scan, or is a backup that fails." },
         { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
         { "knarr_place_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
@@ -224,7 +224,7 @@ print_reads(struct bytes *out, const struct watch_view *view)
         for (size_t r = 0; r < sizeof reads / sizeof *reads; r++)
             exposition_sample(out, by_backup, number_at(&view->backups[b]->lag, reads[r].at),
                 "backup", view->backups[b]->lag.backup, "result", reads[r].result, NULL);
-    exposition_metric(out, by_source, "counter", "Reads, by the place that has answered.");
+    exposition_metric(out, by_source, "counter", "Reads, by the location that has answered.");
     exposition_sample(out, by_source, (double) tally->cache, "source", "cache", NULL);
     exposition_sample(out, by_source, (double) tally->backup, "source", "backup", NULL);
     exposition_sample(out, by_source, (double) tally->primary, "source", "primary", NULL);
@@ -245,12 +245,12 @@ print_rooms(struct bytes *out, const struct watch_view *view)
 {
     static const char left[] = "knarr_place_free_bytes", size[] = "knarr_place_size_bytes";
 
-    exposition_metric(out, left, "gauge", "Space that is left at a local place.");
+    exposition_metric(out, left, "gauge", "Space that is left on a local disk.");
     print_room(out, left, "primary", view->primary, (double) view->primary->free_bytes);
     for (size_t b = 0; b < view->count; b++)
         print_room(out, left, view->backups[b]->lag.backup, view->backups[b]->room,
             (double) view->backups[b]->room->free_bytes);
-    exposition_metric(out, size, "gauge", "Size of the file system of a local place.");
+    exposition_metric(out, size, "gauge", "Size of the file system of a local directory.");
     print_room(out, size, "primary", view->primary, (double) view->primary->total_bytes);
     for (size_t b = 0; b < view->count; b++)
         print_room(out, size, view->backups[b]->lag.backup, view->backups[b]->room,

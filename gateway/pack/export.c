@@ -103,7 +103,7 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
 
     if (!text) {
         report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "the name is no UTF-8, so OVPack cannot have it: %.400s", uri);
+            "the name is not UTF-8, so OVPack cannot have it: %.400s", uri);
         return false;
     }
     json_decref(text);

@@ -266,7 +266,7 @@ parse(struct manifest *self, const json_t *json, struct report *report)
     enum outcome outcome;
 
     if (!kind || strcmp(kind, "openviking.ovpack") != 0)
-        return WRONG("this is no package of OpenViking");
+        return WRONG("this is not a package of OpenViking");
     if (!json_is_integer(version) || json_integer_value(version) != FORMAT)
         return WRONG("the package has format version %" JSON_INTEGER_FORMAT
                      ", and only %d is known",
@@ -287,7 +287,7 @@ manifest_parse(struct manifest *self, struct view text, struct report *report)
     enum outcome outcome;
 
     *self = (struct manifest){ .name = NULL };
-    outcome = json ? parse(self, json, report) : WRONG("the manifest is no JSON: %s", error.text);
+    outcome = json ? parse(self, json, report) : WRONG("the manifest is not JSON: %s", error.text);
     json_decref(json);
     return outcome;
 }

@@ -121,7 +121,7 @@ open_archive(struct package *self, const struct upload *upload, uint64_t offset,
         source->allowed = UINT64_MAX;
         return DONE;
     }
-    WRONG("this is no ZIP archive (%s)", zip_error_strerror(&error));
+    WRONG("this is not a ZIP archive (%s)", zip_error_strerror(&error));
     zip_error_fini(&error);
     zip_source_free(wrapped);
     return REFUSED;

@@ -476,7 +476,7 @@ static const struct test tests[] = {
         a_stranger_is_heard_only_with_what_clients_say },
     { "one that is not made welcome is shown out", one_that_is_not_made_welcome_is_shown_out },
     { "nobody within speaks as a client", nobody_within_speaks_as_a_client },
-    { "what is no message is passed over", what_is_no_message_is_passed_over },
+    { "what is no message is skipped", what_is_no_message_is_passed_over },
     { "it settles once for many", it_settles_once_for_many },
     { "it is woken once at the earliest time asked for",
         it_is_woken_once_at_the_earliest_time_asked_for },

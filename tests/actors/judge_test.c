@@ -1,4 +1,4 @@
-/* Each row of the tables in docs/operations/disks.md, chapter "Places". */
+/* Each row of the tables in docs/operations/disks.md, chapter "Locations". */
 
 #include "backends/place/judge.h"
 
@@ -46,14 +46,16 @@ static const struct {
     { "", OTHER, OURS, "b", "1,2@25", false, IS_NEW, "" },
     { B, B, OURS, "b", "1,2,3@31", false, IS_OURS, "" },
     { B, B, OURS, "old", "1,2,3@31", false, IS_OURS, "" },
-    { B, "", "", "", "", false, IS_AWAY, "there is nothing of 'b' at /x. Is the disk mounted?" },
-    { B, "", "", "", "", true, IS_AWAY, "there is nothing of 'b' at /x. Is the disk mounted?" },
-    { B, OTHER, OURS, "b", "1@11", false, IS_AWAY, "/x is another disk of this workspace" },
-    { B, OTHER, OURS, "old", "1@11", false, IS_AWAY, "/x is another disk of this workspace" },
-    { "", C, OURS, "c", "1@11", false, IS_AWAY, "/x is the place of 'c'" },
-    { B, C, OURS, "c", "1@11", false, IS_AWAY, "/x is the place of 'c'" },
-    { "", OTHER, OURS, "c", "1@11", false, IS_AWAY, "/x is the place of 'c'" },
-    { "", PRIMARY, OURS, "", "1,2,3", false, IS_AWAY, "/x is the place of the primary" },
+    { B, "", "", "", "", false, IS_AWAY, "backup 'b' is not found at /x. Is the disk mounted?" },
+    { B, "", "", "", "", true, IS_AWAY, "backup 'b' is not found at /x. Is the disk mounted?" },
+    { B, OTHER, OURS, "b", "1@11", false, IS_AWAY,
+        "/x is a backup disk of this server, but not the expected disk" },
+    { B, OTHER, OURS, "old", "1@11", false, IS_AWAY,
+        "/x is a backup disk of this server, but not the expected disk" },
+    { "", C, OURS, "c", "1@11", false, IS_AWAY, "/x is the location of 'c'" },
+    { B, C, OURS, "c", "1@11", false, IS_AWAY, "/x is the location of 'c'" },
+    { "", OTHER, OURS, "c", "1@11", false, IS_AWAY, "/x is the location of 'c'" },
+    { "", PRIMARY, OURS, "", "1,2,3", false, IS_AWAY, "/x is the location of the primary" },
     { B, B, OURS, "b", "1,2,3@64", false, IS_AHEAD, "it was set back" },
     { B, B, OURS, "b", "1,2,3,7@75", false, IS_AHEAD, "'b' has changes up to 75" },
     { B, B, OURS, "b", "1,2,7@75", false, IS_AWAY, "another server wrote to 'b'" },

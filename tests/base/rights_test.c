@@ -70,23 +70,23 @@ a_service_gets_its_directory(void)
     make("own/", 0755, SERVICE, SERVICE);
     make("own/tree/", 0755, 0, 0);
     make("own/closed/", 0700, 0, 0);
-    says(SERVICE, 0, EACCES, "disk/", " for the user 949; say: sudo chown 949: /disk");
-    says(SERVICE, 0, EACCES, "disk/file", " for the user 949; say: sudo chown 949: /disk");
+    says(SERVICE, 0, EACCES, "disk/", " for the user 949; run: sudo chown 949: /disk");
+    says(SERVICE, 0, EACCES, "disk/file", " for the user 949; run: sudo chown 949: /disk");
     says(SERVICE, 0, EACCES, "disk/x/y/",
-        " for the user 949; say: sudo install -d -o 949 /disk/x/y");
-    says(SERVICE, 0, EACCES, "a b/", " for the user 949; say: sudo chown 949: '/a b'");
-    says(SERVICE, 0, EACCES, "home/x/", " for the user 949; say: sudo chmod o+x /home");
-    says(SERVICE, 0, EACCES, "keys/x", " for the user 949; say: sudo chmod g+x /keys");
+        " for the user 949; run: sudo install -d -o 949 /disk/x/y");
+    says(SERVICE, 0, EACCES, "a b/", " for the user 949; run: sudo chown 949: '/a b'");
+    says(SERVICE, 0, EACCES, "home/x/", " for the user 949; run: sudo chmod o+x /home");
+    says(SERVICE, 0, EACCES, "keys/x", " for the user 949; run: sudo chmod g+x /keys");
     says(SERVICE, 0, EACCES, "own/closed/x",
-        " for the user 949; say: sudo chown -R 949: /own/closed");
-    says(SERVICE, 0, EACCES, "own/tree/x", " for the user 949; say: sudo chown -R 949: /own/tree");
+        " for the user 949; run: sudo chown -R 949: /own/closed");
+    says(SERVICE, 0, EACCES, "own/tree/x", " for the user 949; run: sudo chown -R 949: /own/tree");
 }
 
 static void
 a_change_that_only_the_owner_may_make(void)
 {
     make("shared/", 0777, 0, 0);
-    says(SERVICE, 0, EPERM, "shared", " for the user 949; say: sudo chown 949: /shared");
+    says(SERVICE, 0, EPERM, "shared", " for the user 949; run: sudo chown 949: /shared");
     says(SERVICE, 0, EACCES, "shared", "");
 }
 
@@ -98,11 +98,11 @@ a_person_joins_the_group(void)
     make("etc/secret", 0600, 0, GROUP);
     make("etc/socket", 0600, SERVICE, GROUP);
     says(PERSON, 0, EACCES, "etc/ov.conf",
-        " for the user 54321; say: sudo usermod -aG 4322 54321, and log in again");
+        " for the user 54321; run: sudo usermod -aG 4322 54321, and log in again");
     says(PERSON, GROUP, EACCES, "etc/secret",
-        " for the user 54321; say this as the user root: sudo -u root ...");
+        " for the user 54321; run this as the user root: sudo -u root ...");
     says(PERSON, GROUP, EACCES, "etc/socket",
-        " for the user 54321; say this as the user 949: sudo -u 949 ...");
+        " for the user 54321; run this as the user 949: sudo -u 949 ...");
 }
 
 static void
@@ -133,7 +133,7 @@ a_report_has_all_of_the_command_or_nothing(void)
 
         check(setgid(SERVICE) == 0 && setuid(SERVICE) == 0);
         report_errno_at(&report, EACCES, path, "cannot open it");
-        check(strstr(report.text, "cannot open it: Permission denied for the user 949; say: sudo"));
+        check(strstr(report.text, "cannot open it: Permission denied for the user 949; run: sudo"));
         report_errno_at(&report, EACCES, path, "%0450d", 0);
         check(strstr(report.text, ": Permission denied") && !strstr(report.text, "949"));
         _exit(0);

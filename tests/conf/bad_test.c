@@ -89,9 +89,9 @@ encryption_is_checked(void)
             "\"vault:8200\", \"token\": \"t\"}}",
             "2: encryption.vault.address: begins with neither https:// nor http://" },
         { "no key", "\"encryption\": {\"enabled\": true, \"local\": {\"key_file\": \"/dev/null\"}}",
-            "2: encryption.local.key_file: the key file /dev/null is no file" },
+            "2: encryption.local.key_file: the key file /dev/null is not a file" },
         { "no path", "\"encryption\": {\"enabled\": true, \"local\": {\"key_file\": \"\"}}",
-            "2: encryption.local.key_file: '' is no path of a file" },
+            "2: encryption.local.key_file: '' is not a path of a file" },
         { "no flag", "\"encryption\": {\"enabled\": \"yes\"}",
             "2: encryption.enabled: 'yes' is not true or false" },
         { "unknown provider", "\"encryption\": {\"provider\": \"valt\"}",
@@ -122,7 +122,7 @@ sections_are_checked(void)
         { "no workspace", "\"storage\": {\"workspace\": \"\"}",
             "2: storage.workspace: the workspace is empty" },
         { "no such home", "\"storage\": {\"workspace\": \"~nobody-of-that-name/x\"}",
-            "2: storage.workspace: '~nobody-of-that-name/x': nobody of that name has a home here" },
+            "2: storage.workspace: '~nobody-of-that-name/x': that user has no home directory" },
         { "control bytes", "\"storage\": {\"workspace\": \"/a\\nb\"}",
             "2: storage.workspace: '/a\\x0ab' has bytes that cannot be printed" },
         { "no flag", "\"storage\": {\"skip_process_lock\": 0}",
@@ -313,7 +313,7 @@ what_a_backup_does_is_checked(void)
         { "no such home",
             "{\"name\": \"b\", \"backend\": \"local\", \"local\": {\"local_dir\": "
             "\"~nobody-of-that-name/x\"}}",
-            "2: " B ".local.local_dir: '~nobody-of-that-name/x': nobody of that name has a home" },
+            "2: " B ".local.local_dir: '~nobody-of-that-name/x': that user has no home" },
         { "no directory",
             "{\"name\": \"b\", \"backend\": \"local\", \"local\": {\"local_dir\": "
             "\"\"}}",
@@ -361,7 +361,7 @@ our_own_settings_are_checked(void)
         { "keys for ipc", "\"curve_dir\": \"/x\"",
             "2: storage.agfs.knarr.curve_dir: only tcp is encrypted; set an endpoint" },
         { "no such home", "\"endpoint\": \"ipc://~nobody-of-that-name/x\"",
-            "2: storage.agfs.knarr.endpoint: 'ipc://~nobody-of-that-name/x': nobody of that" },
+            "2: storage.agfs.knarr.endpoint: 'ipc://~nobody-of-that-name/x': that user has no" },
         { "abstract", "\"endpoint\": \"ipc://@x\"",
             "2: storage.agfs.knarr.endpoint: 'ipc://@x': a socket needs a path" },
     };
@@ -419,14 +419,14 @@ places_are_kept_apart(void)
     enter_new_directory();
     two_backups_at("./data/backup", "./data/other", NULL, NULL);
     two_backups_at("./data/viking", "./b", A_DIR, "data/viking is the same directory as /");
-    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "the place of the primary");
+    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "the location of the primary");
     two_backups_at("./data", "./b", A_DIR, "data contains /");
-    two_backups_at("./data/.knarr/b", "./b", A_DIR, "the place of the journal");
+    two_backups_at("./data/.knarr/b", "./b", A_DIR, "the location of the journal");
     two_backups_at("./one", "./one/two", B_DIR, "is inside /");
-    two_backups_at("./one/two", "one//", B_DIR, "the place of backup 'a'");
+    two_backups_at("./one/two", "one//", B_DIR, "the location of backup 'a'");
     check(mkdir("data", 0755) == 0 && symlink("data", "link") == 0);
     two_backups_at("./link/viking", "./b", A_DIR, "is the same directory as /");
-    two_backups_at("./link/b", "./data/b", B_DIR, "the place of backup 'a'");
+    two_backups_at("./link/b", "./data/b", B_DIR, "the location of backup 'a'");
     check(symlink("../two", "data/_backups") == 0);
     two_backups_at("./one", "./data/_backups", NULL, NULL);
     two_backups_at("./two", "./data/_backups/b", B_DIR, "is inside /");

@@ -109,7 +109,7 @@ static const struct test tests[] = {
         a_backup_has_the_keys_in_its_files_and_no_others },
     { "a copy is known by its key", a_copy_is_known_by_its_key },
     { "a refresh knows what is new", a_refresh_knows_what_is_new },
-    { "what is no key is passed over", what_is_no_key_is_passed_over },
+    { "what is no key is skipped", what_is_no_key_is_passed_over },
 };
 
 TEST_MAIN(tests)

@@ -42,14 +42,14 @@ what_is_wrong_is_said(void)
     } rows[] = {
         { "{}", "1: server: missing" },
         { "{\"server\": \"example.com\",\n\"backup\": {\"name\": \"a\", " PLACE "}}",
-            "1: server: 'example.com' is no address" },
+            "1: server: 'example.com' is not an address" },
         { "{" SERVER "}", "1: backup: missing" },
         { "{" SERVER ", \"key\": \"a\",\n\"backup\": {\"name\": \"a\", " PLACE "}}",
             "1: server_key: missing" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"remote\"}}",
-            "2: backup.backend: a worker has its place in a directory" },
+            "2: backup.backend: a worker keeps its files in a directory" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"memory\"}}",
-            "2: backup.backend: a worker has its place in a directory" },
+            "2: backup.backend: a worker keeps its files in a directory" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"s3\", \"s3\": {"
           "\"bucket\": \"knarr\", \"region\": \"r\", \"access_key\": \"k\", \"secret_key\": "
           "\"s\"}}}",

@@ -63,9 +63,9 @@ a_hostile_manifest_is_refused(void)
     static const struct {
         const char *text, *reason;
     } rows[] = {
-        { "", "no JSON" },
-        { "[]", "no package" },
-        { "{'kind':'x'}", "no package" },
+        { "", "not JSON" },
+        { "[]", "not a package" },
+        { "{'kind':'x'}", "not a package" },
         { "{'kind':'openviking.ovpack'}", "version 0" },
         { "{'kind':'openviking.ovpack','format_version':4}", "version 4" },
         { HEAD "{}}", "root" },
@@ -90,7 +90,7 @@ a_hostile_manifest_is_refused(void)
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a\\\\b") "]}", "backslash" },
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("C:a") "]}", "drive" },
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY(".knarr-place") "]}", "itself" },
-        { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a\\u0000b") "]}", "no JSON" },
+        { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a\\u0000b") "]}", "not JSON" },
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a/b") "]}", "directory of 'a/b'" },
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a") "," FILE_ENTRY("a/b") "]}",
             "directory of 'a/b'" },

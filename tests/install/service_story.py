@@ -68,7 +68,7 @@ def http(machine, user):
 def names_the_group(machine):
     same((http(machine, MEMBER), http(machine, STRANGER)), ("200", "403"))
     said = machine.say("knarr", "ls", "viking://", code=2, user=STRANGER)
-    command = re.search("say: sudo (usermod -aG knarr bob), and log in again", said)
+    command = re.search("run: sudo (usermod -aG knarr bob), and log in again", said)
     assert command, said
     said = machine.say("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=STRANGER)
     has(said, command.group(1))
@@ -84,7 +84,7 @@ def names_the_owner(machine):
     machine.say("systemctl", "reload", "knarr")
     write(machine, "second")
     for name in ("disk", "new"):
-        command = re.search("for the user knarr; say: sudo (.*)", until(lambda: reason(machine, name), "a reason"))
+        command = re.search("for the user knarr; run: sudo (.*)", until(lambda: reason(machine, name), "a reason"))
         assert command, reason(machine, name)
         machine.shell(command.group(1))
     write(machine, "third", *WAIT)

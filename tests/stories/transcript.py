@@ -35,7 +35,7 @@ VARYING = re.compile("|".join([
     r"[\d.]+ m?s\b",  # durations
     r"\b\d+\.\d+\.\d+\b",  # versions
 ]))
-NEXT_PROBE = re.compile(r"^ +next probe in .*\n", re.M)  # missing during a probe
+NEXT_PROBE = re.compile(r"^ +next try in .*\n", re.M)  # missing during a probe
 ONE_DISK = re.compile(r"^knarr: warning: (.* is on the primary's disk|nothing is mounted at).*\n", re.M)  # a test has a single disk
 END = "\x1e"  # follows the output of a command, with the exit status
 

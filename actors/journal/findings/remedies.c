@@ -83,7 +83,7 @@ remedies_adopt(struct journal *self, struct report *report)
 {
     if (remedies_are_busy(self) || self->full_until_ms > 0)
         return report_set(report, RETRY, self->full_until_ms > 0 ? CAUSE_NO_SPACE : CAUSE_BUSY,
-            "the server is mending files, or its disk is full");
+            "the server is repairing files, or its disk is full");
     group_commit(self);
     journal_append_abort(self, &(struct op){ .seq = self->next_seq++ });
     if (wal_commit(self->wal, report) != DONE) {

@@ -41,7 +41,7 @@ scan_skipped_by(const struct journal *self, unsigned place)
 {
     if (place > 0 ? self->backups[place - 1].is_fresh
                   : !(self->primary.kind->traits & KEEPS_OVER_RESTART))
-        return "a place in memory";
+        return "a backup in memory";
     return place == 0 || self->backups[place - 1].receives ? NULL
                                                            : "a backup that receives no writes";
 }
@@ -219,10 +219,10 @@ scan_work(struct journal *self, unsigned place)
     struct scanning *scan = scanning_of(self, place);
 
     if (scan->running && feed && feed->session.number != scan->order.session) {
-        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
+        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the location was closed");
         scan->due_ms = 0;
     } else if (scan->running == ASKED_SCAN && clock_ms() > scan->heard_ms + SILENT_MS) {
-        scan_give_up(self, place, "the place does not answer");
+        scan_give_up(self, place, "the location does not answer");
     } else if (scan->running == ASKED_SCAN && clock_ms() > self->verifying.asked_ms + FORSAKEN_MS) {
         scan_give_up(self, place, "the client has stopped asking");
     }

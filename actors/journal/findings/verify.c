@@ -44,7 +44,7 @@ begin_scan(struct journal *self, unsigned place)
         report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
             down            ? down
                 : is_paused ? "the backup is paused"
-                            : "the place does not answer");
+                            : "the location does not answer");
 }
 
 /* A mended file of the primary makes its failed paths due, and these get a moment, too. */
@@ -176,7 +176,7 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
     struct verifying *run = &self->verifying;
 
     if (m->run != run->run && run->run != 0 && clock_ms() < run->asked_ms + CLAIM_MS)
-        return report_set(report, RETRY, CAUSE_BUSY, "another client scans the places");
+        return report_set(report, RETRY, CAUSE_BUSY, "another client runs a scan");
     if (m->work == VERIFY_KEYS && !self->conf->keys)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the server has no root key");
     *run = (struct verifying){ m->run, (enum scan_depth) m->work,

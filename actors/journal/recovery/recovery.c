@@ -185,8 +185,8 @@ on_repeated(struct journal *self, struct step *step)
     if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
         return;
     report_set(&report, step->outcome, step->report.cause,
-        "cannot apply change %" PRIu64 " to the primary again, so nothing is served "
-        "(nothing is lost: mend this and start again): %.380s",
+        "cannot apply change %" PRIu64 " to the primary again, so nothing is served (nothing is "
+        "lost: fix this and start again): %.380s",
         op ? op->seq : self->redo->begin_seq - 1, step->report.text);
     journal_break(self, &report);
 }

@@ -110,9 +110,8 @@ send_answer(struct journal *self, uint64_t request)
             migration->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%" PRIu64
-            " files and copies were not in their places, and are now; but the server may "
-            "not look at %" PRIu64 " files, the last one is %s",
+            "%" PRIu64 " files and copies were not where the rules put them, and are moved; but "
+            "the server may not look at %" PRIu64 " files, the last one is %s",
             migration->moved, migration->closed,
             path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
     host_post(self->host, "router",

@@ -156,7 +156,7 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
     if (last->until == 0 && (last->id == known.life || last->id == known.next_life))
         return DONE;
     return report_to_user(self, marker.used_by, REFUSED,
-        ". To take over, make sure that the other server has ended, and say: knarr accept primary",
+        ". To take over, make sure that the other server has ended, and run: knarr accept primary",
         report);
 }
 

@@ -226,7 +226,7 @@ new_marker(const struct beginning *self, struct marker *marker, struct report *r
     if (!marker->workspace[0])
         outcome = marker_make_id(marker->workspace, report);
     if (outcome == DONE && RAND_bytes((unsigned char *) &life.id, sizeof life.id) != 1)
-        outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "there is no randomness to be had");
+        outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "the system gives no random numbers");
     life.id = (life.id >> 1) | 1; /* the catalog stores 63 bits */
     marker->seq = life.since;
     marker->used_s = clock_wall_ns() / 1000000000;

@@ -98,8 +98,8 @@ listed_next(struct job *job, const struct list_query *query, struct listed_page 
         if (!parse(&job->ask, query->prefix, page)) {
             listed_free(page);
             return report_set(&job->report, RETRY, CAUSE_DAMAGED,
-                "%s: what the service answers to a LIST is no listing of %.200s", job->place->name,
-                query->prefix);
+                "%s: what the service answers to a LIST is not a listing of %.200s",
+                job->place->name, query->prefix);
         }
         if (page->count > 0 || !page->has_more)
             return DONE;

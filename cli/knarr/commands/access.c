@@ -263,8 +263,8 @@ check_options(const struct desk *self)
     for (size_t i = 0; i < 3; i++)
         if (names[i] && !is_name(names[i]))
             return call_usage(self->call,
-                "'%s' is no name: begin with a letter or digit, and use at most %d letters, digits "
-                "and ._@-",
+                "'%s' is not a name: begin with a letter or digit, and use at most %d letters, "
+                "digits and ._@-",
                 names[i], NAME_LENGTH_MAX);
     if (buckets ? is_admin || self->user : is_read_only || is_add_only)
         return call_usage(self->call,
@@ -330,7 +330,7 @@ add(struct desk *self)
         return EXIT_USAGE;
     if (until && (!moment_parse(until, now_ns, &end_ns) || end_ns <= now_ns))
         return call_usage(self->call,
-            "--until: '%s' is no time in the future, as YYYY-MM-DD [HH:MM]", until);
+            "--until: '%s' is not a time in the future, as YYYY-MM-DD [HH:MM]", until);
     if (set_up(self) != EXIT_DONE)
         return EXIT_FAILED;
     self->record = new_record(self, duration ? now_ns + ms * 1000000 : end_ns);

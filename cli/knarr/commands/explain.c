@@ -111,7 +111,7 @@ static const struct poptOption explain_options[] = {
 };
 
 const struct command policy_commands[] = {
-    { "explain", "URI", "Print which backups get a file, and which rule keeps it from the others.",
+    { "explain", "URI", "Print which backups get a file, and which rules exclude the file.",
         explain_options, 1, 1, run_explain },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

@@ -153,7 +153,7 @@ static const struct poptOption truncate_options[] = {
 const struct command file_commands[] = {
     { "write", "URI --content TEXT | --from-file FILE | -", "Make or change a file.", write_options,
         1, 2, run_write },
-    { "read", "URI", "Print a file, or bytes of it.", read_options, 1, 1, run_read },
+    { "read", "URI", "Print a file, or a part of a file.", read_options, 1, 1, run_read },
     { "cat", "URI...", "Print files.", read_options, 1, MANY, run_read },
     { "truncate", "URI SIZE", "Cut a file, or extend it with zeros.", truncate_options, 1, 2,
         run_truncate },

@@ -95,7 +95,7 @@ pair_make(const char *file)
     if (!made || zcert_save(made, file) != 0)
         code = call_failed("%s cannot be written: %s", file, strerror(errno));
     else
-        printf("%s is public: give it to those who are to know this key\n"
+        printf("%s is public: give it to the other side\n"
                "%s is secret: it stays here\n",
             file, secret);
     zcert_destroy(&made);

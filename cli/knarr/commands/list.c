@@ -240,8 +240,7 @@ static const struct poptOption tree_options[] = {
 
 const struct command list_commands[] = {
     { "ls", "[URI...]", "Print the content of directories.", ls_options, 0, MANY, run_ls },
-    { "tree", "[URI]", "Print what is below a directory, level by level.", tree_options, 0, 1,
-        run_tree },
+    { "tree", "[URI]", "Print a directory with its subdirectories.", tree_options, 0, 1, run_tree },
     { "stat", "URI...", "Print the attributes of files or directories.", json_option, 1, MANY,
         run_stat },
     { "versions", "URI", "Print the kept versions of a file, the newest first.", versions_options,

@@ -70,7 +70,7 @@ print_sum(const struct extras *self, const char *name)
             self->lost);
     if (self->held + self->lost + self->set_aside == 0)
         printf("'%s' has no file to prune.\n", name);
-    puts("This list is from the last scan.  To look at the place now: knarr verify");
+    puts("This list is from the last scan.  For a new scan: knarr verify");
 }
 
 static enum exit_code

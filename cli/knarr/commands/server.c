@@ -236,8 +236,8 @@ print_arranged(const struct knarr_result *result)
     struct json json = { stdout, false };
 
     if (!options.json) {
-        printf("%" PRIu64 " files and copies were not in their places%s\n", result->acked,
-            result->required ? " so far; they are moved in the background" : ", and are now");
+        printf("%" PRIu64 " files and copies were not where the rules put them%s\n", result->acked,
+            result->required ? " so far; they are moved in the background" : ", and are moved");
         return;
     }
     json_open(&json, NULL, '{');
@@ -267,7 +267,7 @@ run_arrange(struct call *call)
 }
 
 static const struct poptOption arrange_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all are in their places", NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all files are moved", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -286,17 +286,17 @@ const struct command server_commands[] = {
         "[--access-key ID] [--port PORT] [--for-restore] [--openviking FILE] [--undo]",
         "Write a first configuration; without options, ask for a directory and backups.",
         no_options, 0, -1, become_server },
-    { "health", "", "Ask the server whether it is there.", json_option, 0, 0, run_health },
+    { "health", "", "Check that the server answers.", json_option, 0, 0, run_health },
     { "ping", "", "The same as health.", json_option, 0, 0, run_health },
-    { "reload", "", "Let the server follow its configuration as it is now.", json_option, 0, 0,
-        run_reload },
+    { "reload", "", "Apply the changes of the configuration to the running server.", json_option, 0,
+        0, run_reload },
     { "config set", "SETTING VALUE",
         "Change settings in ov.conf, and reload. The value - is read from standard input.",
         no_options, 2, MANY, run_config_set },
     { "config unset", "SETTING", "Remove settings from ov.conf, and reload.", no_options, 1, MANY,
         run_config_unset },
-    { "doctor", "[--json]", "Check the configuration and every backend, for real.", no_options, 0,
-        -1, become_server },
+    { "doctor", "[--json]", "Check the configuration, and test the primary and every backup.",
+        no_options, 0, -1, become_server },
     { "verify", "", "Let the server compare the primary and every backup with the catalog.",
         verify_options, 0, 0, run_verify },
     { "adopt", "[URI]",
@@ -318,7 +318,7 @@ const struct command server_commands[] = {
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
         no_options, 0, 0, become_server },
     { "accept", "NAME|primary [--force]",
-        "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
+        "Use a new or changed disk or bucket for a backup or the primary; deletes nothing.",
         no_options, 0, -1, run_accept },
     { "backup add disk", "NEW DIR", "Add a backup in a new or empty directory on another disk.",
         add_disk_options, 2, 2, run_add_disk },
@@ -341,14 +341,14 @@ const struct command server_commands[] = {
     { "worker invite", "BACKUP", "Print a line for 'knarr-worker join' on another machine.",
         invite_options, 1, 1, run_worker_invite },
     { "worker allow", "BACKUP KEY",
-        "Let the worker with this key, or file of one, have a backup, beside those that may "
-        "already.",
+        "Allow one more worker to keep a backup; KEY is its public key, or the key's file.",
         no_options, 2, 2, run_worker_allow },
-    { "worker revoke", "BACKUP [KEY]", "Let it have that no more; without a key, all of them.",
+    { "worker revoke", "BACKUP [KEY]",
+        "Take a backup away from the worker with this key; without a key, from all workers.",
         no_options, 1, 2, run_worker_revoke },
     { "worker list", "[BACKUP]", "Print workers: last sign of life, address, version and key.",
         json_option, 0, 1, run_worker_list },
-    { "plan --apply", "", "Move files that are there to where the policies have them by now.",
+    { "plan --apply", "", "Apply the current redirects and excludes to the existing files.",
         arrange_options, 0, 0, run_arrange },
     { "plan", "NEW.conf [--json]",
         "Preview another configuration; after a reload, see plan --apply.", no_options, 0, -1,

@@ -242,7 +242,7 @@ static const struct poptOption share_options[] = {
     { "for", 0, POPT_ARG_STRING, &duration, 0, "such as 30m or 12h; default 1d, at most 7d",
         "DURATION" },
     { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
-        "the S3 key that signs; else a key of ov.conf, a read-only key first", "ID" },
+        "the S3 key that signs; default: a key of ov.conf, a read-only key first", "ID" },
     POPT_TABLEEND,
 };
 

@@ -114,7 +114,7 @@ end_check(struct check *self)
 static enum exit_code
 no_answer(void)
 {
-    puts("NO ANSWER: the server does not say how the backups are");
+    puts("NO ANSWER: the server does not report the state of the backups");
     return EXIT_USAGE;
 }
 
@@ -238,12 +238,12 @@ run_limit(struct call *call)
     struct message_limit limit = { .action = rate ? LIMIT_RATE : LIMIT_DESCRIBE };
 
     if (rate && !parse_rate(rate, &limit.rate))
-        return call_usage(call, "'%s' is no rate: use 1K or more, such as 500K or 10M, or off",
+        return call_usage(call, "'%s' is not a rate: use 1K or more, such as 500K or 10M, or off",
             rate);
     if (is_never && rate)
         return call_usage(call, "--between never takes no rate");
     if (between && !is_never && !parse_hours(between, &limit))
-        return call_usage(call, "--between: '%s' is no part of a day, such as 08:00-18:00",
+        return call_usage(call, "--between: '%s' is not a part of a day, such as 08:00-18:00",
             between);
     if (between && !is_never && !rate)
         return call_usage(call, "--between needs a rate, or off");
@@ -399,14 +399,15 @@ static const struct poptOption status_options[] = {
 };
 
 static const struct poptOption retry_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when the backups have it", NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when the backups have the changes",
+        NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 
 static const struct poptOption wait_options[] = {
-    { "on", 0, POPT_ARG_STRING, &options.on, 0, "one backup; else all that policy names", "NAME" },
-    { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0, "else for ever", "SECONDS" },
+    { "on", 0, POPT_ARG_STRING, &options.on, 0, "wait only for this backup", "NAME" },
+    { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0, "default: no limit", "SECONDS" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0, "print what each backup has", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
@@ -414,9 +415,9 @@ static const struct poptOption wait_options[] = {
 
 const struct command sync_commands[] = {
     { "status", "[URI]", "The same as sync status.", status_options, 0, 1, run_status },
-    { "sync status", "[URI]", "Print how the backups are, and what they have of each path.",
+    { "sync status", "[URI]", "Print the state of each backup; with a URI, also of each path.",
         status_options, 0, 1, run_status },
-    { "sync retry", "[URI]", "Try again now what failed or is quarantined.", retry_options, 0, 1,
+    { "sync retry", "[URI]", "Try the failing and refused paths again now.", retry_options, 0, 1,
         run_retry },
     { "sync wait", "[SEQ|URI]", "Return when the backups have a change, or all so far.",
         wait_options, 0, 1, run_wait },

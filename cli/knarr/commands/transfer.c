@@ -166,7 +166,7 @@ get_found(struct call *call, const struct knarr_entry *found, const struct knarr
     const char *file = call->arguments[1];
 
     if (!found->uri)
-        return call_failed("%s: the server told nothing of it", call->arguments[0]);
+        return call_failed("%s: the server sent no attributes", call->arguments[0]);
     if (!found->is_directory && folder_has_options())
         return call_usage(call, "--exclude and --dry-run need a directory");
     if (!found->is_directory)

@@ -256,7 +256,7 @@ await_remedy(struct verify *self, enum verify_work remedy)
     if (!options.json)
         printf("%" PRIu64 " %s, %" PRIu64 " left\n",
             found > self->faults ? found - self->faults : 0,
-            remedy == VERIFY_MEND ? "mended" : "adopted", self->faults);
+            remedy == VERIFY_MEND ? "repaired" : "adopted", self->faults);
     return true;
 }
 
@@ -347,7 +347,7 @@ run_key_audit(struct call *call)
 const struct poptOption verify_options[] = {
     { "content", 0, POPT_ARG_NONE, &reads_content, 0, "compare every byte and the attributes, too",
         NULL },
-    { "repair", 0, POPT_ARG_NONE, &repairs, 0, "the same, and mend each file from a right copy",
+    { "repair", 0, POPT_ARG_NONE, &repairs, 0, "the same, and repair each file from a good copy",
         NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,

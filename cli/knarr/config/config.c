@@ -131,7 +131,7 @@ run_add_disk(struct call *call)
         return EXIT_USAGE;
     path = *call->arguments[1] ? places_absolute(call->arguments[1]) : NULL;
     if (!path)
-        return call_usage(call, "'%s' is no path of a directory", call->arguments[1]);
+        return call_usage(call, "'%s' is not a path of a directory", call->arguments[1]);
     begin_adding(&revision, name,
         json_pack("{s:s, s:s, s:I, s:{s:s}}", "name", name, "backend", "local", "keep_days",
             (json_int_t) days, "local", "local_dir", path));

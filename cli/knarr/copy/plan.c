@@ -75,7 +75,7 @@ static void
 pass_over(struct copy_plan *self, char *take_name, const char *reason)
 {
     progress_end(&self->progress);
-    self->code = call_failed("%s is passed over: %s", take_name, reason);
+    self->code = call_failed("%s is skipped: %s", take_name, reason);
     free(take_name);
 }
 
@@ -216,7 +216,7 @@ add_remote(void *context, const struct knarr_entry *entry)
     struct item item = { .path = NULL };
 
     if (!*name || strchr(name, '/') || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
-        pass_over(list->plan, memory_print("%s", entry->uri), "it has no place here");
+        pass_over(list->plan, memory_print("%s", entry->uri), "the name cannot be used here");
     } else if (take_kind(list->plan, &item, entry)) {
         take_entry(&item, entry);
         item.hash = memory_print("%s", entry->hash);
@@ -464,8 +464,8 @@ compare_tops(struct copy_plan *self)
     else if (has_remote && !remote.is_directory)
         self->code = call_failed("%s is not a directory", self->uri);
     else if (self->is_upload && contains_target(self))
-        self->code = call_failed(
-            "%s is in a place of knarr, and would get its own copy; use knarr cp or knarr restore",
+        self->code = call_failed("%s is in a directory of knarr, and would get its own copy; use "
+                                 "knarr cp or knarr restore",
             self->directory);
     self->is_over = self->code != EXIT_DONE;
     if (self->is_over)

@@ -218,7 +218,7 @@ check_target(struct call *call, const struct usage *usage)
     if (usage_role(usage->slots[usage->slot_count - 1]) == ROLE_URI)
         return check_remote_target(call, target, ends_with_slash(target));
     if (!local_is_directory(target))
-        return call_failed("%s is no directory, but there are several sources", target);
+        return call_failed("%s is not a directory, but there are several sources", target);
     return call_connect(call) ? check_writable(target) : call->status;
 }
 

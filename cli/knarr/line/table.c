@@ -158,12 +158,12 @@ table_refuse(const char **words)
     for (int i = 0; i < count + has_word; i++)
         append(given, " ", words[i]);
     if (has_word && find_similar(words, count, best))
-        return call_usage(&call, "'%s' is no command; did you mean '%s'? See knarr --help", given,
-            best);
+        return call_usage(&call, "'%s' is not a command; did you mean '%s'? See knarr --help",
+            given, best);
     if (count == 0)
-        return call_usage(&call, "'%s' is no command; see knarr --help", given);
+        return call_usage(&call, "'%s' is not a command; see knarr --help", given);
     for (size_t i = 0; table_at(i); i++)
         if (is_member(table_at(i), words, count))
             append(members, ", knarr ", table_at(i)->name);
-    return call_usage(&call, "'%s' is no command; choose from: knarr %s", given, members);
+    return call_usage(&call, "'%s' is not a command; choose from: knarr %s", given, members);
 }

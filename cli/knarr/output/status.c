@@ -14,12 +14,12 @@
 static void
 print_oldest(const struct knarr_lag *lag)
 {
-    if (*lag->oldest_uri)
-        text_line(stdout, "    oldest: %s", lag->oldest_uri);
+    if (*lag->oldest_uri && strcmp(lag->oldest_uri, "/") != 0) /* "/": the whole first copy */
+        text_line(stdout, "    oldest pending: %s", lag->oldest_uri);
     if (*lag->reason)
         text_line(stdout, "    reason: %s", lag->reason);
     if (lag->probe_ms > 0)
-        printf("    next probe in %.1f s\n", (double) lag->probe_ms / 1000);
+        printf("    next try in %.1f s\n", (double) lag->probe_ms / 1000);
 }
 
 static void
@@ -74,7 +74,7 @@ status_lag(void *context, const struct knarr_lag *lag)
     char bytes[TEXT_SIZE_BYTES], whole[TEXT_SIZE_BYTES];
 
     if (!self->has_begun)
-        puts("STATE       PENDING        BYTES        LAG  QUARANTINED     DEAD     WHOLE POINT  "
+        puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED     WHOLE POINT  "
              "BACKUP");
     self->has_begun = true;
     colour_print(stdout, lag->state, 8);
@@ -108,7 +108,7 @@ state_of(const struct knarr_target *target)
 {
     if (*target->excluded)
         return target->in_sync ? "excluded" : "excluded, still to be removed";
-    return target->in_sync ? "in sync" : target->quarantined ? "quarantined" : "pending";
+    return target->in_sync ? "in sync" : target->quarantined ? "failing" : "pending";
 }
 
 bool

@@ -139,7 +139,7 @@ static const struct {
 } meanings[] = {
     { GREEN, { "idle", "in sync", "acked", "OK", "PASS" } },
     { YELLOW, { "filling", "syncing", "behind", "paused", "pending", "WARN" } },
-    { RED, { "stalled", "down", "quarantined", "failed", "NOT WELL", "FAIL" } },
+    { RED, { "stalled", "down", "failing", "failed", "NOT WELL", "FAIL" } },
 };
 
 static enum colour

@@ -166,7 +166,7 @@ describe(const struct watcher *self)
             self->named, loss, self->lost ? ", such as " : "", self->lost ? self->lost->path : "",
             self->plan.uri);
     if (first)
-        return memory_print("%zu %s not sent: %s (mend the cause, or exclude the path)", failed,
+        return memory_print("%zu %s not sent: %s (fix the cause, or exclude the path)", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
     if (self->is_blind)
         return memory_print("%s is compared only once a minute (raise fs.inotify.max_user_watches "

@@ -62,7 +62,7 @@ desk_open(struct desk *self, const struct call *call)
 {
     *self = (struct desk){ .backup = call->arguments[0] };
     if (!is_backup_name(self->backup))
-        return call_usage(call, "'%s' is no name of a backup", self->backup);
+        return call_usage(call, "'%s' is not a name of a backup", self->backup);
     self->directory = worker_directory();
     if (!self->directory)
         return EXIT_FAILED;

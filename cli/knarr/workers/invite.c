@@ -19,9 +19,10 @@ static char *given_host, *given_valid;
 
 const struct poptOption invite_options[] = {
     { "host", 0, POPT_ARG_STRING, &given_host, 0,
-        "the address of this server, as the worker reaches it; else the host name", "HOST[:PORT]" },
+        "the address of this server, as the worker reaches it; default: the host name",
+        "HOST[:PORT]" },
     { "valid", 0, POPT_ARG_STRING, &given_valid, 0,
-        "the time until the line expires; else 15m, at most 24h", "TIME" },
+        "the time until the line expires; default: 15m, at most 24h", "TIME" },
     POPT_TABLEEND,
 };
 
@@ -190,7 +191,7 @@ prepare(const struct call *call, const struct conf *conf, struct invitation *inv
     is_well_formed = invitation_parse(&parsed, line);
     free(line);
     if (!is_well_formed)
-        return call_usage(call, "'%s' is no address; for example: --host storage.example.com",
+        return call_usage(call, "'%s' is not an address; for example: --host storage.example.com",
             invitation->address);
     return load_server_key(conf, invitation, &report) == DONE ? EXIT_DONE
                                                               : call_failed("%s", report.text);

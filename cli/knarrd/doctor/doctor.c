@@ -14,8 +14,8 @@
 
 enum { WORKSPACE_MS = 10000 };
 
-static const char config_fix[] = "mend these places; ov.conf(5) and docs/OPERATIONS.md say what "
-                                 "each setting may be";
+static const char config_fix[] =
+    "correct these settings; ov.conf(5) and docs/OPERATIONS.md say what each setting may be";
 
 /* All problems, one per line. */
 static char *

@@ -203,19 +203,19 @@ look_at_space(struct tested *self)
         return;
     }
     self->sight->space = space;
-    free_gb = (double) space.free_bytes / 1e9;
+    free_gb = (double) space.free_bytes / (1 << 30);
     if (space.free_bytes == UINT64_MAX)
-        check_pass(checks, label, "nobody can tell how much");
+        check_pass(checks, label, "the free space is unknown");
     else if (space.free_bytes / LEAST_PERCENT < space.total_bytes / 100)
-        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%.1f GB free, less than %d %%", free_gb,
+        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%.1f GiB free, less than %d %%", free_gb,
             LEAST_PERCENT);
     else if (space.free_files < LEAST_FILES)
         check_warn(checks, label,
             "remove files there, or make the file system anew with more "
             "inodes (mkfs.ext4 -N)",
-            "%.1f GB free, but only %" PRIu64 " inodes", free_gb, space.free_files);
+            "%.1f GiB free, but only %" PRIu64 " inodes", free_gb, space.free_files);
     else
-        check_pass(checks, label, "%.1f GB free", free_gb);
+        check_pass(checks, label, "%.1f GiB free", free_gb);
 }
 
 /* True if everybody may enter the directory, and each directory above.  The server closes a new place. */
@@ -325,7 +325,7 @@ look_at_identity(struct tested *self)
         verdict = judge(self, &report);
     if (verdict != IS_OURS && verdict != IS_NEW)
         check_fail(patient->checks, label,
-            "mend the path if it is wrong; else do as the sentence says", "%s", report.text);
+            "correct the path if it is wrong; else follow the advice above", "%s", report.text);
     else if (self->sight->place.marker.id[0])
         check_pass(patient->checks, label, "marked as %s", self->sight->place.marker.id);
     else
@@ -340,9 +340,9 @@ look_at_shape(struct tested *self)
     char label[CHECK_LABEL_BYTES];
     struct report report;
 
-    label_of(self, "shape", label);
+    label_of(self, "encryption", label);
     if (place_check_shape(&self->sight->place, &self->args, &report) != DONE)
-        check_fail(self->patient->checks, label, "do as the sentence says, or use another place",
+        check_fail(self->patient->checks, label, "follow the advice above, or use another location",
             "%s", report.text);
     else
         check_pass(self->patient->checks, label, "%s, as configured",
@@ -371,7 +371,7 @@ look_at_attributes(struct tested *self)
         return;
     check_warn(self->patient->checks, label_of(self, "attributes", label),
         "for the S3 API, use a file system with extended attributes, such as ext4, XFS or btrfs",
-        "the place cannot store the attributes of files (ETag, type, metadata): %s",
+        "the file system cannot store the attributes of files (ETag, type, metadata): %s",
         self->number == 0 ? "writes through the S3 API are refused"
                           : "objects of the S3 API are copied without them");
 }
@@ -442,8 +442,7 @@ look_at_one(struct tested *self)
         outcome = open_and_probe(self, &report);
     if (outcome == DONE)
         check_pass(checks, self->label,
-            "%s at %s: a probe was written, read, overwritten, "
-            "renamed, listed and deleted%s",
+            "%s at %s: a test file was written, read, overwritten, renamed, listed and deleted%s",
             self->kind->name, self->conf->place,
             self->is_new ? ", in a directory that the first start makes" : "");
     else

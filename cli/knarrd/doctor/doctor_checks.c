@@ -8,9 +8,11 @@
 #include "cli/knarr/output/text.h"
 #include "conf/text/plain_json.h"
 
+#include <errno.h>
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 static const char *const status_names[] = { "PASS", "WARN", "FAIL" };
 
@@ -126,8 +128,8 @@ void
 checks_begin(struct checks *self, bool wants_json)
 {
     *self = (struct checks){ .list = wants_json ? json_array() : NULL };
-    if (!wants_json)
-        puts("\nOpenViking Doctor\n");
+    if (!wants_json && strcmp(program_invocation_short_name, "openviking-server") == 0)
+        puts("\nOpenViking Doctor\n"); /* for the scripts that know this name */
 }
 
 bool
@@ -155,15 +157,16 @@ fix_of(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "say the command above; without one, look at the rights there (chown, chmod) and "
+        return "run the command above; without one, look at the rights there (chown, chmod) and "
                "whether the file system is read-only";
     case CAUSE_NO_SPACE:
-    case CAUSE_TOO_LARGE: return "free some space there, or move the place to a larger disk";
+    case CAUSE_TOO_LARGE: return "free some space there, or move the directory to a larger disk";
     case CAUSE_NOT_A_DIRECTORY:
-    case CAUSE_NOT_FOUND: return "mend the path in the configuration, or mount the disk it is on";
+    case CAUSE_NOT_FOUND:
+        return "correct the path in the configuration, or mount the disk it is on";
     case CAUSE_NETWORK:
     case CAUSE_TIMEOUT: return "see that the other side is up and can be reached";
-    case CAUSE_BUSY: return "try again; something else is changing this place";
+    case CAUSE_BUSY: return "try again; another program is changing these files";
     default: return "look at the disk and at the kernel's log (dmesg)";
     }
 }

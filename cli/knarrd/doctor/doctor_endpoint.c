@@ -40,7 +40,7 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 /* ---- HTTP -------------------------------------------------------------------------------- */
 
 static const char http_fix[] = "stop the program that has the port ('ss -ltnp' names it), or set "
-                               "server.port; then say: knarr reload";
+                               "server.port; then run: knarr reload";
 
 /* Every answer of a gateway names the program. The certificate is for the public name. */
 static bool

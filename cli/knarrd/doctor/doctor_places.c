@@ -82,7 +82,7 @@ judge_end(struct patient *self, const struct child *child)
             "%s does not answer: it was given up after %d s",
             place_at(self->conf, part->number)->place, child->patience_ms / 1000);
     else if (child->end == CHILD_CRASHED)
-        check_fail(self->checks, label, "please report this", "the look at it crashed");
+        check_fail(self->checks, label, "please report this", "the check crashed");
 }
 
 static void
@@ -127,7 +127,8 @@ report_status(struct patient *self, const json_t *status, size_t number)
     label_place(self->conf, number, label);
     if (json_unpack(backup, "{s:s, s:s, s:s, s:b, s:I, s:s}", "state", &state, "reason", &reason,
             "gap", &gap, "is_well", &is_well, "pending", &pending, "findings", &findings) != 0) {
-        check_warn(self->checks, label, "knarr reload", "the server that runs does not have it");
+        check_warn(self->checks, label, "knarr reload",
+            "the running server does not have this backup");
         return false;
     }
     says = memory_print("the server says: %s, pending: %" JSON_INTEGER_FORMAT "%s%s%s%s%s%s", state,
@@ -197,10 +198,10 @@ are_places_apart(struct patient *self)
             if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
                 continue;
             is_apart = false;
-            check_fail(self->checks, "Places",
-                "give each its own place; if one was copied from the other on purpose, remove the "
-                "file .knarr-place from the copy",
-                "'%s' and '%s' are one and the same place", one->name, other->name);
+            check_fail(self->checks, "Locations",
+                "give each backup its own location; if one was copied from the other on purpose, "
+                "remove the file .knarr-place from the copy",
+                "'%s' and '%s' have the same location", one->name, other->name);
         }
     return is_apart;
 }
@@ -213,7 +214,7 @@ finish_places(void *context)
 
     self->checks->is_child = true;
     if (!self->is_running && are_places_apart(self))
-        check_pass(self->checks, "Places", "each backend has its own");
+        check_pass(self->checks, "Locations", "each backend has its own");
     for (size_t i = 0; i <= self->conf->backup_count; i++)
         if (self->sights[i].is_seen)
             scaffold_remove(&self->sights[i].scaffold, place_at(self->conf, i)->place);
@@ -230,7 +231,7 @@ compare_disks(struct patient *self, size_t number)
     label_place(self->conf, number, name);
     snprintf(label, sizeof label, "%.140s disk", name);
     if (location_shares_disk(&primary->location, &backup->location, its))
-        check_warn(self->checks, label, "choose a place on another disk, or a bucket",
+        check_warn(self->checks, label, "choose a directory on another disk, or a bucket",
             "%s is on the disk of the primary (%s): one disk failure destroys both", backup->place,
             its);
 }
@@ -253,8 +254,8 @@ compare_sizes(struct patient *self, size_t number)
     label_place(self->conf, number, name);
     snprintf(label, sizeof label, "%.140s room", name);
     check_warn(self->checks, label, "choose a larger disk, or exclude files (\"excludes\")",
-        "it is to have %.3f GB of the primary's files, and there is room for %.3f GB",
-        (double) wanted / 1e9, (double) room / 1e9);
+        "the backup needs %.3f GiB for the primary's files, and there is room for %.3f GiB",
+        (double) wanted / (1 << 30), (double) room / (1 << 30));
 }
 
 void

@@ -88,7 +88,7 @@ static const struct step {
     enum change_kind kind;
     const char *path, *to, *content;
 } steps[] = {
-    { "removing what an earlier probe left", DO_CHANGE, REMOVE_TREE, .path = PLACE_PROBE },
+    { "removing an earlier test file", DO_CHANGE, REMOVE_TREE, .path = PLACE_PROBE },
     { "making a directory", DO_CHANGE, MKDIR, .path = PLACE_PROBE },
     { "writing a file", DO_CHANGE, PUT, PROBE_FILE, .content = "a probe of doctor" },
     { "reading it back", DO_READ, .path = PROBE_FILE, .content = "a probe of doctor" },

@@ -14,20 +14,21 @@
 #define PROBE "/.knarr-doctor-speed"
 #define TWIN "/.knarr-doctor-twin"
 
-enum { SIZE = 4 << 20, MB = 1000000 };
+enum { SIZE = 4 << 20 };
 
 const char *
 fix_at_store(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "correct the keys, or give them that right; docs/operations/buckets.md has all they need";
+        return "correct the keys, or give them that right; docs/operations/buckets.md has all they "
+               "need";
     case CAUSE_CONFIG: return "correct that setting";
     case CAUSE_NO_SPACE: return "remove something there, or let the bucket have more";
     case CAUSE_NETWORK:
     case CAUSE_TIMEOUT:
     case CAUSE_BUSY: return fix_of(cause);
-    default: return "ask whoever runs the service, with this sentence";
+    default: return "send this message to the provider of the service";
     }
 }
 
@@ -36,7 +37,7 @@ rate(uint64_t began_ns)
 {
     const uint64_t took_us = (clock_ns() - began_ns) / 1000 + 1;
 
-    return SIZE / took_us; /* bytes per microsecond, which is MB per second */
+    return (SIZE >> 20) * 1000000 / took_us; /* MiB per second */
 }
 
 void
@@ -65,8 +66,8 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
         outcome = backend_do(kind, backend, &removal, NULL, &report);
     if (outcome == DONE)
         check_pass(patient->checks, label,
-            "%" PRIu64 ".%" PRIu64 " ms for a request, %" PRIu64 " MB/s up, %" PRIu64
-            " MB/s down, with one at a time",
+            "%" PRIu64 ".%" PRIu64 " ms for a request, %" PRIu64 " MiB/s up, %" PRIu64
+            " MiB/s down, with one at a time",
             request_us / 1000, request_us / 100 % 10, up, down);
     else
         check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
@@ -81,7 +82,7 @@ judge(struct patient *patient, const struct s3_traits *traits, const char *label
 {
     if (!traits->checks_content)
         check_warn(patient->checks, label, "use https, or a service that checks what it gets",
-            "it takes what came damaged on the way");
+            "the service accepts damaged uploads");
     else if (traits->skew_s > SKEW_WARN_S || traits->skew_s < -SKEW_WARN_S)
         check_warn(patient->checks, label, "set this machine's clock, best with NTP",
             "its clock is %" PRId64 " s ahead of ours", traits->skew_s);

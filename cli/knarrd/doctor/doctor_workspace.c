@@ -91,7 +91,7 @@ look_at_clock(struct patient *self)
         check_warn(self->checks, "Clock",
             "set the time (timedatectl, chrony); nothing is ordered by it, but file times and "
             "the lag after a restart are told by it",
-            "it says that 2024 has not begun yet");
+            "the date is before 2024");
     else
         check_pass(self->checks, "Clock", "plausible");
 }
@@ -196,7 +196,7 @@ look_at_workspace(struct patient *self)
         build_workspace(self);
     else if (!S_ISDIR(found.st_mode))
         check_fail(self->checks, "Workspace", "move it away, or configure another workspace",
-            "%s is no directory", self->directory);
+            "%s is not a directory", self->directory);
     else
         look_inside(self, &found);
 }
@@ -276,13 +276,13 @@ look_at_catalog(struct patient *self)
     }
     outcome = catalog_check(self->directory, &self->has_catalog, know, self, &report);
     if (outcome == DONE && self->has_catalog) {
-        check_pass(self->checks, "Catalog", "whole; backups that it knows: %zu", self->known_count);
+        check_pass(self->checks, "Catalog", "intact; known backups: %zu", self->known_count);
     } else if (outcome == DONE) {
         check_pass(self->checks, "Catalog", "none yet");
     } else if (report.cause == CAUSE_CONFIG) {
         self->has_catalog = false;
-        check_fail(self->checks, "Catalog", "see 'Messages of a start' in docs/operations/restore.md", "%s",
-            report.text);
+        check_fail(self->checks, "Catalog",
+            "see 'Messages of a start' in docs/operations/restore.md", "%s", report.text);
     } else {
         self->has_catalog = false;
         fix = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "
@@ -325,18 +325,18 @@ look_at_disk(struct patient *self)
     uint64_t free_bytes, percent;
 
     if (directory < 0 || disk->space(directory, &found) != 0) {
-        check_warn(self->checks, "Disk", fix_of(CAUSE_IO), "its space cannot be told: %s",
+        check_warn(self->checks, "Disk", fix_of(CAUSE_IO), "the free space is unknown: %s",
             strerror(errno));
     } else {
         free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
         percent = found.f_blocks ? found.f_bavail * 100 / found.f_blocks : 100;
         if (free_bytes < least_free_bytes)
-            check_fail(self->checks, "Disk", fix, "%.2f GB free", (double) free_bytes / 1e9);
+            check_fail(self->checks, "Disk", fix, "%.2f GiB free", (double) free_bytes / (1 << 30));
         else if (percent < LEAST_PERCENT)
-            check_warn(self->checks, "Disk", fix, "%.1f GB free, %" PRIu64 " %%",
-                (double) free_bytes / 1e9, percent);
+            check_warn(self->checks, "Disk", fix, "%.1f GiB free, %" PRIu64 " %%",
+                (double) free_bytes / (1 << 30), percent);
         else
-            check_pass(self->checks, "Disk", "%.1f GB free", (double) free_bytes / 1e9);
+            check_pass(self->checks, "Disk", "%.1f GiB free", (double) free_bytes / (1 << 30));
     }
     if (directory >= 0)
         disk->close(directory);

@@ -262,7 +262,7 @@ _Noreturn void
 draft_check_backup(const struct conf *conf, const char *name)
 {
     char *text = memory_new(CONF_BYTES_MAX + 1);
-    struct report report = { .text = "standard input is no file with a configuration" };
+    struct report report = { .text = "standard input is not a file with a configuration" };
     const struct conf_backend *added;
     struct conf_problems problems;
     struct conf *next;

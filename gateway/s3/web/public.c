@@ -21,7 +21,7 @@ static bool
 refuse_stranger(struct call *call)
 {
     return refuse(&call->refusal, S3_ACCESS_DENIED,
-        "The request has no signature, and is no plain read of public data. Use an access key.");
+        "The request has no signature, and is not a plain read of public data. Use an access key.");
 }
 
 /* With response-content-type, a stranger's link could turn a picture into a page. */

@@ -260,7 +260,7 @@ static const struct test tests[] = {
     { "who failed is left alone for a while", who_failed_is_left_alone_for_a_while },
     { "who is late is left alone until it has answered",
         who_is_late_is_left_alone_until_it_has_answered },
-    { "another version is passed over", another_version_is_passed_over },
+    { "another version is skipped", another_version_is_passed_over },
     { "silence of an operator's own copy is not that there is none",
         silence_of_an_operators_own_copy_is_not_that_there_is_none },
     { "each read says how old an answer may be", each_read_says_how_old_an_answer_may_be },

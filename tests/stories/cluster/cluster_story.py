@@ -214,7 +214,7 @@ def refused_settings(place):
             (remote, {"cluster": {**cluster, "nodes": ["a", "far"]}}, {}, "'far' is taken"),
             ([], {"cluster": {**cluster, "nodes": ["a", "b:port", 3]}}, {}, "NAME=HOST:PORT"),
             ([], {"cluster": {**cluster, "nodes": list("abcdefghi")}}, {}, "at most 7"),
-            ([], {"cluster": {**cluster, "etcd": ["a:2379"]}}, {}, "no URL"),
+            ([], {"cluster": {**cluster, "etcd": ["a:2379"]}}, {}, "not a URL"),
             ([], {"cluster": {}}, {}, "at least two nodes"),
             ([], {}, {}, "--node")):
         place.configure(items, {"cluster": cluster, **own}, agfs)

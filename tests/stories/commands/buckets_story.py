@@ -149,7 +149,7 @@ def last_copies_stay(place):
     shutil.copy(place.path(BACKUP, "pics/d/vanished"), place.path(BACKUP, "pics/d/unknown"))
     same(cause_of(store.rmdir, "s3://pics/d"), "directory_not_empty")
     same(sorted(os.listdir(place.path(BACKUP, "pics/d"))), ["unknown", "vanished"])
-    has(place.knarr("restore", "b1", "--missing"), "1 mended")
+    has(place.knarr("restore", "b1", "--missing"), "1 repaired")
     same(place.knarr("cat", "s3://pics/d/vanished"), "x")
     store.rm("s3://pics/d/vanished")
     store.rmdir("s3://pics/d", wait=True)

@@ -74,7 +74,7 @@ def snapshot(directory):
 def fresh(place):
     place.configure()
     checks = examine(place, 0)
-    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Places",
+    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Locations",
                   "Disk"):
         same(checks[label]["status"], "PASS", checks[label])
     same(checks["Backup b1 disk"]["status"], "WARN", "both are on one disk here")
@@ -96,7 +96,7 @@ def crashed(place):
     place.write("viking://resources/a", "a", "--wait")
     place.stop(signal.SIGKILL)
     before = snapshot(place.path("data/.knarr"))
-    has(finds(place, "Catalog", "PASS", "knows: 1")["Backup b1 identity"]["detail"], "marked as")
+    has(finds(place, "Catalog", "PASS", "known backups: 1")["Backup b1 identity"]["detail"], "marked as")
     same(snapshot(place.path("data/.knarr")), before)
 
 
@@ -113,7 +113,8 @@ def running(place):
 def as_text(place):
     place.configure([])
     out = place.knarr("doctor")
-    same(out.splitlines()[:2], ["", "OpenViking Doctor"])
+    same(out.split()[0], "Config:")
+    has(place.run("doctor", name="openviking-server").stdout.decode(), "\nOpenViking Doctor\n")
     same(out.splitlines()[-1], "All checks passed.")
     has(out, "  Config: ", "PASS  ")
     os.makedirs(place.path("data/.knarr"), 0o755)
@@ -279,7 +280,7 @@ def small_backup(place):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200k", "none", place.path("b1")], check=True)
     try:
         place.configure()
-        checks = finds(place, "Backup b1 room", "WARN", "there is room for 0.000 GB")
+        checks = finds(place, "Backup b1 room", "WARN", "there is room for 0.000 GiB")
         assert "Backup b1 disk" not in checks, checks
         place.configure([backup("b1", place.path("b1"), excludes=[
             {"type": "FileExtensionPolicy", "extensions": ["zip"]}])])
@@ -364,7 +365,7 @@ def small_disk(place):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", place.path("data")],
                    check=True)
     try:
-        finds(place, "Disk", "FAIL", "GB free")
+        finds(place, "Disk", "FAIL", "GiB free")
     finally:
         subprocess.run(["umount", place.path("data")], check=True)
 
@@ -392,14 +393,14 @@ def by_marker(place):
     fill(place)
     shutil.copytree(place.path("b1"), place.path("b2"))
     place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))])
-    finds(place, "Backup b2 identity", "FAIL", "is the place of 'b1'")
+    finds(place, "Backup b2 identity", "FAIL", "is the location of 'b1'")
 
 
 def other_place(place):
     place.configure([backup("b1", place.path("b1"))])
     fill(place)
     os.rename(place.path("b1"), place.path("gone"))
-    finds(place, "Backup b1 identity", "FAIL", "there is nothing of 'b1'", "knarr accept b1")
+    finds(place, "Backup b1 identity", "FAIL", "backup 'b1' is not found", "knarr accept b1")
     assert not os.path.exists(place.path("b1"))
 
 
@@ -416,7 +417,7 @@ def encrypted(place):
     os.makedirs(place.path("b1"))
     with open(place.path("b1/backend_meta.json"), "wb") as file:
         file.write(b"OVE1\x01\x01" + bytes(94))
-    finds(place, "Backup b1 shape", "FAIL", "encrypted")
+    finds(place, "Backup b1 encryption", "FAIL", "encrypted")
 
 
 def stale_temporaries(place):

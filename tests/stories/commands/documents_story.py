@@ -91,7 +91,7 @@ def unplugged(place):
             "run: knarr write a --content a --wait && knarr sync wait",
             "run: kill %knarrd; wait; mv /mnt/usb /mnt/away; knarrd 2>log &",
             "run: for n in $(seq 21 32); do head -c 96000 /dev/zero | knarr put - photos/$n.jpg; done",
-            "until: knarr sync status | grep -c '^down  *12 \\|there is nothing\\|^idle' | grep -x 3"]))
+            "until: knarr sync status | grep -c '^down  *12 \\|is not found\\|^idle' | grep -x 3"]))
         shell.compare(document("README.md"))
 
 
@@ -126,7 +126,7 @@ def mistake_in(place, name, *words):
         return None if watcher.wait() == 0 or "missing argument" in said else said
     done = place.run(*words, name=name)
     said = done.stderr.decode()
-    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|unexpected", said)):
+    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", said)):
         return None
     is_short = re.search(r"missing argument|takes the name|must say what", said) or " ".join(words) in SHORT
     return None if is_short else said

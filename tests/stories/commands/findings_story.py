@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Scans and reads make findings.  A finding stays until it is mended, and every client prints it."""
+"""Scans and reads make findings.  A finding stays until it is repaired, and every client prints it."""
 
 import contextlib
 import glob
@@ -388,7 +388,7 @@ stories = [
     ("an unknown file on a backup is a finding until the prune", unknown_file),
     ("a scan ends after a damaged manifest is written again", lost_manifest),
     ("a drill makes findings", drilled),
-    ("a manifest or marker that fails a drill is mended, or shows in the status", drilled_manifest),
+    ("a manifest or marker that fails a drill is repaired, or shows in the status", drilled_manifest),
     ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
     ("a closed directory is a finding", closed),

@@ -286,7 +286,7 @@ def own_places(place):
         has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
     same(sorted(place.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
-        has(place.refused("import", top, URI), "is in a place of knarr")
+        has(place.refused("import", top, URI), "is in a directory of knarr")
     has(place.knarr("import", on(place, "b1", "data"), "rescued"), "1 sent")
 
 

@@ -126,7 +126,7 @@ def thief_with_a_program(place):
 
         hail("near", new_key())
         hail("far", "knarr-worker 0.1.0")
-        has(refusal(), "an invitation is no key of a worker")
+        has(refusal(), "an invitation is not a key of a worker")
         hail("far", listed(place, "near")[0]["key"])
         same(refusal(), "the key is in use")
         first = new_key()
@@ -156,7 +156,7 @@ def mistakes(place):
     place.start()
     for wrong in ("", line[:-1], line + "0", line.replace("far", "../far"), line.replace("far", "-far"), line[1:],
                   line.replace("127.0.0.1", '"'), line.replace("far", "f" * 200)):
-        has(join(place, wrong, code=2), "no complete line")
+        has(join(place, wrong, code=2), "not a complete line")
     os.mkdir(place.path("old"))
     with open(place.path("old/far.key_secret"), "w"):
         pass

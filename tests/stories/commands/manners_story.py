@@ -84,7 +84,7 @@ def one_mistake(place):
         one_error(place, "put", "-r", "d", target)
         one_error(place, "put", "d/a", "d/b", target + "/")
     has(one_error(place, "put", "d/a", "d/b", "d/e/c"), "end the target with a slash")
-    has(one_error(place, "get", "file", "other", "d/a"), "no directory")
+    has(one_error(place, "get", "file", "other", "d/a"), "not a directory")
     has(one_error(place, "rm", "a", "b", "--timeout", "soon", code=2), "'soon'")
     has(one_error(place, "--config", "nowhere", "rm", "a", "b", code=2), "nowhere")
     has(one_error(place, "--endpoint", "nonsense", "rm", "a", "b"), "nonsense")

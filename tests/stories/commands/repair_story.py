@@ -245,7 +245,7 @@ def redirected_download(place):
 
 
 stories = [
-    ("damaged and missing copies are mended, and unknown files stay", backups_mended),
+    ("damaged and missing copies are repaired, and unknown files stay", backups_mended),
     ("the primary is mended from the backup with the recorded hash", primary_mended),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
     ("encrypted files are mended", encrypted),

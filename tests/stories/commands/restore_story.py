@@ -180,7 +180,7 @@ def while_serving(place):
     place.start()
     until(lambda: "3 files that the primary has lost" in place.knarr("sync", "status"), "it is noticed")
     has(place.knarr("restore", "b", "--missing"), "0 left")
-    has(place.knarr("restore", "b"), "0 mended")
+    has(place.knarr("restore", "b"), "0 repaired")
     same(tree(place.path("data/viking")), whole)
     same(metadata(place.path("data/viking")), details)
     place.in_sync()
@@ -205,7 +205,7 @@ def unnoticed(place):
     place.say("b.control", "change fail refused permission_denied")
     place.knarr("rm", ROOT + "gone")
     place.knarr("rm", "-r", ROOT + "removed")
-    has(place.knarr("restore", "b", code=1), "3 mended", "left: held", "b: not seen")
+    has(place.knarr("restore", "b", code=1), "3 repaired", "left: held", "b: not seen")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
     place.say("b.control", "")
 

@@ -459,7 +459,7 @@ def edits_are_kept(place):
     forge(at(place, "b1", "song"), b"title: OURS")
     has(place.knarr("grep", "title"), "title: none")
     await_content(place, PRIMARY, "song", b"title: none")
-    has(place.knarr("verify", "--repair"), "1 mended")
+    has(place.knarr("verify", "--repair"), "1 repaired")
     place.knarr("verify", "--content")
     same(place.stop(), 0)
     shutil.rmtree(place.path("data/.knarr"))

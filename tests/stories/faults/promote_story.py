@@ -67,7 +67,7 @@ def in_a_region(old):
             copy = content_of(new.conf)
             has(new.refused("promote", "eu", conf), "the old server still writes to 'eu'")
             has(new.refused("promote", "us"), "has no backup 'us'", "a copy of the old server's ov.conf")
-            has(new.refused("promote", "eu", new.conf), "no configuration of a worker for 'eu'")
+            has(new.refused("promote", "eu", new.conf), "not a configuration of a worker for 'eu'")
             same(content_of(new.conf), copy)
             old.stop(signal.SIGKILL)
             promote(new, "eu", conf)

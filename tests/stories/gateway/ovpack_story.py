@@ -237,7 +237,7 @@ def hostile(place):
     size = manifest_of("proj", R + "/proj", small)
     size["entries"][1]["size"] = 1 << 50
     for content, reason in (
-            (b"", "no directory"), (b"PK\5\6" + bytes(18), "no directory"), (good[:-30], "no ZIP"), (good[100:], "no ZIP"),
+            (b"", "no directory"), (b"PK\5\6" + bytes(18), "no directory"), (good[:-30], "not a ZIP"), (good[100:], "not a ZIP"),
             (package(other={"a.md": b"hellO\n"}), "'a.md' does not have the size and the SHA-256"),
             (package(other={"a.md": b"hello"}), "'a.md' does not have the size"),
             (package(extra={"proj/files/../../evil": b""}), "'proj/files/../../evil'"),

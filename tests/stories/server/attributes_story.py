@@ -228,7 +228,7 @@ def restored(place):
     restart(place, "b")
     os.remove(at(place, PRIMARY, "small"))
     rot(at(place, PRIMARY, "d/large"))
-    has(place.knarr("verify", "--repair"), "2 mended")
+    has(place.knarr("verify", "--repair"), "2 repaired")
     all_have(place, "b")
     same(place.stop(), 0)
     lose(place, catalog=True)

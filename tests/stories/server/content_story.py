@@ -272,7 +272,7 @@ def batches(place):
 
 
 def through_a_pipe(place):
-    """What is no file is written to, and not replaced."""
+    """What is not a file is written to, and not replaced."""
     place.configure()
     place.start()
     place.write("viking://resources/a", "abc")

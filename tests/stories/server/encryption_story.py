@@ -350,7 +350,7 @@ def primary_mended(place, sealed):
 
 
 def mended(place):
-    """A copy that a backup has and that is damaged is passed over, and made anew."""
+    """A copy that a backup has and that is damaged is skipped, and made anew."""
     begin(place, backup("one", place.path("one"), operations=READS))
     put(place, "a", 70000, "x", "--wait")
     damage(place.path("one/default/resources/a"), 500)
@@ -411,7 +411,7 @@ if __name__ == "__main__":
         ("encryption and a new key leave no kept version of the old form", no_version_of_a_form),
         ("an audit tells of files that it cannot read", unread),
         ("OpenViking's maps have the new key, too", maps_rotated),
-        ("a damaged copy is passed over and made anew", mended),
+        ("a damaged copy is skipped and made anew", mended),
         ("a file that is damaged on the primary is read from an encrypted backup, and mended",
          lambda place: primary_mended(place, True)),
         ("and from one in plain", lambda place: primary_mended(place, False)),

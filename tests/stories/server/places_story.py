@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Whose files are these?  A place that is not the server's own is neither written nor emptied.
 
-Each sentence is a row of the tables in docs/operations/disks.md, chapter "Places".
+Each sentence is a row of the tables in docs/operations/disks.md, chapter "Locations".
 """
 
 import contextlib
@@ -266,8 +266,8 @@ def backup_is_away(place):
     os.mkdir(place.path("b"))
     place.start()
     place.write(ROOT + "b", "two")
-    is_down(place, "b", "there is nothing of 'b' at", "knarr accept b")
-    has(place.knarr("prune", "b"), "'b' is down", "there is nothing of 'b' at", "from the last scan")
+    is_down(place, "b", "backup 'b' is not found at", "knarr accept b")
+    has(place.knarr("prune", "b"), "'b' is down", "backup 'b' is not found at", "from the last scan")
     same(os.listdir(place.path("b")), [])
     os.rmdir(place.path("b"))
     os.rename(place.path("away"), place.path("b"))
@@ -298,7 +298,7 @@ def nothing_is_acknowledged_elsewhere(place):
     os.mkdir(place.path("b"))
     has(place.refused("write", ROOT + "b", "--content", "two", "--wait", "--timeout", "1"),
         "0/1 backups succeeded")
-    is_down(place, "b", "there is nothing of 'b' at")
+    is_down(place, "b", "backup 'b' is not found at")
     os.rmdir(place.path("b"))
     os.rename(place.path("away"), place.path("b"))
     place.in_sync()
@@ -321,7 +321,7 @@ def new_disk_while_it_runs(place):
     os.rename(place.path("b"), place.path("old"))
     os.mkdir(place.path("b"))
     place.write(ROOT + "b", "two")
-    is_down(place, "b", "there is nothing of 'b' at", "knarr accept b")
+    is_down(place, "b", "backup 'b' is not found at", "knarr accept b")
     place.knarr("accept", "b")
     place.in_sync()
     same(tree(place.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
@@ -549,8 +549,8 @@ def swapped(place):
     with_one_write(place, *both)
     place.configure([backup("b1", place.path("p2")), backup("b2", place.path("p1"))])
     place.start()
-    is_down(place, "b1", "is the place of 'b2'")
-    is_down(place, "b2", "is the place of 'b1'")
+    is_down(place, "b1", "is the location of 'b2'")
+    is_down(place, "b2", "is the location of 'b1'")
 
 
 def set_back(place):
@@ -634,7 +634,7 @@ def backup_is_away_without_a_catalog(place):
     os.rename(place.path("b"), place.path("away"))
     os.mkdir(place.path("b"))
     place.start()
-    is_down(place, "b", "there is nothing of 'b' at")
+    is_down(place, "b", "backup 'b' is not found at")
     has(place.said(), "redirects_unknown")
     same(place.stop(), 0)
     same(os.listdir(place.path("b")), [])

@@ -141,7 +141,7 @@ def quarantined(place):
 
 
 def unreachable(place):
-    """A copy that fails is passed over, and left alone for a while."""
+    """A copy that fails is skipped, and left alone for a while."""
     control = place.say("control", "")
     place.configure([reading(flaky("b1", place.path("b1"), control), 1),
                      reading(backup("b2", place.path("b2")), 2)])
@@ -414,7 +414,7 @@ stories = [
     ("a memory backup answers, also large files, and again after a restart", from_memory),
     ("what is deleted, older or moved away is never read", never_older),
     ("a path that cannot be brought there is read elsewhere", quarantined),
-    ("a copy that fails is passed over for a while", unreachable),
+    ("a copy that fails is skipped for a while", unreachable),
     ("a copy that hangs costs nobody anything", slow),
     ("a backup that only serves reads has what its operator put there", own_copy),
     ("a large read goes on with the next copy", half_way),

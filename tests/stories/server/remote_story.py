@@ -259,7 +259,7 @@ def not_mounted(place):
     worker = Worker(place)
     for i in range(2):
         place.write(ROOT + "b%d" % i, "2")
-        until(lambda: "there is nothing of 'far'" in place.status("far")["reason"], "it is refused")
+        until(lambda: "backup 'far' is not found" in place.status("far")["reason"], "it is refused")
         same(place.status("far")["pending"], i + 1)
         same(os.path.exists(place.path("far")), False)
         if i == 0:
@@ -507,13 +507,13 @@ def looked_at(place):
     has(place.run("doctor", name="knarrd").stdout.decode(), "the server says: idle")
     same(place.stop(), 0)
     found = place.run("doctor", name="knarrd").stdout.decode()
-    has(found, "remote at far: a probe was written, read, overwritten", "Backup far space")
+    has(found, "remote at far: a test file was written, read, overwritten", "Backup far space")
     same(worker.stop(), 0)
     looking = subprocess.Popen([os.path.join(place.programs, "knarrd"), "doctor"], cwd=place.directory,
                                env=place.environment(), stdout=subprocess.PIPE)
     time.sleep(3)  # as long as it may take one that is far away to notice
     worker.start()
-    has(looking.communicate()[0].decode(), "remote at far: a probe was written, read, overwritten")
+    has(looking.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
 
 
 def is_told(place, endpoint, key):
@@ -623,7 +623,7 @@ def several_keys(place):
     has(place.knarr("worker", "list"), keys[0][1] + "  far\n", keys[0][1] + "  near\n", keys[2][1] + "  far\n")
     place.knarr("worker", "revoke", "far")
     same(listed(), [("near", keys[0][1])])
-    has(place.refused("worker", "allow", "far..2", place.path("one"), code=2), "is no name of a backup")
+    has(place.refused("worker", "allow", "far..2", place.path("one"), code=2), "is not a name of a backup")
 
 
 def both_have_keys(place):

@@ -388,7 +388,7 @@ def takes_damage(place, service):
         proxy.forward = careless(proxy, service, is_damaged)
         place.configure([store(proxy)])
         check = examined(place, "Backup store service")
-        same((check["status"], check["detail"]), ("WARN", "it takes what came damaged on the way"))
+        same((check["status"], check["detail"]), ("WARN", "the service accepts damaged uploads"))
 
 
 def tells_another_time(place, service):

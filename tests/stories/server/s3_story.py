@@ -589,7 +589,7 @@ def primary(place, service):
     same((place.knarr("read", ROOT + "a"), place.knarr("read", ROOT + "b.zip")), ("hello again", "zzz"))
     same(tree(place.path("b1/default/resources")),
          {b"a": b"hello again", b"b.zip": b"zzz", b"d": None, b"d/large": b"x" * 20 * MIB})
-    has(place.run("doctor", name="knarrd").stdout.decode(), "Primary speed", "MB/s up", "0 unfinished",
+    has(place.run("doctor", name="knarrd").stdout.decode(), "Primary speed", "MiB/s up", "0 unfinished",
         "Primary service", "in parts, checksums, conditional writes; its clock is 0 s ahead")
 
 
@@ -599,7 +599,7 @@ def by_two_addresses(place, service):
     place.configure([store(service), other])
     done = place.run("doctor", name="knarrd")
     same(done.returncode, 1)
-    has(done.stdout.decode(), "'store' and 'other' are one and the same place")
+    has(done.stdout.decode(), "'store' and 'other' have the same location")
     same(objects(service, "openviking/"), {})
     place.configure([store(service), {**other, "s3": {**other["s3"], "prefix": "elsewhere"}}])
     same(place.run("doctor", name="knarrd").returncode, 0)

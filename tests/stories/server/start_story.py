@@ -244,7 +244,7 @@ def no_such_command(place):
     has(place.refused("sync", code=2), "knarr sync status", "knarr sync wait")
     has(place.knarr("help", "sync"), "sync status", "sync wait")
     for words in (("snyc",), ("help", "snyc")):
-        has(place.refused(*words, code=2), "'snyc' is no command", "--help")
+        has(place.refused(*words, code=2), "'snyc' is not a command", "--help")
     has(place.knarr("help"), "sync retry")
     has(place.knarr("help", "sync", "retry"), "Usage: knarr sync retry")
 
