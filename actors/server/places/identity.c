@@ -199,6 +199,17 @@ find_sole(struct catalog *catalog, uint32_t id, const struct conf *next)
     return sole;
 }
 
+/* Under a new name, a backup is recognised by the marker at its place. */
+static bool
+continues(const struct conf_backend *backup, const struct conf *next)
+{
+    for (size_t b = 0; b < next->backup_count; b++)
+        if (strcmp(next->backups[b].name, backup->name) == 0 ||
+            strcmp(next->backups[b].place, backup->place) == 0)
+            return true;
+    return false;
+}
+
 enum outcome
 places_check_removed(const struct conf *conf, const struct conf *next, const char *lost,
     struct catalog *catalog, struct report *report)
@@ -208,7 +219,7 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
         struct catalog_backup row;
         struct sole sole;
 
-        if (conf_find_backup(next, name) || strcmp(name, lost) == 0 ||
+        if (continues(&conf->backups[b], next) || strcmp(name, lost) == 0 ||
             !catalog_backup_find(catalog, name, &row))
             continue;
         sole = find_sole(catalog, row.id, next);
