@@ -21,6 +21,9 @@ bool lag_is_well(const struct knarr_lag *, uint64_t max_lag_ms);
  */
 const char *lag_gap(const struct knarr_lag *, uint64_t max_lag_ms);
 
+/* The disk travels, within its away_days. Such a backup is not complete, but satisfies a check. */
+bool lag_is_away(const struct knarr_lag *);
+
 /* "SyncFile" for "put".  `op` is from struct knarr_target; an unknown name stays unchanged. */
 const char *lag_op_for_openviking(const char *op);
 

@@ -230,6 +230,7 @@ static const struct key backup_keys[] = {
     { ROW_WORD("refill", conf_backend, refill, refill_words) },
     { ROW_FLAG("history", conf_backend, has_history, true) },
     { ROW_NUMBER("keep_days", conf_backend, keep_days, 0, 0, INT64_MAX, NULL) },
+    { ROW_NUMBER("away_days", conf_backend, away_days, 0, 0, INT64_MAX, NULL) },
     { ROW_FLAG("encryption.enabled", conf_backend, is_encrypted, false) },
 };
 
@@ -346,6 +347,7 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
             note_backup(changes, &is->backups[i], true);
     }
     compare_own_settings(changes, was, is);
+    note_secret(changes, "storage.agfs.knarr.notify_url", was->notify_url, is->notify_url, false);
     note(changes, memory_print("storage.agfs.knarr.folders"), folders_text(was), folders_text(is),
         false);
     compare_clusters(changes, &was->cluster, &is->cluster);

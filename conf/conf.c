@@ -83,6 +83,7 @@ destroy(struct conf *conf)
     free(conf->default_user);
     free(conf->endpoint);
     free(conf->curve_dir);
+    free(conf->notify_url);
     free(conf->worker_endpoint);
     free(conf->worker_curve_dir);
     free(conf->openviking_workspace);

@@ -39,6 +39,7 @@ struct conf_problems {
 
 enum sync_type { SYNC_ASYNC, SYNC_SYNC };
 enum durability { DURABILITY_POWER, DURABILITY_PROCESS };
+enum notify_service { NOTIFY_AUTO, NOTIFY_NTFY, NOTIFY_HEALTHCHECKS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
 
 struct conf_backend {
@@ -57,6 +58,7 @@ struct conf_backend {
     bool is_standby;    /* another node of the cluster: gets every row, as plain text over CURVE */
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
+    uint64_t away_days; /* until an absent disk is a fault */
     unsigned read_priority;
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
@@ -173,6 +175,8 @@ struct conf {
 
     /* reads may use backups that lack changes up to this age; 0: none; UINT64_MAX: any */
     uint64_t read_stale_ms;
+    char *notify_url; /* a secret; or NULL */
+    enum notify_service notify_service;
     enum durability durability;
     int log_level; /* enum log_level */
     bool log_json;

@@ -77,6 +77,7 @@ enum place_state {
     PLACE_CLOSED,  /* paused, or down with a reason */
     PLACE_OPENING, /* the failed paths are being reported; the cursor is not valid yet */
     PLACE_OPEN,
+    PLACE_ABSENT, /* closed, because the disk is not mounted or the worker is not connected */
 };
 
 enum result_kind {

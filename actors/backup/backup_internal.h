@@ -140,6 +140,7 @@ struct claim {
     uint64_t highest;                        /* for the next marker */
     uint64_t read_ms, written_ms;            /* of the marker */
     bool is_foreign, is_promoted, was_empty; /* at the last judgement */
+    bool is_absent; /* the last judged place had no marker, and was refused */
 };
 
 struct pulls {

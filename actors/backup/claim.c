@@ -200,6 +200,7 @@ judge(struct backup *self, struct report *report)
     verdict = judge_backup(&claim->places, claim->index, self->args.backend.place, &place,
         search.has_others, report);
     claim->is_promoted = verdict == IS_PROMOTED;
+    claim->is_absent = verdict == IS_AWAY && !place.marker.id[0];
     claim->is_foreign = verdict == IS_AWAY || claim->is_promoted;
     outcome = claim->is_foreign || verdict == IS_AHEAD ? RETRY : take_place(self, &place, report);
     if (outcome != DONE)

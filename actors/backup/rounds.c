@@ -44,6 +44,9 @@ send_part(struct backup *self, enum place_state state, struct view results)
     const uint64_t now_ms = clock_ms();
     struct body body;
 
+    if (state == PLACE_CLOSED && self->claim && self->claim->is_absent &&
+        self->down.cause == CAUSE_CONFIG)
+        state = PLACE_ABSENT;
     body_copy(&body, results);
     self->rounds.reported_ms = now_ms;
     backup_post(self, "journal",

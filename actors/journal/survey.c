@@ -168,8 +168,11 @@ state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct
 {
     const char *down = feed_down_by(self, b);
     const bool is_paused = limits_is_paused(self, b);
+    const char *away = away_state(self, b, reason);
     struct report limited;
 
+    if (away) /* a disk that has left incomplete has no excuse */
+        return *gap_of(self, b) ? "down" : away;
     limits_reason(self, b, &limited);
     if (down && is_paused)
         report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);

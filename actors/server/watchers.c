@@ -1,5 +1,6 @@
 /*
- * watchers - runs `knarr import --watch` for each folder of the configuration.
+ * watchers - runs `knarr import --watch` for each folder of the configuration, and `knarrd notify
+ * run`, which watches the verdict.
  *
  * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a watcher,
  * because a folder's disk may hang. The kernel kills a watcher that outlives the server.
@@ -11,6 +12,7 @@
 #include "base/memory.h"
 #include "base/system/program.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -20,21 +22,35 @@ enum { AGAIN_MS = 5000 }; /* between two starts of a watcher */
 
 struct watcher_child {
     struct watcher_child *next;
-    char *settings; /* `text` of the folder */
-    pid_t pid;      /* or 0 */
+    char *settings; /* `text` of the folder; or the settings of the notifier, with a secret */
+    bool is_notifier;
+    pid_t pid; /* or 0 */
     uint64_t again_ms;
     bool is_wanted;
 };
 
 static void
+spawn(struct watcher_child *child, char *const words[])
+{
+    char *program = program_beside(words[0]);
+    const int error =
+        program_spawn(&child->pid, program, words, (struct inheritance){ -1, -1, environ });
+
+    child->again_ms = clock_ms() + AGAIN_MS;
+    if (error != 0)
+        LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
+            log_quote(strerror(error)));
+    free(program);
+}
+
+static void
 start(struct watcher_child *child, const struct conf *conf, const struct conf_folder *folder)
 {
-    char *program = program_beside("knarr"), server[32];
+    char server[32];
     char *const first[] = { "knarr", "--config", conf->file, "import", "--watch", server,
         folder->path, folder->uri };
     char *const last[] = { folder->deletes ? "--delete" : NULL, NULL };
     struct bytes words = { NULL, 0, 0 };
-    int error;
 
     snprintf(server, sizeof server, "--parent=%d", (int) getpid());
     bytes_add(&words, (struct view){ (const char *) first, sizeof first });
@@ -44,14 +60,8 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
         bytes_add(&words, (struct view){ (const char *) pair, sizeof pair });
     }
     bytes_add(&words, (struct view){ (const char *) last, sizeof last });
-    child->again_ms = clock_ms() + AGAIN_MS;
-    error = program_spawn(&child->pid, program, (void *) words.at,
-        (struct inheritance){ -1, -1, environ });
-    if (error != 0)
-        LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
-            log_quote(strerror(error)));
+    spawn(child, (void *) words.at);
     bytes_free(&words);
-    free(program);
 }
 
 /* Ends the watchers that watchers_keep() has not just marked. */
@@ -74,28 +84,56 @@ watchers_stop(struct server *s)
     }
 }
 
+/* Marks the watcher with these settings. Returns the watcher if it must start now. */
+static struct watcher_child *
+want(struct server *s, const char *settings)
+{
+    struct watcher_child *child = s->watchers;
+
+    while (child && strcmp(child->settings, settings) != 0)
+        child = child->next;
+    if (!child) {
+        child = memory_new(sizeof *child);
+        child->settings = memory_print("%s", settings);
+        LL_PREPEND(s->watchers, child);
+    }
+    child->is_wanted = true;
+    return child->pid == 0 && clock_ms() >= child->again_ms ? child : NULL;
+}
+
+static void
+keep_notifier(struct server *s)
+{
+    const struct conf *conf = s->conf;
+    char *settings = memory_print("%s %d %" PRIu64 " %" PRIu64 " %" PRIu64, conf->notify_url,
+        (int) conf->notify_service, conf->settings.notify_after_s, conf->settings.notify_repeat_s,
+        conf->settings.notify_max_lag_s);
+    struct watcher_child *child = want(s, settings);
+    char server[32];
+
+    free(settings);
+    if (!child)
+        return;
+    child->is_notifier = true;
+    snprintf(server, sizeof server, "%d", (int) getpid());
+    spawn(child, (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file, NULL });
+}
+
 int
 watchers_keep(struct server *s, int wait_ms)
 {
-    for (size_t i = 0; i < s->conf->folder_count; i++) {
-        const struct conf_folder *folder = &s->conf->folders[i];
-        struct watcher_child *child = s->watchers;
+    struct watcher_child *child;
 
-        while (child && strcmp(child->settings, folder->text) != 0)
-            child = child->next;
-        if (!child) {
-            child = memory_new(sizeof *child);
-            child->settings = memory_print("%s", folder->text);
-            LL_PREPEND(s->watchers, child);
-        }
-        child->is_wanted = true;
-        if (child->pid == 0 && clock_ms() >= child->again_ms)
-            start(child, s->conf, folder);
-        if (child->pid == 0 && (wait_ms < 0 || wait_ms > AGAIN_MS))
-            wait_ms = AGAIN_MS;
+    for (size_t i = 0; i < s->conf->folder_count; i++) {
+        child = want(s, s->conf->folders[i].text);
+        if (child)
+            start(child, s->conf, &s->conf->folders[i]);
     }
+    if (s->conf->notify_url && s->conf->cluster.role != AS_STANDBY)
+        keep_notifier(s);
     watchers_stop(s);
-    return wait_ms;
+    LL_SEARCH_SCALAR(s->watchers, child, pid, 0);
+    return child && (wait_ms < 0 || wait_ms > AGAIN_MS) ? AGAIN_MS : wait_ms;
 }
 
 void
@@ -107,5 +145,8 @@ watchers_reap(struct server *s, pid_t ended, int status)
     if (!child)
         return;
     child->pid = 0;
-    LOG(WARN, "watcher_ended", "folder=%s wait_status=%d", log_quote(child->settings), status);
+    if (child->is_notifier)
+        LOG(WARN, "notifier_ended", "wait_status=%d", status);
+    else
+        LOG(WARN, "watcher_ended", "folder=%s wait_status=%d", log_quote(child->settings), status);
 }

@@ -138,7 +138,7 @@ tell_down(struct hub *self, struct assignment *assignment, const char *reason)
         &(struct message){ .tag = PROGRESS,
             .progress = { .backup = assignment->backup,
                 .session = assignment->session,
-                .state = PLACE_CLOSED,
+                .state = PLACE_ABSENT,
                 .reason = view_of(report.text) } },
         NULL);
 }

@@ -10,6 +10,7 @@
  *     knarrd drill [NAME] [--all]               prove that a restore would work
  *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
  *     knarrd export                             prepare the workspace for OpenViking
+ *     knarrd notify test                        send a test message to notify_url
  *     knarrd key init | rotate                  create a root key
  *     knarrd accept NAME|primary [--force]      use the current content of a place
  *     knarrd backup rename OLD NEW              give a backup another name
@@ -34,6 +35,7 @@
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/init/init.h"
+#include "cli/knarrd/notify/notifier.h"
 #include "cli/knarrd/openviking/state.h"
 #include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan.h"
@@ -76,9 +78,9 @@ finish(enum outcome outcome, const struct report *report)
     return EXIT_FAILED;
 }
 
-/* EXIT_DONE: `conf` has the existing keys. */
+/* EXIT_DONE: `conf` has the existing keys, if they are needed. */
 static int
-load(const char *named, struct conf **conf)
+load(const char *named, struct conf **conf, bool needs_keys)
 {
     struct conf_problems problems = { 0 };
     enum outcome outcome = conf_load(conf, named, &problems);
@@ -86,7 +88,9 @@ load(const char *named, struct conf **conf)
 
     conf_problems_print(&problems);
     conf_problems_free(&problems);
-    return outcome == DONE ? finish(keyring_fetch(*conf, &report), &report) : EXIT_USAGE;
+    if (outcome != DONE)
+        return EXIT_USAGE;
+    return needs_keys ? finish(keyring_fetch(*conf, &report), &report) : EXIT_DONE;
 }
 
 static int
@@ -159,7 +163,7 @@ do_plan(struct run *run)
 {
     struct conf *next = NULL;
     struct plan_preview preview;
-    int status = load(run->arguments[0], &next);
+    int status = load(run->arguments[0], &next, true);
 
     if (status == EXIT_DONE) {
         status = finish(plan_preview_make(&preview, run->conf, next, &run->report), &run->report);
@@ -249,6 +253,17 @@ do_cluster(struct run *run)
         &run->report);
 }
 
+/* Only the server uses `notify run PID`. */
+static int
+do_notify(struct run *run)
+{
+    const char *server = run->arguments[0];
+
+    return finish(server ? notifier_run(run->conf, (pid_t) strtol(server, NULL, 10), &run->report)
+                         : notifier_test(run->conf, &run->report),
+        &run->report);
+}
+
 static int
 do_export(struct run *run)
 {
@@ -291,6 +306,8 @@ static const struct command {
     { "drill", NULL, 0, 1, do_drill, "[NAME] [--all] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
+    { "notify", "test", 0, 0, do_notify, "test" },
+    { "notify", "run", 1, 1, do_notify, "test" },
     { "export", NULL, 0, 0, do_export, "" },
     { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
 };
@@ -305,7 +322,7 @@ run_command(const struct command *command, const struct options *options, const 
         count++;
     if (command->run == do_doctor)
         return do_doctor(&run);
-    status = load(options->config, &run.conf);
+    status = load(options->config, &run.conf, command->run != do_notify);
     if (status == EXIT_DONE) {
         log_setup((enum log_level) run.conf->log_level, run.conf->log_json);
         status =
@@ -382,7 +399,8 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [init | doctor | key init | key rotate | plan NEW.conf | "
-        "restore | promote NAME | drill | cluster | export | accept NAME|primary [--force] | "
+        "restore | promote NAME | drill | cluster | export | notify test | accept NAME|primary "
+        "[--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();

@@ -12,7 +12,7 @@ enum { NAME_BYTES = 128 };
 struct item {
     char *name, *backend;
     bool has_history;
-    uint64_t keep_days;
+    uint64_t keep_days, away_days;
     struct conf_backend *backup; /* the result */
 };
 
@@ -125,6 +125,7 @@ static const struct key item_keys[] = {
     { ROW_TEXT("backend", item, backend, NULL) },
     { ROW_FLAG("history", item, has_history, true) },
     { ROW_NUMBER("keep_days", item, keep_days, 0, 0, 36500, "days") },
+    { ROW_NUMBER("away_days", item, away_days, 0, 0, 3650, "days") },
     { ROW_SEEN("local", KEY_OBJECT), .may_be_null = true },
     { ROW_SEEN("localfs", KEY_OBJECT), .may_be_null = true },
     { ROW_SEEN("memory", KEY_OBJECT), .may_be_null = true },
@@ -202,6 +203,7 @@ read_item(struct reader *self, json_t *json, const struct spot *spot, void *unus
     read_object(self, json, spot, &item_object, &item);
     item.backup->has_history = item.has_history;
     item.backup->keep_days = item.keep_days;
+    item.backup->away_days = item.away_days;
     if (json_is_object(json)) {
         require(self, json, spot, "name");
         require(self, json, spot, "backend");

@@ -3,10 +3,12 @@
  * This file has the words, the endpoints and read_consistency.
  */
 
+#include "base/bucket/credentials.h"
 #include "base/memory.h"
 #include "conf/endpoint.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
+#include "conf/text/expand.h"
 
 #include <string.h>
 
@@ -14,6 +16,7 @@ static const char *const durability_words[] = { "power", "process", NULL };
 static const char *const level_words[] = { "debug", "info", "warn", "error", NULL };
 static const char *const format_words[] = { "text", "json", NULL };
 static const char *const plaintext_words[] = { "refuse", "allow", NULL };
+static const char *const service_words[] = { "auto", "ntfy", "healthchecks", NULL };
 static const char *const envelope_words[] = { "auto", "v1", NULL };
 
 /* ---- "fresh", "any", or {"max_staleness_ms": N} --------------------------------- */
@@ -51,6 +54,19 @@ read_consistency(struct reader *self, json_t *value, const struct spot *spot, vo
 
 /* ---- settings ----------------------------------------------------------------------- */
 
+/* The URL is a secret, so a complaint does not show the value. */
+static void
+read_notify_url(struct reader *self, json_t *value, const struct spot *spot, void *conf)
+{
+    char *url = expand_secret(self, json_is_string(value) ? json_string_value(value) : "");
+
+    ((struct conf *) conf)->notify_url = url;
+    if (!secret_is_unset(url) && !view_begins(view_of(url), "https://") &&
+        !view_begins(view_of(url), "http://"))
+        complain(self, spot,
+            "the value is not a URL such as 'https://ntfy.sh/TOPIC' or 'https://hc-ping.com/UUID'");
+}
+
 static const struct key own_keys[] = {
     { ROW_TEXT("endpoint", conf, endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("curve_dir", conf, curve_dir, NULL), .needs_restart = true },
@@ -61,6 +77,8 @@ static const struct key own_keys[] = {
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
     { ROW_READ("folders", read_folders) },
+    { ROW_READ("notify_url", read_notify_url), .may_be_null = true },
+    { ROW_WORD("notify_service", conf, notify_service, service_words) },
     { ROW_WORD("durability", conf, durability, durability_words), .needs_restart = true },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },

@@ -10,7 +10,7 @@ groups:
           summary: "knarr does not answer on {{ $labels.instance }}"
 
       - alert: KnarrNoCompleteBackup
-        expr: knarr_complete_backups == 0
+        expr: knarr_complete_backups == 0 unless on (instance) knarr_backup_state{state="away"} == 1
         for: 15m
         labels: { severity: critical }
         annotations:
@@ -40,7 +40,7 @@ groups:
       - alert: KnarrBackupLags
         expr: >-
           knarr_backup_lag_seconds > 300
-          unless on (instance, backup) knarr_backup_state{state="filling"} == 1
+          unless on (instance, backup) knarr_backup_state{state=~"filling|away"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -111,7 +111,7 @@ static const struct {
 };
 
 static const char *const states[] = { "idle", "filling", "syncing", "behind", "stalled", "down",
-    "paused" };
+    "paused", "away" };
 
 static double
 number_at(const struct knarr_lag *lag, size_t at)

@@ -50,7 +50,7 @@ split(const struct knarr_lag *lag)
     const uint64_t refused = lag->quarantined + lag->dead;
     const uint64_t others = lag->pending > refused ? lag->pending - refused : 0;
     const bool waits = strcmp(lag->state, "down") == 0 || strcmp(lag->state, "stalled") == 0 ||
-        strcmp(lag->state, "paused") == 0;
+        strcmp(lag->state, "paused") == 0 || lag_is_away(lag);
 
     return (struct totals){ waits ? others : 0, waits ? 0 : others, refused, lag->lag_ms };
 }
@@ -122,7 +122,7 @@ components(const struct gateway *gateway, const struct watch_view *view, json_t 
     for (size_t i = 0; i < view->count; i++) {
         const struct knarr_lag *lag = &view->backups[i]->lag;
 
-        complete += !*lag_gap(lag, 0);
+        complete += !*lag_gap(lag, 0) || lag_is_away(lag);
         if (!lag_is_well(lag, 0))
             json_array_append_new(errors, backup_text(lag));
         json_object_set_new_nocheck(all, lag->backup,

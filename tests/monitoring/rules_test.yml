@@ -72,3 +72,15 @@ tests:
           - exp_labels: { severity: warning, instance: a, place: primary }
             exp_annotations:
               summary: "primary has 5% of its space left"
+  - name: a disk that is away raises no alert
+    interval: 1m
+    input_series:
+      - series: 'knarr_backup_state{instance="a", backup="usb", kind="local", state="away"}'
+        values: "1x22"
+      - series: 'knarr_backup_lag_seconds{instance="a", backup="usb"}'
+        values: "400+60x22"
+      - series: 'knarr_complete_backups{instance="a"}'
+        values: "0x22"
+    alert_rule_test:
+      - { eval_time: 20m, alertname: KnarrNoCompleteBackup, exp_alerts: [] }
+      - { eval_time: 20m, alertname: KnarrBackupLags, exp_alerts: [] }

@@ -163,6 +163,9 @@ bool feed_is_idle(struct journal *, unsigned backup);
 bool feed_is_promoted(const struct journal *, unsigned backup);       /* for another server */
 enum outcome feeds_check_promoted(struct journal *, struct report *); /* REFUSED: take no change */
 const char *feed_down_by(struct journal *, unsigned backup); /* NULL: the backup is not down */
+/* For a disk that travels; see away.c. The state is "away", "down", or NULL for any other case. */
+void away_note_seen(struct journal *, unsigned backup, bool is_leaving);
+const char *away_state(struct journal *, unsigned backup, struct report *reason);
 bool feed_counts(const struct journal *, unsigned backup, const struct catalog_row *);
 const struct backlog *feed_backlog(struct journal *, unsigned backup);
 

@@ -304,10 +304,12 @@ on_progress(void *arg, struct envelope *envelope)
     feed->probe_ms = feed->heard_ms + m->probe_ms;
     feed->keep_days = m->keep_days;
     feed->versions_bytes = m->versions_bytes;
-    report_set(&feed->down, RETRY, CAUSE_IO, "%.*s", VIEW(m->reason));
+    report_set(&feed->down, RETRY, m->state == PLACE_ABSENT ? CAUSE_NOT_FOUND : CAUSE_IO, "%.*s",
+        VIEW(m->reason));
     if (m->promoted)
         note_promoted(self, b);
-    if (m->state == PLACE_CLOSED) {
+    away_note_seen(self, b, m->state != PLACE_OPEN);
+    if (m->state == PLACE_CLOSED || m->state == PLACE_ABSENT) {
         feed->counts.failures +=
             m->reason.length > 0 && (feed->session.number > 0 || m->probe_ms > 0);
         feed_end_session(self, b);

@@ -78,7 +78,8 @@ scan_is_overdue(struct journal *self, unsigned place)
     struct catalog_scan saved;
 
     return interval_s > 0 && !scan_skipped_by(self, place) &&
-        load_schedule(self, place, &saved) > 2 * interval_s;
+        load_schedule(self, place, &saved) >
+        2 * interval_s + (place > 0 ? self->conf->backups[place - 1].away_days * 86400 : 0);
 }
 
 /* NULL: the scan has ended. */

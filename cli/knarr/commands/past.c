@@ -7,6 +7,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/text.h"
+#include "client/lag.h"
 #include "conf/conf.h"
 
 #include <inttypes.h>
@@ -85,7 +86,7 @@ add_keeper(void *context, const struct knarr_lag *lag)
         lag->has_excludes ? "excludes some files" : lag->gap);
     keeper.flaws |= *keeper.lack ? IS_PARTIAL : 0;
     keeper.flaws |= is_behind ? IS_BEHIND : 0;
-    keeper.flaws |= strcmp(lag->state, "down") == 0 ? IS_DOWN : 0;
+    keeper.flaws |= strcmp(lag->state, "down") == 0 || lag_is_away(lag) ? IS_DOWN : 0;
     for (past.count++; at > 0 && past.keepers[at - 1].flaws > keeper.flaws; at--)
         past.keepers[at] = past.keepers[at - 1];
     past.keepers[at] = keeper;

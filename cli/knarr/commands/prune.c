@@ -8,6 +8,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
+#include "client/lag.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -18,7 +19,8 @@ find_down(void *context, const struct knarr_lag *lag)
 {
     const struct call *call = context;
 
-    if (strcmp(lag->backup, call->arguments[0]) != 0 || strcmp(lag->state, "down") != 0)
+    if (strcmp(lag->backup, call->arguments[0]) != 0 ||
+        (strcmp(lag->state, "down") != 0 && !lag_is_away(lag)))
         return true;
     text_line(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
         lag->reason);

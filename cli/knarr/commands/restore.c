@@ -10,6 +10,7 @@
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/restored.h"
+#include "client/lag.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -84,8 +85,8 @@ static bool
 note_lag(void *context, const struct knarr_lag *lag)
 {
     bool *is_followed = context;
-    const bool is_stuck =
-        lag->pending > 0 && (strcmp(lag->state, "paused") == 0 || strcmp(lag->state, "down") == 0);
+    const bool is_stuck = lag->pending > 0 &&
+        (strcmp(lag->state, "paused") == 0 || strcmp(lag->state, "down") == 0 || lag_is_away(lag));
 
     if (is_stuck)
         call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", lag->backup,

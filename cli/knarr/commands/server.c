@@ -315,6 +315,7 @@ const struct command server_commands[] = {
     { "cluster", "[switch NODE | promote [NODE] [--accept-loss]] [--json]",
         "Show the nodes of a cluster, or choose another leader.", no_options, 0, -1,
         become_server },
+    { "notify test", "", "Send a test message to notify_url.", no_options, 0, -1, become_server },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
         no_options, 0, 0, become_server },
     { "accept", "NAME|primary [--force]",

@@ -82,13 +82,15 @@ check_backup(void *context, const struct knarr_lag *lag)
     const char *gap = lag_gap(lag, self->max_lag_ms);
 
     self->backups++;
-    self->complete += !*gap;
+    self->complete += !*gap || lag_is_away(lag);
     self->pending += lag->pending;
     if (!lag_is_well(lag, self->max_lag_ms)) {
         begin_problem(self);
         print_problem(lag);
     } else if (*gap) {
-        char *gaps = memory_print("%s, %s %s", self->gaps ? self->gaps : "", lag->backup, gap);
+        const char *dates = lag_is_away(lag) ? strstr(lag->reason, " since") : NULL;
+        char *gaps = memory_print("%s, %s %s%.*s", self->gaps ? self->gaps : "", lag->backup, gap,
+            dates ? (int) strcspn(dates, ";") : 0, dates ? dates : "");
 
         free(self->gaps);
         self->gaps = gaps;

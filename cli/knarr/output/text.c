@@ -138,7 +138,7 @@ static const struct {
     const char *states[8];
 } meanings[] = {
     { GREEN, { "idle", "in sync", "acked", "OK", "PASS" } },
-    { YELLOW, { "filling", "syncing", "behind", "paused", "pending", "WARN" } },
+    { YELLOW, { "filling", "syncing", "behind", "paused", "away", "pending", "WARN" } },
     { RED, { "stalled", "down", "failing", "failed", "NOT WELL", "FAIL" } },
 };
 

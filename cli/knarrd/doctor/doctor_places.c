@@ -114,7 +114,7 @@ look_side_by_side(struct patient *self)
 
 static const char findings_fix[] = "run the command in parentheses; knarr verify lists the files";
 
-/* True if the backup is complete.  The verdicts are those of `knarr sync status --check`. */
+/* True if the backup is complete or away. The verdicts are those of `knarr sync status --check`. */
 static bool
 report_status(struct patient *self, const json_t *status, size_t number)
 {
@@ -140,7 +140,8 @@ report_status(struct patient *self, const json_t *status, size_t number)
                 ? findings_fix
                 : "see knarr sync status, and remove the cause; the server tries again by itself",
             "%s", says);
-    else if (strcmp(state, "idle") != 0 && strcmp(state, "syncing") != 0)
+    else if (strcmp(state, "idle") != 0 && strcmp(state, "syncing") != 0 &&
+        strcmp(state, "away") != 0)
         check_warn(self->checks, label,
             strcmp(state, "paused") == 0 ? "end the pause with knarr sync resume"
                                          : "wait for the backup with knarr sync wait",
@@ -148,7 +149,7 @@ report_status(struct patient *self, const json_t *status, size_t number)
     else
         check_pass(self->checks, label, "%s", says);
     free(says);
-    return !*gap;
+    return !*gap || strcmp(state, "away") == 0;
 }
 
 void

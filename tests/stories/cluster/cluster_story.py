@@ -223,6 +223,24 @@ def refused_settings(place):
     assert not os.path.exists(place.path("data"))
 
 
+def with_notifications(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"].update(notify_url="http://127.0.0.1:1/closed", notify_after_s=1)
+
+
+@in_cluster(with_notifications)
+def notifications(rig):
+    def notifiers():
+        return [name for name in NAMES
+                if subprocess.run(["pgrep", "-f", "notify run .* " + rig.path(name) + "/"], capture_output=True).stdout]
+
+    for _ in range(2):
+        rig.whole()
+        leader = rig.leader()
+        until(lambda: "notify_failed" in rig.log(leader), "the leader tries to send")
+        same(notifiers(), [leader])
+        rig.knarr("cluster", "switch", rig.others(leader)[0])
+
+
 if __name__ == "__main__":
     main([
         ("a server with files becomes the first leader, and each node can serve alone", from_a_single_server),
@@ -230,6 +248,7 @@ if __name__ == "__main__":
         ("a backup's failed path stays pending after a takeover", failed_path),
         ("a node that returns catches up", catching_up),
         ("the nodes mend each other, and a lost file stops no node", damage),
+        ("only the leader sends notifications", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", strangers),
         ("settings that a cluster cannot have are refused", refused_settings),

@@ -17,6 +17,7 @@ import shlex
 import shutil
 
 import paths  # noqa: F401
+from receiver import Receiver
 from support import backup, has, main, same
 from transcript import Shell, is_equal
 
@@ -58,6 +59,9 @@ def machine_for(place, text):
             service = stack.enter_context(Swift())
             service.ask("PUT", "/my-bucket")
             more = {"https://s3.example.com": service.url, "KEY-ID": service.key, "SECRET-KEY": service.secret}
+        if "notify_url" in text:
+            url = stack.enter_context(Receiver()).url
+            more.update({"https://ntfy.sh": url, "https://hc-ping.com": url + "/ping"})
         yield stack.enter_context(new_machine(place, more))
 
 

@@ -1,0 +1,55 @@
+/*
+ * away - a disk that travels is no fault for `away_days`.
+ *
+ * The days count from the last time with an open place. Only a pause, an unmounted disk or a worker
+ * without a connection is excused. A disk that is there and fails is down at once.
+ */
+#include "actors/journal/journal_internal.h"
+#include "base/clock.h"
+
+#include <time.h>
+
+enum { SAVE_S = 3600, DAY_S = 86400, DATE_BYTES = 32 };
+
+/* A checkpoint saves the time, but an idle server makes no checkpoints. */
+void
+away_note_seen(struct journal *self, unsigned b, bool is_leaving)
+{
+    const struct feed *feed = &self->feeds[b];
+
+    if (self->conf->backups[b].away_days > 0 && feed->session.is_open && !self->is_finishing &&
+        (is_leaving || clock_wall_ns() / 1000000000 - feed->standing.seen_s >= SAVE_S))
+        journal_touch(self);
+}
+
+static const char *
+date_text(uint64_t at_s, char text[DATE_BYTES])
+{
+    struct tm parts = { .tm_mday = 1 };
+
+    localtime_r(&(time_t){ (time_t) at_s }, &parts);
+    strftime(text, DATE_BYTES, "%Y-%m-%d %H:%M", &parts);
+    return text;
+}
+
+/* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
+const char *
+away_state(struct journal *self, unsigned b, struct report *reason)
+{
+    const struct conf_backend *backup = &self->conf->backups[b];
+    const struct feed *feed = &self->feeds[b];
+    const uint64_t now_s = clock_wall_ns() / 1000000000, seen_s = feed->standing.seen_s;
+    const uint64_t due_s = seen_s + backup->away_days * DAY_S;
+    const bool is_late = now_s >= due_s || seen_s > now_s + DAY_S;
+    const bool is_paused = limits_is_paused(self, b);
+    const bool is_gone = feed_down_by(self, b) ? feed->down.cause == CAUSE_NOT_FOUND : is_paused;
+    char seen[DATE_BYTES], due[DATE_BYTES];
+
+    if (backup->away_days == 0 || seen_s == 0 || feed->session.is_open || !is_gone)
+        return NULL;
+    report_set(reason, RETRY, CAUSE_NONE, "away since %s, %s back by %s; %s%s",
+        date_text(seen_s, seen), is_late ? "was due" : "due", date_text(due_s, due),
+        is_paused ? "when it is back, run: knarr sync resume " : "",
+        is_paused ? backup->name : feed->down.text);
+    return is_late ? "down" : "away";
+}

@@ -1,0 +1,23 @@
+#ifndef CLI_KNARRD_NOTIFY_NOTIFIER_H
+#define CLI_KNARRD_NOTIFY_NOTIFIER_H
+/*
+ * notifier - sends the verdict to `notify_url`, when the verdict changes and at intervals.
+ *
+ *     the server ──starts──▶ notifier ──runs──▶ knarr sync status --check
+ *                                └──POST──▶ notify_url
+ *
+ * The notifier is a process of its own. So a URL that hangs costs the server nothing, and a server
+ * that hangs is reported. There is no queue: a retry sends the verdict of that moment.
+ */
+
+#include "base/outcome.h"
+#include "conf/conf.h"
+
+#include <sys/types.h>
+
+/* Ends with the server, which must be the parent. */
+enum outcome notifier_run(const struct conf *, pid_t server, struct report *);
+/* Sends a test message, and prints the result. */
+enum outcome notifier_test(const struct conf *, struct report *);
+
+#endif

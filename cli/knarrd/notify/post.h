@@ -1,0 +1,20 @@
+#ifndef CLI_KNARRD_NOTIFY_POST_H
+#define CLI_KNARRD_NOTIFY_POST_H
+/*
+ * post - one message to `notify_url`: a POST of plain text.
+ *
+ * Healthchecks takes any request to the URL itself for a success, so other news get a suffix. ntfy
+ * has one URL, and the header Priority decides whether a phone rings. The URL is a secret, and
+ * appears in no report.
+ */
+
+#include "base/outcome.h"
+#include "conf/conf.h"
+
+enum news { NEWS_PING, NEWS_FAULT, NEWS_RECOVERY, NEWS_TEST };
+
+bool post_is_for_healthchecks(const struct conf *);
+/* Takes at most 10 s. */
+enum outcome post_news(const struct conf *, enum news, const char *text, struct report *);
+
+#endif

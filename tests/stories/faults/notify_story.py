@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""A message when the verdict changes, a ping while all is well, and a disk that may be away."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import time
+import urllib.request
+
+import paths  # noqa: F401
+import clock_story
+from receiver import Receiver
+from services import free_ports
+from support import LeftOut, backup, content_of, flaky, has, main, needs_no_worker, same, until
+
+SECRET = "5bf66975-secret"
+
+
+def start(place, url, **settings):
+    place.configure(knarr={"notify_url": url, "notify_after_s": 1, **settings}, server={"port": 0})
+    return place.start()
+
+
+def fail(place):
+    place.knarr("sync", "pause", "b1")
+    place.write("viking://resources/a", "a")
+
+
+def children(server):
+    return content_of("/proc/%d/task/%d/children" % (server.pid, server.pid)).decode().split()
+
+
+def with_receiver(story):
+    def run(place):
+        with Receiver() as receiver:
+            story(place, receiver)
+        assert SECRET not in place.said()
+    return run
+
+
+@with_receiver
+def ntfy(place, receiver):
+    start(place, receiver.url + "/" + SECRET)
+    has(receiver.next().text, "OK: 1 backup")
+    fail(place)
+    same(receiver.next().text, place.knarr("sync", "status", "--check", code=1).strip())
+    place.knarr("reload")
+    until(lambda: "verdict=not_well" in place.said(), "the notifier has the answer")
+    place.knarr("sync", "resume", "b1")
+    place.stop(signal.SIGKILL)
+    place.start()
+    has(receiver.next().title, "well again")
+    same([(post.path, post.priority) for post in receiver.posts], [("/" + SECRET, level) for level in ("min", "high", "default")])
+
+
+@with_receiver
+def healthchecks(place, receiver):
+    check = "/ping/" + SECRET
+    start(place, receiver.url + check + "/?create=1", notify_repeat_s=1)
+    same([receiver.next().path for _ in range(2)], [check + "?create=1"] * 2)
+    fail(place)
+    until(lambda: "NOT WELL" in receiver.next().text, "the fault")
+    has(receiver.next().text, "NOT WELL")
+    has(place.knarr("notify", "test"), "Healthchecks")
+    same({(post.path, post.text[:3]) for post in receiver.posts},
+         {(check + "?create=1", "OK:"), (check + "/fail?create=1", "NOT"), (check + "/log?create=1", "Thi")})
+    receiver.answer = 200, b"OK (not found)"
+    has(place.refused("notify", "test"), "did not take")
+
+
+@with_receiver
+def flickers(place, receiver):
+    """A script plays the check, so the story knows each look."""
+    looks = "+++++" "----" "+++++" "-+-+-+-+-" "++++-" "+++++"
+    os.mkdir(place.path("bin"))
+    for name in "knarrd", "knarr-worker":
+        shutil.copy(os.path.join(place.programs, name), place.path("bin"))
+    place.say("looks", "\n".join("%s: %d" % ("OK" if look == "+" else "NOT WELL", n) for n, look in enumerate(looks, 1)))
+    os.chmod(place.say("bin/knarr", "#!/bin/sh\nhead -1 looks; sed -i 1d looks"), 0o755)
+    place.programs = place.path("bin")
+    start(place, receiver.url)
+    same([receiver.next().text for _ in range(3)], ["OK: 5", "NOT WELL: 23", "OK: 33"])
+
+
+@with_receiver
+def bad_receiver(place, receiver):
+    receiver.answer = 503, b""
+    start(place, receiver.url + "/" + SECRET)
+    same(receiver.next(), receiver.next())
+    has(place.said(), "notify_failed", "503")
+    receiver.answers.clear()
+    receiver.next()
+    place.write("viking://resources/a", "a", "--wait")
+    place.knarr("reload")
+    same(place.stop(), 0)
+    assert "Timeout" not in place.said()
+
+
+@with_receiver
+def secret(place, receiver):
+    server = start(place, receiver.url + "/first", http=True)
+    receiver.next()
+    place.write_conf(content_of(place.conf).decode().replace("/first", "/" + SECRET))
+    has(place.knarr("reload"), "notify_url", "(another)")
+    same(receiver.next().path, "/" + SECRET)
+    until(lambda: len(children(server)) == 2, "one gateway and one notifier")
+    for child in children(server):
+        assert SECRET.encode() not in content_of("/proc/%s/cmdline" % child)
+        if b"notify" in content_of("/proc/%s/cmdline" % child).split(b"\0"):
+            os.kill(int(child), signal.SIGKILL)
+        elif os.geteuid() == 0:
+            excerpt = content_of("/proc/%s/fd/0" % child)
+            assert b"notify_after_s" in excerpt and SECRET.encode() not in excerpt
+    receiver.next()
+    has(place.said(), "notifier_ended")
+
+
+def real_ntfy(place):
+    def messages():
+        try:
+            return [json.loads(line) for line in urllib.request.urlopen(url + "/json?poll=1")]
+        except OSError:
+            return None
+
+    if not shutil.which("ntfy"):
+        raise LeftOut("needs the server ntfy, from Debian 13 or conda-forge")
+    address = "127.0.0.1:%d" % free_ports(1)[0]
+    url = "http://%s/topic" % address
+    place.clients.append(subprocess.Popen(["ntfy", "serve", "--listen-http", address, "--visitor-request-limit-burst", "100000"],
+                                          stderr=subprocess.DEVNULL))
+    until(lambda: messages() == [], "ntfy answers")
+    for count, step in enumerate((lambda: start(place, url), lambda: fail(place), lambda: place.knarr("sync", "resume", "b1"),
+                                  lambda: place.knarr("notify", "test")), 1):
+        step()
+        until(lambda: len(messages()) == count, "message %d" % count)
+    same([(message["title"].split(": ")[1], message.get("priority", 3)) for message in messages()],
+         [("all is well", 1), ("not well", 4), ("well again", 3), ("test", 3)])
+
+
+# ---- a disk that travels ------------------------------------------------------------------------
+
+
+def becomes(place, state):
+    until(lambda: place.status()["state"] == state, state)
+    return place.status()["reason"]
+
+
+def travels(pauses):
+    def story(place):
+        needs_no_worker("turns the clock")
+        if not clock_story.LIBRARIES:
+            raise LeftOut("needs libfaketime")
+        port = free_ports(1)[0]
+        place.configure([backup("b1", place.path("usb/knarr"), away_days=7)], server={"port": port},
+                        knarr={"http": True, "scan_interval_s": 0})
+        os.mkdir(place.path("usb"))
+        clock_story.start(place, "-30d")
+        place.write("viking://resources/a", "a")
+        becomes(place, "idle")
+        clock_story.turn(place, "+0")
+        if pauses:
+            place.knarr("sync", "pause", "b1")
+        os.rename(place.path("usb"), place.path("bag"))
+        place.write("viking://resources/b", "b")
+        since = re.match(r"away since ([^,]*)", becomes(place, "away"))[1]
+        assert abs(time.mktime(time.strptime(since, "%Y-%m-%d %H:%M")) - time.time()) < 7200, since
+        same(place.stop(), 0)
+        clock_story.start(place, "+6d")
+        becomes(place, "away")
+        has(place.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
+        until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
+            'state="away"} 1', 'state="down"} 0', "knarr_complete_backups 0", 'knarr_place_well{place="b1"} 1')), "the metrics")
+        clock_story.turn(place, "+8d")
+        has(place.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
+        os.rename(place.path("bag"), place.path("usb"))
+        place.knarr("sync", "resume", "b1")
+        becomes(place, "idle")
+    return story
+
+
+def broken(place):
+    place.configure([{**flaky("b1", place.path("b1"), place.say("control", "")), "away_days": 7}])
+    place.start()
+    becomes(place, "idle")
+    place.say("control", "all down")
+    place.write("viking://resources/a", "a")
+    becomes(place, "down")
+    place.knarr("sync", "status", "--check", code=1)
+
+
+if __name__ == "__main__":
+    main([
+        ("ntfy gets a quiet ping, a loud fault, and the recovery after a restart", ntfy),
+        ("Healthchecks gets no success during a fault", healthchecks),
+        ("a short fault sends nothing, and a flickering fault sends one message", flickers),
+        ("a failed POST is repeated, and a hung URL holds up nothing", bad_receiver),
+        ("a reload changes the URL, which stays secret; a killed notifier returns", secret),
+        ("the real ntfy understands the messages", real_ntfy),
+        ("an unplugged disk is away for its days, also after a restart", travels(False)),
+        ("a paused disk is away for its days", travels(True)),
+        ("a disk that fails is not away", broken),
+    ])
