@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The commands that edit ov.conf.  The bucket is in init_s3_story.py, and a region that joins is in docs/RECIPES.md."""
+"""The commands that edit ov.conf.  The bucket is in init_s3_story.py."""
 
 import http.client
 import json
@@ -7,6 +7,7 @@ import os
 import shlex
 import shutil
 import socket
+import subprocess
 import tempfile
 import urllib.request
 
@@ -191,6 +192,24 @@ def start_without_keeper(place):
     until(lambda: place.run("status", "--check").returncode == 0, "all is well")
 
 
+def worker_keeper(place):
+    place.configure([], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": place.path("keys")})
+    line = place.knarr("backup", "add", "region", "eu").strip()
+    place.start()
+    place.knarr("join", line, "--dir", "eu", "--config", place.path("eu.conf"), name="knarr-worker")
+    with subprocess.Popen([os.path.join(place.programs, "knarr-worker"), "--config", place.path("eu.conf")],
+                          stdout=place.log, stderr=place.log) as worker:
+        try:
+            place.knarr("config", "set", "storage.agfs.redirects[]", '{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["eu"]}')
+            place.write("a.zip", "zip", "--wait")
+            until(lambda: not os.path.exists(place.path("data/viking/default/resources/a.zip")), "the file has left the primary")
+            place.knarr("config", "unset", "storage.agfs.redirects")
+            place.knarr("backup", "add", "region", "us")
+            has(unchanged(place, "backup", "remove", "eu"), "1 redirected file")
+        finally:
+            worker.terminate()
+
+
 def first_keys(place):
     def status(**headers):
         connection = http.client.HTTPConnection("127.0.0.1", port)
@@ -227,6 +246,7 @@ stories = [
     ("of two keepers, only one may go", two_keepers),
     ("a lost keeper is given up on purpose, and may return", lost_keeper),
     ("after a start without the keeper, the status is not well", start_without_keeper),
+    ("a region that alone keeps a file stays, too", worker_keeper),
     ("the first link and the first keys need no editor", first_keys),
 ]
 
