@@ -126,7 +126,7 @@ def real_ntfy(place):
             return None
 
     if not shutil.which("ntfy"):
-        raise LeftOut("needs the server ntfy, from Debian 13 or conda-forge")
+        raise LeftOut("needs the server ntfy, from conda-forge")
     address = "127.0.0.1:%d" % free_ports(1)[0]
     url = "http://%s/topic" % address
     place.clients.append(subprocess.Popen(["ntfy", "serve", "--listen-http", address, "--visitor-request-limit-burst", "100000"],
@@ -181,6 +181,16 @@ def travels(pauses):
     return story
 
 
+def worker_travels(place):
+    needs_no_worker("has its own worker")
+    place.configure([{**item, "away_days": 7} for item in place.workers.take([backup("b1", place.path("b1"))])])
+    place.start()
+    becomes(place, "idle")
+    place.workers.stop()
+    becomes(place, "away")
+    place.knarr("sync", "status", "--check")
+
+
 def broken(place):
     place.configure([{**flaky("b1", place.path("b1"), place.say("control", "")), "away_days": 7}])
     place.start()
@@ -201,5 +211,6 @@ if __name__ == "__main__":
         ("the real ntfy understands the messages", real_ntfy),
         ("an unplugged disk is away for its days, also after a restart", travels(False)),
         ("a paused disk is away for its days", travels(True)),
+        ("a worker without a connection is away", worker_travels),
         ("a disk that fails is not away", broken),
     ])
