@@ -310,6 +310,7 @@ def another_name(place):
 
 def another_name_while_down(place):
     """Nobody can tell whose place it is. It alone has a redirected file."""
+    needs_no_worker("the server cannot tell a renamed worker from a new worker, and refuses to remove the only keeper")
     def named(name, then=""):
         rule = {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": [name]}
         return [flaky(name, place.path("b1"), place.say("control", then))], {"redirects": [rule]}
