@@ -18,6 +18,7 @@ option(KNARR_TESTS "Build the tests and the fault points" ON)
 option(KNARR_FUZZ "Build the fuzzers (clang)" OFF)
 # Only the preset `dev` sets this option: a newer compiler's warning must not stop a user's build.
 option(KNARR_WERROR "Treat warnings as errors" OFF)
+option(KNARR_STATIC "Link the programs statically; see packaging/release" OFF)
 set(KNARR_SANITIZE "" CACHE STRING "address,undefined | thread | empty")
 
 add_compile_definitions(_GNU_SOURCE KNARR_VERSION="${PROJECT_VERSION}")
@@ -35,6 +36,10 @@ if(KNARR_SANITIZE)
 endif()
 if(KNARR_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
+endif()
+
+if(KNARR_STATIC)
+  include(cmake/static.cmake)
 endif()
 
 find_package(PkgConfig REQUIRED)
@@ -83,6 +88,9 @@ file(GLOB page CONFIGURE_DEPENDS gateway/page/*.html gateway/page/*.css gateway/
 set_source_files_properties(gateway/page/page.c PROPERTIES OBJECT_DEPENDS "${page}") # .incbin
 
 include(cmake/programs.cmake)
+if(KNARR_STATIC)
+  return()
+endif()
 include(cmake/install.cmake)
 include(cmake/docs.cmake)
 include(cmake/bench.cmake)

@@ -64,17 +64,25 @@ install(CODE "
   endif()
 ")
 
+# The builder of a package is its maintainer, as with Debian's own tools.
+execute_process(COMMAND sh -c [[
+  printf '%s <%s>' "${DEBFULLNAME:-$(git config user.name || id -un)}" "${DEBEMAIL:-$(git config user.email || echo "$(id -un)@$(uname -n)")}"
+]] WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} OUTPUT_VARIABLE maintainer ERROR_QUIET)
+string(TIMESTAMP today "%a, %d %b %Y 00:00:00 +0000" UTC)
+file(WRITE ${CMAKE_BINARY_DIR}/install/changelog
+     "knarr (${PROJECT_VERSION}) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- ${maintainer}  ${today}\n")
+
 file(GLOB pages_1 docs/man/*.1)
 file(GLOB pages_5 docs/man/*.5)
 file(GLOB pages_8 docs/man/*.8)
 install(FILES ${pages_1} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages_5} DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
-install(FILES README.md LICENSE SECURITY.md docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/ACCESS.md docs/PROTOCOL.md docs/examples/minimal.conf
+install(FILES README.md LICENSE SECURITY.md CHANGELOG.md docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/ACCESS.md docs/PROTOCOL.md docs/examples/minimal.conf
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/monitoring docs/operations DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES docs/RECIPES.md docs/DAY.md docs/OPENVIKING.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md docs/CLUSTER.md docs/SCALE.md
-  packaging/copyright packaging/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
+  packaging/copyright ${CMAKE_BINARY_DIR}/install/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 
@@ -90,7 +98,7 @@ set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_PACKAGE_NAME knarr)
 set(CPACK_PACKAGE_VENDOR "The knarr developers")
-set(CPACK_PACKAGE_CONTACT "The knarr developers <maintainers@knarr.example.org>")
+set(CPACK_PACKAGE_CONTACT "${maintainer}")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "${PROJECT_DESCRIPTION}")
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "\
 knarr is a storage server that copies every file to other disks, to S3 and

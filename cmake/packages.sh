@@ -38,6 +38,12 @@ packages_long="
 # cmake/tsan-libraries.sh builds libzmq and czmq from Debian's sources.
 packages_tsan="g++ dpkg-dev libsodium-dev"
 
+# packaging/release: the static programs, and the Python client's wheel.
+packages_release="
+    g++ make autoconf automake libtool bison git openssl dpkg-dev file xz-utils libsodium-dev nettle-dev libtasn1-6-dev libtasn1-bin
+    python3-pip python3-setuptools python3-wheel
+"
+
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
     python3 rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
@@ -118,4 +124,16 @@ packages_install()
     [ $apt_status -eq 0 ] || tail -n 30 "$log" >&2
     rm -f "$log"
     return $apt_status
+}
+
+# Unpacks Debian's sources, with the security updates, into the working directory.
+packages_unpack()
+{
+    mkdir -p lists/partial
+    apt-get indextargets --no-release-info --format 'deb-src $(REPO_URI) $(RELEASE) main' |
+        grep "/debian[^/ ]*/ $(. /etc/os-release && echo "$VERSION_CODENAME")\(-security\)\? " | sort -u >sources.list
+    apt="apt-get -qq -o Dir::Etc::sourcelist=$PWD/sources.list -o Dir::Etc::sourceparts=/dev/null"
+    apt="$apt -o Dir::State::lists=$PWD/lists -o Dir::Cache=$PWD -o APT::Sandbox::User=root"
+    $apt update
+    $apt source --only-source "$@" >/dev/null
 }

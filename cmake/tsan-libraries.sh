@@ -16,14 +16,7 @@ packages_install $packages_build $packages_tsan
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 cd "$place"
-mkdir -p lists/partial
-mirror=$(cat /etc/apt/sources.list.d/*.sources /etc/apt/sources.list 2>/dev/null |
-    sed -n 's/^URIs: *//p; s/^deb \(http[^ ]*\) .*/\1/p' | head -n 1)
-echo "deb-src $mirror $(. /etc/os-release && echo "$VERSION_CODENAME") main" >sources.list
-apt="apt-get -qq -o Dir::Etc::sourcelist=$place/sources.list -o Dir::Etc::sourceparts=/dev/null"
-apt="$apt -o Dir::State::lists=$place/lists -o APT::Sandbox::User=root"
-$apt update
-$apt source --only-source zeromq3 czmq >/dev/null
+packages_unpack zeromq3 czmq
 
 build()
 {

@@ -1,0 +1,114 @@
+#!/usr/bin/python3
+"""This build against the state and the messages of each release: the promise of CHANGELOG.md.
+
+    compatibility_story.py PROGRAMS --record VERSION     adds the directory of a new release
+
+A record never changes. Its archives have the directories of a server after kill -9, with keys that protect nothing.
+"""
+
+import glob
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+
+import paths  # noqa: F401
+from http_support import ask, found_at
+from support import backup, content_of, has, main, replace, same
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+TOP = "viking://resources/"
+FILES = {"kept.txt": "second", "moved/größe.txt": "renamed", "far.pdf": "redirected"}
+LATE = {"late.txt": "not on the paused backup"}
+OUTSIDE = {"ANY", "BACKUP", "CLIENT", "FOLLOWER", "HUB", "LOG", "WORKER"}  # parties in other processes, or on disk
+
+
+def source(name):
+    return content_of(os.path.join(HERE, "../../..", name)).decode()
+
+
+def messages():
+    """Each tag with its fields; a '?' marks an optional field."""
+    found = {"LINK_PROTOCOL": re.findall(r"LINK_PROTOCOL = (\d+)", source("transport/link.h"))}
+    for tag, sender, receiver, body in re.findall(r"(?ms)^MESSAGE\((\w+), \w+, (\w+), (\w+),(.*?)^END", source("transport/messages.def")):
+        if OUTSIDE & {sender, receiver}:
+            found[tag] = ["%s:%s%s" % (name, kind, "?" * (word == "OPTIONAL"))
+                          for word, kind, name in re.findall(r"(FIELD|OPTIONAL)\((\w+), *(\w+)", body)]
+    return found
+
+
+def same_messages(release):
+    now = messages()
+    for tag, *fields in map(str.split, content_of(release + "/messages").decode().splitlines()):
+        same(now[tag][:len(fields)], fields, tag)
+        same([field for field in now[tag][len(fields):] if not field.endswith("?")], [], "new fields of " + tag)
+
+
+def tar(place, *words):
+    subprocess.run(["tar", "--xattrs", "--xattrs-include=user.*", "--warning=none", "-C", place.directory, *words], check=True)
+
+
+def record(place, release, kind):
+    agfs = {"knarr": {"journal_segment_bytes": 1 << 20},
+            "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["a", "b"]}],
+            "backups": {"items": [backup("a", "./a", keep_days=3650), backup("b", "./b", encryption={"enabled": False})]}}
+    place.write_conf(json.dumps({"server": {"port": 0, "root_api_key": "only for this test"}, "storage": {"workspace": "./data", "agfs": agfs},
+                                 "encryption": {"enabled": kind == "encrypted", "local": {"key_file": "keys/master"}}}, indent=1))
+    os.mkdir(place.path("keys"))
+    place.start()
+    for name, content in ("kept.txt", "first"), ("gone", "x"), *FILES.items():
+        place.knarr("write", TOP + name.replace("moved", "old"), "--content", content, "--wait")
+    place.knarr("mv", TOP + "old", TOP + "moved")
+    replace(place.path("keys/ann"), place.knarr("access", "add", "ann").strip())
+    place.in_sync()
+    place.knarr("sync", "pause", "b")
+    place.knarr("rm", TOP + "gone")
+    for name, content in LATE.items():
+        place.knarr("write", TOP + name, "--content", content, "--acks", "1")
+    place.stop(signal.SIGKILL)
+    tar(place, "--owner=0", "--group=0", "-cJf", "%s/%s.tar.xz" % (release, kind), "ov.conf", "keys", "data", "a", "b")
+
+
+def start_on(place, archive, lost):
+    tar(place, "-xf", archive)
+    if lost:
+        shutil.rmtree(place.path(lost))
+        place.knarr("restore")
+    place.start()
+    if not lost:
+        has(place.knarr("sync", "status"), "paused")
+    place.knarr("sync", "resume", "b")
+    key = {"X-API-Key": content_of(place.path("keys/ann")).decode()}
+    for name, content in {**FILES, **LATE}.items():
+        same(ask(found_at(place), "GET", "/api/v1/content/read", query={"uri": TOP + name}, headers=key).result(), content)
+    place.knarr("read", TOP + "gone", code=1)
+    place.in_sync()
+    place.knarr("verify", "--content")
+    has(place.knarr("versions", TOP + "kept.txt"), " 5  a")
+    same(content_of(place.path("b/default/resources/late.txt")).decode(), LATE["late.txt"])
+
+
+def checks(release):
+    version = os.path.basename(release)
+    yield "the messages of %s are unchanged" % version, lambda _: same_messages(release)
+    for archive in sorted(glob.glob(release + "/*.tar.xz")):
+        for lost, outcome in ("", "starts"), ("data", "is restored"):
+            yield ("%s state of %s %s" % (os.path.basename(archive).split(".")[0], version, outcome),
+                   lambda place, archive=archive, lost=lost: start_on(place, archive, lost))
+
+
+def recordings(release):
+    os.mkdir(release)
+    replace(release + "/messages", "".join(" ".join([tag, *fields]) + "\n" for tag, fields in messages().items()))
+    return [("recorded: " + kind, lambda place, kind=kind: record(place, release, kind)) for kind in ("plain", "encrypted")]
+
+
+if sys.argv[2:3] == ["--record"]:
+    stories = recordings(os.path.join(HERE, sys.argv.pop()))
+    sys.argv.pop()
+else:
+    stories = [check for release in sorted(glob.glob(HERE + "/[0-9]*")) for check in checks(release)]
+main(stories)
