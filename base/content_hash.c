@@ -72,6 +72,14 @@ content_hash_add(struct content_hash *self, const void *bytes, size_t length)
     SHA256_Update(&self->state, bytes, length);
 }
 
+bool
+content_hash_take(void *hash, const void *bytes, size_t length, uint64_t size)
+{
+    (void) size;
+    content_hash_add(hash, bytes, length);
+    return true;
+}
+
 void
 content_hash_result(const struct content_hash *self, uint8_t hash[CONTENT_HASH_BYTES])
 {

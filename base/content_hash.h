@@ -26,6 +26,7 @@ struct content_hash *content_hash_new(void);
 void content_hash_free(struct content_hash **);
 void content_hash_copy(struct content_hash *into, const struct content_hash *);
 void content_hash_add(struct content_hash *, const void *bytes, size_t length);
+bool content_hash_take(void *hash, const void *bytes, size_t length, uint64_t size); /* knarr_get */
 void content_hash_result(const struct content_hash *, uint8_t hash[CONTENT_HASH_BYTES]);
 bool content_hash_is(const struct content_hash *, const uint8_t wanted[CONTENT_HASH_BYTES]);
 

@@ -292,6 +292,7 @@ struct knarr_lag {
     uint64_t scanned_s;   /* the end of the last full scan, since the epoch; or 0 */
     uint64_t keep_days, versions_bytes; /* 0 days: no versions are kept, or not counted yet */
     bool has_excludes;                  /* rules keep some files from the backup */
+    const char *address;                /* of the last connection of its worker; or "" */
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */

@@ -65,6 +65,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .missing = m->missing,
         .left_out = m->left_out,
         .whole_ms = m->whole_ms,
+        .address = texts_add(texts, m->address),
         .keep_days = m->keep_days,
         .versions_bytes = m->versions_bytes,
         .has_excludes = m->has_excludes,

@@ -262,6 +262,18 @@ answer_failure(struct request *request, struct knarr_result *result, const char 
 }
 
 void
+answer_outcome(struct request *request, struct knarr_result *result, const char *uri,
+    json_t *take_json)
+{
+    if (result->outcome == KNARR_DONE)
+        answer_result(request, json_incref(take_json));
+    else
+        answer_failure(request, result, uri);
+    knarr_result_clear(result);
+    json_decref(take_json);
+}
+
+void
 answer_late(struct request *request, struct knarr_result *result, const char *uri,
     uint64_t waited_ms)
 {

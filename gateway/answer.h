@@ -47,6 +47,8 @@ void answer_error_code(struct request *, int status, const char *code, json_t *t
     const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* Answers with the error of a call to libknarr about `uri`, and clears the result. */
 void answer_failure(struct request *, struct knarr_result *, const char *uri);
+/* answer_result() after success, else answer_failure().  Clears the result. */
+void answer_outcome(struct request *, struct knarr_result *, const char *uri, json_t *take_json);
 
 /* The reason with the state of each backup, because clients print only the message.  free() it. */
 char *answer_message(const struct knarr_result *);

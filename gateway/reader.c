@@ -42,6 +42,7 @@ reader_more(void *reader, void *into, size_t room)
     struct reader *self = reader;
     const struct knarr_need need = { .consistency = self->consistency,
         .min_seq = self->min_seq,
+        .backup = self->backup,
         .version = self->version };
     struct part part = { .into = into, .room = room < self->length ? room : (size_t) self->length };
 

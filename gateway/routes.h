@@ -17,6 +17,7 @@ enum {              /* flags of a row */
      * must not block then.  Without an answer or a quick_write(), a job calls the handler again.
      */
     QUICK = 16,
+    BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
 };
 
 struct route {

@@ -191,6 +191,12 @@ typedef void catalog_visit(void *context, const struct catalog_row *);
 void catalog_row_put(struct catalog *, const struct catalog_row *);
 /* The highest position so far. After a crash or a rollback, the next rows are higher again. */
 uint64_t catalog_head(const struct catalog *);
+/* The files of all accounts, also redirected files.  The cost does not depend on their number. */
+struct catalog_totals {
+    uint64_t files, bytes;
+};
+struct catalog_totals catalog_totals(const struct catalog *);
+
 /* For a standby, whose rows have the leader's positions. The next position follows the counter. */
 uint64_t catalog_counter(const struct catalog *);
 void catalog_set_counter(struct catalog *, uint64_t);

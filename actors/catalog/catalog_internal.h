@@ -15,6 +15,7 @@
 #include "base/names/path.h"
 #include "base/system/thread.h"
 
+#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <sqlite3.h>
 #define uthash_malloc(bytes) memory_new(bytes)
 #include <assert.h>
@@ -198,7 +199,7 @@ struct finding_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 10 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 11 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {
@@ -219,6 +220,7 @@ struct catalog {
     uint64_t head,
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
+    struct catalog_totals totals;
     bool is_index;
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
     char *keepers;                  /* returned by the last lookup in `redirected` */

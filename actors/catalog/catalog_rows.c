@@ -10,11 +10,47 @@
 #include <stdio.h>
 #include <string.h>
 
+/* ---- totals ------------------------------------------------------------------------------ */
+
+static void
+count_row(struct catalog *self, int (*column)(sqlite3 *, int, sqlite3_value **), int64_t sign)
+{
+    sqlite3_value *kind, *size;
+
+    if (column(self->db, 3, &kind) != SQLITE_OK || column(self->db, 4, &size) != SQLITE_OK ||
+        sqlite3_value_int(kind) == MKDIR || sqlite3_value_int(kind) == REMOVE)
+        return;
+    self->totals.files += (uint64_t) sign;
+    self->totals.bytes += (uint64_t) sign * (uint64_t) sqlite3_value_int64(size);
+}
+
+/* SQLite calls this function for each changed row.  A trigger would double the cost of a row. */
+static void
+count_change(void *self, sqlite3 *db, int operation, const char *schema, const char *table,
+    sqlite3_int64 old_id, sqlite3_int64 new_id)
+{
+    (void) db, (void) schema, (void) old_id, (void) new_id;
+    if (strcmp(table, "file") != 0)
+        return;
+    if (operation != SQLITE_INSERT)
+        count_row(self, sqlite3_preupdate_old, -1);
+    if (operation != SQLITE_DELETE)
+        count_row(self, sqlite3_preupdate_new, 1);
+}
+
+struct catalog_totals
+catalog_totals(const struct catalog *self)
+{
+    return self->totals;
+}
+
 /* ---- positions --------------------------------------------------------------------------- */
 
 #define HEAD "head" /* numbers in the catalog */
 #define COUNTER "counter"
 #define FORGOTTEN "forgotten"
+#define FILES "files"
+#define FILE_BYTES "file_bytes"
 #define LOST_POSITIONS (UINT64_C(1) << 32) /* more than one transaction can use */
 
 /* A backup may have seen rows that a crash or a snapshot has undone. So the counter jumps. */
@@ -26,6 +62,9 @@ catalog_load_positions(struct catalog *self)
 
     self->renamed_seq = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
     catalog_end_untold(self, statement);
+    self->totals.files = catalog_number(self, FILES);
+    self->totals.bytes = catalog_number(self, FILE_BYTES);
+    sqlite3_preupdate_hook(self->db, count_change, self);
     self->head = catalog_number(self, HEAD);
     self->counter = catalog_number(self, COUNTER) + LOST_POSITIONS;
     if (self->counter < now_us)
@@ -37,6 +76,8 @@ catalog_save_positions(struct catalog *self)
 {
     catalog_note_number(self, HEAD, self->head);
     catalog_note_number(self, COUNTER, self->counter);
+    catalog_note_number(self, FILES, self->totals.files);
+    catalog_note_number(self, FILE_BYTES, self->totals.bytes);
 }
 
 static uint64_t

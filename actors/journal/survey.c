@@ -211,6 +211,7 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->whole_ms = feed_whole_age_ms(self, b);
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
+    lag->address = view_of(feed->address);
     lag->keep_days = feed->keep_days;
     lag->versions_bytes = feed->versions_bytes;
     lag->has_excludes = plan_has_excludes(self->conf, b);
@@ -459,6 +460,8 @@ on_gather(void *arg, struct envelope *envelope)
         pack(&p, &counter);
     bytes_free(&packed);
     pack_counter(&p, "recovery_ns", "", self->recovery_ns);
+    pack_counter(&p, "files", "", catalog_totals(self->catalog).files);
+    pack_counter(&p, "file_bytes", "", catalog_totals(self->catalog).bytes);
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {

@@ -159,7 +159,9 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     visits_begin(self, session, address_of(parcel), m->program);
     answer_hail(self, parcel, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
-        &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
+        &(struct message){ .tag = RETURNED,
+            .returned = { view_of(session->backup), view_of(address_of(parcel)) } },
+        NULL);
 }
 
 /* Connected, with a recent message.  A frozen worker passes for up to SILENT_MS. */

@@ -291,7 +291,8 @@ emit_name(const struct past *past, const char *directory, const char *name, stru
     const enum outcome outcome =
         path_is_internal(view_of(path)) ? DONE : version_find(past, path, &found);
 
-    if (!found.entry.is_directory || found.has_tree)
+    if (!found.entry.is_directory || found.has_tree ||
+        (past->at_ns == PAST_NEWEST && found.since_ns > 0))
         names_add(names, name, &found.entry);
     version_fini(&found);
     free(path);

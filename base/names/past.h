@@ -14,7 +14,8 @@
  * A version counts from the time of its change. A lookup tells that time in entry.since_ns, and
  * finds a directory wherever no file was. So lookups at PAST_NEWEST, and then at each since_ns - 1,
  * find all versions of a path. A listing may have directories without a file. In a bucket, only
- * the lookup of a listed file shows whether the file existed.
+ * the lookup of a listed file shows whether the file existed.  A listing at PAST_NEWEST also has
+ * the removed files, as such directories.
  */
 
 #include "base/content_hash.h"

@@ -112,6 +112,8 @@ content_download(struct request *request)
     canonical = request_canonical(request, uri);
     slash = strrchr(canonical, '/');
     answer_attachment(request, slash ? slash + 1 : "");
+    if (request->text)
+        answer_header(request, "Cache-Control", "%s", request->text);
     answer_file(request, uri, NULL);
     free(canonical);
 }

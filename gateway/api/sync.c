@@ -5,6 +5,7 @@
 
 #include "base/names/uri.h"
 #include "client/lag.h"
+#include "client/operate.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
@@ -136,35 +137,37 @@ answer_status(struct request *request, const char *uri)
         self.entries, "backups", self.backups, "capabilities", "multi_instance_safe", 0);
     if (knarr_stat(request->knarr, uri, note, NULL, &result) == KNARR_DONE)
         knarr_status(request->knarr, uri, add_tally, add_backup, add_target, &self, &result);
-    if (result.outcome == KNARR_DONE) {
-        json_object_set_new(self.all, "entry_count",
-            json_integer((json_int_t) json_array_size(self.entries)));
-        json_object_set_new(self.all, "pending_target_count", json_integer(self.pending));
-        answer_result(request, json_incref(self.all));
-        knarr_result_clear(&result);
-    } else {
-        answer_failure(request, &result, uri);
-    }
+    json_object_set_new(self.all, "entry_count",
+        json_integer((json_int_t) json_array_size(self.entries)));
+    json_object_set_new(self.all, "pending_target_count", json_integer(self.pending));
+    answer_outcome(request, &result, uri, self.all);
     json_decref(self.entries);
     json_decref(self.backups);
-    json_decref(self.all);
 }
 
-/* ---- retry ------------------------------------------------------------------------------- */
+/* ---- retry, pause, resume ---------------------------------------------------------------- */
 
 static void
 retry(struct request *request, const char *uri)
 {
     struct knarr_result result;
 
-    if (knarr_sync_retry(request->knarr, uri, &result) == KNARR_DONE) {
-        answer_result(request,
-            json_pack("{s:o, s:I, s:i, s:i, s:[]}", "path", path_json(request, uri), "retried",
-                (json_int_t) result.acked, "failed", 0, "skipped", 0, "results"));
-        knarr_result_clear(&result);
-    } else {
-        answer_failure(request, &result, uri);
-    }
+    knarr_sync_retry(request->knarr, uri, &result);
+    answer_outcome(request, &result, uri,
+        json_pack("{s:o, s:I, s:i, s:i, s:[]}", "path", path_json(request, uri), "retried",
+            (json_int_t) result.acked, "failed", 0, "skipped", 0, "results"));
+}
+
+void
+sync_pause_resume(struct request *request)
+{
+    struct knarr_result result;
+    const char *backup;
+
+    if (!request_text(request, "backup", &backup))
+        return;
+    operate_pause(request->knarr, backup, strcmp(request->text, "pause") == 0, &result);
+    answer_outcome(request, &result, backup, text_json(result.reason));
 }
 
 /* ---- the routes: the URI is in the body or in the path ----------------------------------- */

@@ -25,6 +25,7 @@ shows_key(const struct request *request)
 {
     return request_header(request, "X-API-Key") || request_header(request, "Authorization") ||
         request_query(request, "X-Amz-Signature") || request_query(request, "Signature") ||
+        request_query(request, "signature") ||
         (request->gateway->s3 && strcmp(request->exchange->method, "POST") == 0);
 }
 

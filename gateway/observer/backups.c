@@ -1,6 +1,6 @@
 /*
- * /api/v1/observer/backups, history and failures: the state of the backups, for programs and for
- * the web page.
+ * /api/v1/observer/backups, history, failures and findings: the state of the backups, for programs
+ * and for the web page.
  */
 
 #include "client/lag.h"
@@ -9,12 +9,14 @@
 #include "gateway/routes.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
+#include "gateway/watch/scan.h"
 
 #include <string.h>
 
 enum {
     HISTORY_STEP = 5, /* points in one step: 10 s */
     FAILURES_MAX = 100,
+    FINDINGS_MAX = 10000,   /* with the findings of other users */
     LOOKED_AT_MAX = 200000, /* the server also lists files without a failure */
 };
 
@@ -46,6 +48,15 @@ numbers(const struct knarr_lag *lag)
         (json_int_t) lag->missing, "set_aside", (json_int_t) lag->set_aside);
 }
 
+/* The address of a bucket may have a password before an '@'. */
+static json_t *
+address_json(const struct conf_backend *backend)
+{
+    const char *place = backend->place ? backend->place : "", *at = strrchr(place, '@');
+
+    return text_json(at && strstr(place, "://") ? at + 1 : strchr(place, '/') ? place : "");
+}
+
 /* The oldest change may belong to any account, so only the role root sees the URI. */
 static json_t *
 backup_json(const struct watched *backup, enum role role)
@@ -65,6 +76,11 @@ backup_json(const struct watched *backup, enum role role)
             room_json(backup->room)));
     json_object_set_new(json, "gap", text_json(lag_gap(lag, 0)));
     json_object_set_new(json, "findings", text_json(lag->findings));
+    json_object_update_new(json,
+        json_pack("{s:o, s:I, s:I, s:I}", "whole_s",
+            seconds(lag->whole_ms == UINT64_MAX ? -1 : (double) lag->whole_ms / 1000), "scanned_s",
+            (json_int_t) lag->scanned_s, "keep_days", (json_int_t) lag->keep_days, "versions_bytes",
+            (json_int_t) lag->versions_bytes));
     return json;
 }
 
@@ -73,6 +89,26 @@ static bool
 has_rules(const struct conf *conf)
 {
     return conf->has_redirects || conf->has_excludes;
+}
+
+/* Facts about the machine and about all accounts. */
+static json_t *
+admin_json(const struct conf *conf, const struct watch_view *view)
+{
+    json_t *addresses = json_pack("{s:o}", "primary", address_json(&conf->primary));
+    json_t *json = json_pack("{s:o, s:o}", "addresses", addresses, "scan", scan_json());
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        json_object_set_new(addresses, conf->backups[i].name, address_json(&conf->backups[i]));
+    for (size_t i = 0; i < view->count; i++)
+        if (*view->backups[i]->lag.address)
+            json_object_set_new(addresses, view->backups[i]->lag.backup,
+                text_json(view->backups[i]->lag.address));
+    for (size_t i = 0; i < view->counters.count; i++)
+        if (is_among(view->counters.at[i].name, "files file_bytes"))
+            json_object_set_new(json, view->counters.at[i].name,
+                json_integer((json_int_t) view->counters.at[i].value));
+    return json;
 }
 
 void
@@ -87,6 +123,9 @@ observer_backups(struct request *request)
         has_rules(request->gateway->conf), "reason", text_json(view->reason), "server",
         view->server, "primary", room_json(view->primary), "backups", backups);
     json_object_set_new(all, "primary_findings", text_json(view->tally.findings));
+    json_object_set_new(all, "primary_scanned_s", json_integer((json_int_t) view->tally.scanned_s));
+    if (request->identity.role >= ROLE_ADMIN)
+        json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
     watch_close(request->gateway->watch);
     answer_result(request, all);
 }
@@ -156,12 +195,32 @@ observer_failures(struct request *request)
     struct failures self = { .request = request, .list = json_array() };
     struct knarr_result result;
 
-    if (knarr_status(request->knarr, "viking://", NULL, NULL, add_failure, &self, &result) ==
-        KNARR_DONE) {
-        answer_result(request, json_incref(self.list));
-        knarr_result_clear(&result);
-    } else {
-        answer_failure(request, &result, "viking://");
-    }
-    json_decref(self.list);
+    knarr_status(request->knarr, "viking://", NULL, NULL, add_failure, &self, &result);
+    answer_outcome(request, &result, "viking://", self.list);
+}
+
+/* The server lists the findings of all accounts.  Only the path tells the account. */
+static bool
+add_finding(void *context, const struct knarr_finding *finding)
+{
+    struct failures *self = context;
+    const struct identity *who = &self->request->identity;
+    const char *account = finding->path + (*finding->path == '/');
+    const bool is_own = view_is((struct view){ account, strcspn(account, "/") }, who->account) &&
+        *finding->uri != '/' && access_shows(self->request, finding->uri);
+
+    if (finding->is_fault && (is_own || who->role == ROLE_ROOT))
+        json_array_append_new(self->list,
+            json_pack("{s:o, s:s}", "uri", text_json(finding->uri), "kind", finding->kind));
+    return json_array_size(self->list) < FAILURES_MAX && ++self->looked_at < FINDINGS_MAX;
+}
+
+void
+observer_findings(struct request *request)
+{
+    struct failures self = { .request = request, .list = json_array() };
+    struct knarr_result result;
+
+    knarr_findings(request->knarr, request->rest, add_finding, &self, &result);
+    answer_outcome(request, &result, request->rest, self.list);
 }

@@ -1,83 +1,133 @@
-/* Files: the folder is in the address, so that the browser's own buttons work. */
+/* The list of files: a folder, with or without its deleted files, or the results of a search. */
 
-import { ask, fetchRaw, headers, key, reason, Refused } from "./server.js";
-import { at, bytes, icon, make, say, when } from "./words.js";
+import * as actions from "./actions.js";
+import { keepers } from "./backups.js";
+import { ask } from "./server.js";
+import { addressOf, buckets, first, folderOf, here, inside, nameOf, rootOf, top } from "./uris.js";
+import { at, bytes, count, icon, make, many, say, when, write } from "./words.js";
 
-const top = "viking://", buckets = "s3://", first = "viking://resources", most = 1000;
-let listed = new Set(); /* the URIs of the shown files */
+const most = 1000;
+const collator = new Intl.Collator([], { numeric: true });
+const orders = {
+    name: (one, other) => collator.compare(nameOf(one.uri), nameOf(other.uri)),
+    size: (one, other) => (one.size ?? 0) - (other.size ?? 0),
+    time: (one, other) => new Date(one.modTime ?? 0) - new Date(other.modTime ?? 0),
+};
+let entries = [], order = "name", direction = 1, sought = "", showsDeleted = false;
+let turn = 0; /* only the answer to the last question counts */
 let shownBuckets; /* unchanged rows stay, and keep the focus */
-let uploads = Promise.resolve(); /* one after the other, because they share a dialog */
+let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
 
-function here() {
-    const uri = decodeURIComponent(location.hash.slice(1));
-
-    return uri.startsWith(top) || uri.startsWith(buckets) ? uri : first;
-}
-
-const nameOf = (uri) => uri.slice(uri.lastIndexOf("/") + 1);
-const addressOf = (uri) => `#${encodeURI(uri).replaceAll("#", "%23")}`;
-const escapes = /%(23|3F|5C|3A|7B|25)/gi; /* of a URI; WebDAV has the plain names */
-const rootOf = (uri) => (uri.startsWith(buckets) ? buckets : top);
-const inside = (folder, name) => (folder === rootOf(folder) ? folder + name : `${folder}/${name}`);
-
-/* ---- the folder ------------------------------------------------------------------------------ */
+/* ---- rows ------------------------------------------------------------------------------------ */
 
 function showTrail(uri) {
-    const names = uri.slice(rootOf(uri).length).split("/").filter(Boolean);
-    const parts = [make("a", { href: addressOf(top) }, "All")];
-    let above = rootOf(uri);
+    const parts = [];
 
-    if (above === buckets)
-        parts.push(make("span", { "aria-hidden": true }, "/"), make("a", { href: addressOf(buckets) }, "Buckets"));
-    for (const [i, name] of names.entries()) {
-        above = inside(above, name);
-        parts.push(make("span", { "aria-hidden": true }, "/"), i === names.length - 1
-            ? make("strong", { "aria-current": "location" }, name) : make("a", { href: addressOf(above) }, name));
-    }
-    at("trail").replaceChildren(...parts);
+    for (let above = uri; above !== rootOf(uri); above = folderOf(above))
+        parts.unshift(above === uri ? make("strong", { "aria-current": "location" }, nameOf(uri))
+            : make("a", { href: addressOf(above) }, nameOf(above)));
+    if (rootOf(uri) === buckets)
+        parts.unshift(make("a", { href: addressOf(buckets) }, "Buckets"));
+    at("trail").replaceChildren(make("a", { href: addressOf(top) }, "All"),
+        ...parts.flatMap((part) => [make("span", { "aria-hidden": true }, "/"), part]));
+}
+
+async function act(action, ...what) {
+    if (await action(...what))
+        await show();
+}
+
+function buttons(entry) {
+    const isThere = !entry.isDeleted && folderOf(entry.uri) !== top;
+
+    return [
+        ["Share", actions.share, isThere && !entry.isDir],
+        ["Versions", actions.versions, !entry.isDir],
+        ["Rename", actions.rename, isThere && rootOf(entry.uri) === top],
+        ["Delete", actions.remove, isThere],
+    ].filter(([, , isPossible]) => isPossible).map(([word, action]) =>
+        make("button", { class: "plain", "aria-label": `${word}: ${nameOf(entry.uri)}`, click: () => act(action, entry) }, word));
+}
+
+const selected = () => entries.filter((entry) => entry.isSelected);
+
+function showSelection() {
+    at("remove").hidden = selected().length === 0;
+    at("remove").textContent = `Delete ${count(selected().length, "item")}`;
+    at("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || entry.isDeleted);
 }
 
 function row(entry) {
-    const name = nameOf(entry.uri);
-    const link = entry.isDir ? make("a", { href: addressOf(entry.uri) }, name)
-        : make("a", { href: `api/v1/content/download?${new URLSearchParams({ uri: entry.uri })}`, download: name,
-                      click: (event) => download(event, entry.uri) }, name);
+    const { uri, isDir, isDeleted } = entry, name = nameOf(uri);
+    const cell = (...parts) => make("td", { role: "cell" }, ...parts);
+    const link = isDir ? make("a", { href: addressOf(uri) }, name) : isDeleted ? make("s", {}, name)
+        : make("a", { href: `api/v1/content/download?${new URLSearchParams({ uri })}`, download: name,
+                      click: (event) => actions.download(event, uri) }, name);
 
-    return make("tr", { role: "row" },
-        make("td", { role: "cell" }, icon(entry.isDir ? "folder" : "file"), link),
-        make("td", { role: "cell" }, entry.isDir ? "" : bytes(entry.size)),
-        make("td", { role: "cell" }, when(entry.modTime)),
-        make("td", { role: "cell" }, make("button", { class: "quiet", "aria-label": `Delete ${name}`,
-                                                      click: () => remove(entry) }, "Delete")));
+    return make("tr", { role: "row", class: isDeleted ? "deleted" : undefined },
+        cell(isDeleted ? null : make("input", { type: "checkbox", "aria-label": `Select ${name}`, checked: entry.isSelected ? "" : undefined,
+            change: (event) => { entry.isSelected = event.target.checked; showSelection(); } })),
+        cell(icon(isDir ? "folder" : "file"), link,
+            sought ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
+        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(when(entry.modTime)), cell(...buttons(entry)));
 }
 
-function note(entries, error) {
-    if (error)
-        return error.status === 403 ? "This key shows the backups only. To see files, use the key of a user." : error.message;
-    if (entries.length === 0)
-        return at("upload").hidden ? "This folder is empty." : "This folder is empty. Drop files here, or choose Upload.";
-    return entries.length === most ? `Only the first ${most} are shown.` : "";
+function showRows() {
+    const hadFocus = document.activeElement.matches("#file-rows *, #trail *, #remove");
+
+    entries.sort((one, other) => other.isDir - one.isDir || direction * orders[order](one, other));
+    for (const name in orders)
+        at(`by-${name}`).parentElement.ariaSort = name !== order ? null : direction > 0 ? "ascending" : "descending";
+    showTrail(here());
+    at("file-rows").replaceChildren(...entries.map(row));
+    at("file-table").hidden = entries.length === 0;
+    showSelection();
+    if (hadFocus)
+        at("trail").focus({ preventScroll: true });
+}
+
+/* ---- questions: each gives entries and a note ------------------------------------------------ */
+
+const isWritable = (uri) => uri !== top && rootOf(uri) === top;
+const limit = (found) => (found.length === most ? `Only the first ${many.format(most)} are shown. Search to find others.` : "");
+
+async function search(uri) {
+    const anyCase = (sign) => (sign.toLowerCase() === sign.toUpperCase() ? sign.replace(/[\\*?[\]{},]/, "\\$&")
+        : `[${sign.toLowerCase()}${sign.toUpperCase()}]`);
+
+    write("files-note", "Searching …");
+    const { matches } = await ask("POST", "api/v1/search/glob", null,
+        { uri, pattern: `**/*${[...sought].map(anyCase).join("")}*`, extra_fields: [], node_limit: most });
+
+    return [matches, limit(matches) || `${count(matches.length, "name")} with “${sought}” in this folder and below.`];
+}
+
+async function list(uri) {
+    const keeper = showsDeleted && keepers()[0];
+    const found = await ask("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: most })
+        .catch((error) => (error.status === 404 && (uri === first || keeper) ? [] : Promise.reject(error)));
+
+    if (!keeper)
+        return [found, found.length > 0 ? limit(found) : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`];
+    const gone = await ask("GET", "api/v1/fs/deleted", { uri, backup: keeper.name });
+
+    return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
+        `${keeper.name} keeps ${count(gone.entries.length, "deleted item")} of this folder.`
+        + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --at TIME" : ` ${limit(found)}`)];
 }
 
 export async function show() {
-    const uri = here();
-    let entries = [], error = null;
+    const uri = here(), mine = ++turn;
+    const [found, note, isClosed] = await (sought ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
 
-    try {
-        entries = await ask("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: most });
-    } catch (failure) {
-        error = failure.status === 404 && uri === first ? null : failure;
-    }
-    if (uri !== here())
-        return; /* another one was chosen meanwhile */
-    listed = new Set(entries.filter((entry) => !entry.isDir).map((entry) => entry.uri));
-    showTrail(uri);
+    if (mine !== turn)
+        return;
+    entries = found;
     at("files").hidden = false;
-    at("upload").hidden = uri === top || rootOf(uri) === buckets || error?.status === 403;
-    at("file-rows").replaceChildren(...entries.map(row));
-    at("file-table").hidden = entries.length === 0;
-    at("files-note").textContent = note(entries, error);
-    at("files-note").hidden = at("files-note").textContent === "";
+    at("tools").hidden = at("search").hidden = Boolean(isClosed);
+    at("upload").hidden = at("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
+    showRows();
+    write("files-note", note);
 }
 
 /* ---- buckets --------------------------------------------------------------------------------- */
@@ -100,91 +150,7 @@ export async function showBuckets() {
     at("bucket-rows").replaceChildren(...found.buckets.map(bucketRow));
 }
 
-/* ---- download, delete, upload -------------------------------------------------------------------- */
-
-/* A link cannot send the key. */
-async function download(event, uri) {
-    if (!key.get())
-        return;
-    event.preventDefault();
-    try {
-        const answer = await fetchRaw("GET", "api/v1/content/download", { uri });
-        const url = URL.createObjectURL(await answer.blob());
-
-        make("a", { href: url, download: nameOf(uri) }).click();
-        setTimeout(() => URL.revokeObjectURL(url), 60000);
-    } catch (error) {
-        say(`${nameOf(uri)} was not downloaded: ${error.message}`);
-    }
-}
-
-function remove(entry) {
-    const dialog = at("delete"), name = nameOf(entry.uri);
-
-    at("delete-title").textContent = `Delete ${name}?`;
-    at("delete-text").textContent = entry.isDir
-        ? "The folder and all files in it are removed here and from all backups."
-        : "The file is removed here and from all backups.";
-    dialog.returnValue = "";
-    dialog.onclose = async () => {
-        if (dialog.returnValue !== "delete")
-            return;
-        try {
-            await ask("DELETE", "api/v1/fs", { uri: entry.uri, recursive: entry.isDir });
-            say(`${name} is deleted`);
-        } catch (error) {
-            say(`${name} was not deleted: ${error.message}`);
-        }
-        await show();
-        at("upload-files").focus();
-    };
-    dialog.showModal();
-}
-
-/* fetch() does not tell how far an upload is. */
-function send(uri, file, progress, replaces) {
-    return new Promise((done, failed) => {
-        const request = new XMLHttpRequest();
-
-        request.open("PUT", `webdav/${uri.slice(top.length).replace(escapes, decodeURIComponent).split("/").map(encodeURIComponent).join("/")}`);
-        for (const [name, value] of Object.entries(headers()))
-            request.setRequestHeader(name, value);
-        if (!replaces)
-            request.setRequestHeader("If-None-Match", "*");
-        request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
-        request.onload = () => (request.status < 300 ? done() : failed(new Refused(request.status, reason(request.status, request.responseText))));
-        request.onerror = () => failed(new Error("the connection was lost"));
-        request.send(file);
-    });
-}
-
-function mayReplace(name) {
-    return new Promise((done) => {
-        const dialog = at("replace");
-
-        at("replace-title").textContent = `Replace ${name}?`;
-        dialog.returnValue = "";
-        dialog.onclose = () => done(dialog.returnValue === "replace");
-        dialog.showModal();
-    });
-}
-
-/* False: the user keeps the existing file.  The list may be old or incomplete, so the server checks, too. */
-async function store(uri, file, progress) {
-    try {
-        if (!listed.has(uri)) {
-            await send(uri, file, progress, false);
-            return true;
-        }
-    } catch (error) {
-        if (error.status !== 412)
-            throw error;
-    }
-    if (!await mayReplace(file.name))
-        return false;
-    await send(uri, file, progress, true);
-    return true;
-}
+/* ---- uploads, and the controls --------------------------------------------------------------- */
 
 async function uploadInto(folder, files) {
     for (const file of files) {
@@ -193,7 +159,8 @@ async function uploadInto(folder, files) {
 
         at("transfers").append(line);
         try {
-            const isStored = await store(inside(folder, file.name.replace(escapes, "%25$1")), file, progress);
+            const uri = inside(folder, file.name);
+            const isStored = await actions.store(uri, file, progress, entries.some((entry) => entry.uri === uri && !entry.isDeleted));
 
             say(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
         } catch (error) {
@@ -223,4 +190,33 @@ for (const [name, isOver] of [["dragover", true], ["dragleave", false], ["drop",
             upload([...event.dataTransfer.files]);
     });
 
-addEventListener("hashchange", show);
+for (const name in orders)
+    at(`by-${name}`).addEventListener("click", () => {
+        direction = name === order ? -direction : name === "name" ? 1 : -1;
+        order = name;
+        showRows();
+    });
+
+at("all").addEventListener("change", (event) => {
+    for (const entry of entries)
+        entry.isSelected = event.target.checked && !entry.isDeleted;
+    showRows();
+});
+
+at("deleted").addEventListener("click", () => {
+    if (!showsDeleted && keepers().length === 0)
+        return actions.explainVersions();
+    at("deleted").ariaPressed = showsDeleted = !showsDeleted;
+    seek("");
+});
+
+function seek(text) {
+    sought = at("sought").value = text;
+    show();
+}
+
+at("search").addEventListener("submit", (event) => { event.preventDefault(); seek(at("sought").value.trim()); });
+at("sought").addEventListener("input", (event) => event.target.value || seek(""));
+at("remove").addEventListener("click", () => act(actions.remove, ...selected()));
+at("new-folder").addEventListener("click", () => act(actions.makeFolder, here()));
+addEventListener("hashchange", () => seek(""));

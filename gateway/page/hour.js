@@ -20,15 +20,6 @@ function svg(name, attributes) {
 /* The newest is first, and at the right. */
 const xOf = (steps) => width * (1 - steps / span);
 
-/* The ship is almost at now, and swims as high as the water is there. */
-function float(known, y) {
-    const chart = at("chart"), ship = at("ship");
-    const fromNow = chart.getBoundingClientRect().right - ship.getBoundingClientRect().right + ship.clientWidth / 2;
-    const seconds = known[Math.round(span * fromNow / chart.clientWidth)] ?? 0;
-
-    ship.style.top = `calc(${chart.clientHeight * y(seconds) / (surface + depth)}px - 2.3rem)`;
-}
-
 /* The line ends where the gateway's memory ends; the water is only a ground for it. */
 function draw(worst, top) {
     const y = (seconds) => (surface * (1 - seconds / top)).toFixed(1);
@@ -39,7 +30,8 @@ function draw(worst, top) {
     at("chart").replaceChildren(
         svg("path", { class: "water", d: `${line}V${surface}H0V${surface + depth}H${width}Z` }),
         svg("path", { class: "line", d: line }));
-    float(known, y);
+    at("berth").style.height = `${surface + depth - y(known[0])}%`;
+    at("scale").textContent = duration(top);
 }
 
 function summary({ worst, step_s }) {
@@ -64,7 +56,7 @@ export function show(history, state) {
     shown = { step_s: history.step_s, worst, backups };
     at("hour").hidden = backups.length === 0;
     at("hour").classList.toggle("still", most < 1);
-    draw(worst, Math.max(leastTop, most * 1.1));
+    draw(worst, Math.max(leastTop, most));
     at("hour-text").textContent = summary(shown);
     if (pointer)
         point(pointer);
@@ -86,7 +78,7 @@ function point(event) {
 
     at("chart").querySelector(".hair")?.remove();
     at("chart").append(svg("path", { class: "hair", d: `M${xOf(steps)},0V${surface + depth}` }));
-    at("hour-text").textContent = [time(then), lags.join(", ") || "all up to date",
+    at("hour-text").textContent = [time(then), lags.join(", ") || "no lag",
         copied > 0 ? `${count(copied, "change")} copied` : null].filter(Boolean).join(" · ");
 }
 

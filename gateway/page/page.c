@@ -24,6 +24,9 @@ FILE_IN_PROGRAM(page_backups, "backups.js");
 FILE_IN_PROGRAM(page_files, "files.js");
 FILE_IN_PROGRAM(page_hour, "hour.js");
 FILE_IN_PROGRAM(page_server, "server.js");
+FILE_IN_PROGRAM(page_actions, "actions.js");
+FILE_IN_PROGRAM(page_dialog, "dialog.js");
+FILE_IN_PROGRAM(page_uris, "uris.js");
 FILE_IN_PROGRAM(page_words, "words.js");
 
 static const char script[] = "text/javascript; charset=utf-8";
@@ -39,6 +42,9 @@ static const struct {
     { "files.js", script, page_files_begin, page_files_end },
     { "hour.js", script, page_hour_begin, page_hour_end },
     { "server.js", script, page_server_begin, page_server_end },
+    { "actions.js", script, page_actions_begin, page_actions_end },
+    { "dialog.js", script, page_dialog_begin, page_dialog_end },
+    { "uris.js", script, page_uris_begin, page_uris_end },
     { "words.js", script, page_words_begin, page_words_end },
 };
 

@@ -28,9 +28,9 @@ export function reason(status, text) {
     }
 }
 
-export async function fetchRaw(method, path, query, body) {
+export async function fetchRaw(method, path, query, body, more) {
     const url = path + (query ? `?${new URLSearchParams(query)}` : "");
-    const options = { method, headers: headers(), cache: "no-store" };
+    const options = { method, headers: { ...headers(), ...more }, cache: "no-store" };
 
     if (body) {
         options.body = JSON.stringify(body);

@@ -1,22 +1,19 @@
 /* Numbers and names as people read them, and elements without HTML in strings. */
 
-const many = new Intl.NumberFormat("en");
+export const many = new Intl.NumberFormat("en");
 
 export function count(number, thing) {
     return `${many.format(number)} ${thing}${number === 1 ? "" : "s"}`;
 }
 
+/* As the command prints a size. */
 export function bytes(number) {
-    if (number === 1)
-        return "1 byte";
-    const units = ["bytes", "kB", "MB", "GB", "TB", "PB"];
+    const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
     let unit = 0;
 
-    while (number >= 999.5 && unit < units.length - 1) {
-        number /= 1000;
-        unit++;
-    }
-    return `${unit === 0 || number >= 9.95 ? Math.round(number) : number.toFixed(1)} ${units[unit]}`;
+    for (; number >= 1024 && unit < units.length - 1; unit++)
+        number /= 1024;
+    return `${number.toFixed(unit === 0 ? 0 : 1)} ${units[unit]}`;
 }
 
 export function duration(seconds) {
@@ -30,6 +27,14 @@ export function duration(seconds) {
 }
 
 export const time = (date) => date.toLocaleTimeString([], { hour: "numeric", minute: "2-digit" });
+
+export const moment = (ms) => new Date(ms).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" });
+
+export function ago(then_s) {
+    const seconds = Date.now() / 1000 - then_s;
+
+    return then_s === 0 ? "not yet" : seconds < 60 ? "just now" : `${duration(seconds)} ago`;
+}
 
 export function when(text) {
     const date = new Date(text);
@@ -55,16 +60,30 @@ export function make(name, attributes, ...children) {
     return element;
 }
 
-/* Only what is new is replaced: text that somebody has selected stays selected. */
+/* Changes only what differs, so the focus and selected text stay.  Not for elements with listeners. */
 export function fill(parent, children) {
-    for (const [i, child] of children.entries())
-        if (!parent.children[i])
+    for (const [i, child] of children.entries()) {
+        const old = parent.childNodes[i];
+
+        if (!old) {
             parent.append(child);
-        else if (!parent.children[i].isEqualNode(child))
-            parent.children[i].replaceWith(child);
-    while (parent.children.length > children.length)
-        parent.lastElementChild.remove();
+        } else if (old.tagName && old.tagName === child.tagName) {
+            for (const name of new Set([...old.getAttributeNames(), ...child.getAttributeNames()]))
+                if (!child.hasAttribute(name))
+                    old.removeAttribute(name);
+                else if (old.getAttribute(name) !== child.getAttribute(name))
+                    old.setAttribute(name, child.getAttribute(name));
+            fill(old, [...child.childNodes]);
+        } else if (!old.isEqualNode(child)) {
+            old.replaceWith(child);
+        }
+    }
+    while (parent.childNodes.length > children.length)
+        parent.lastChild.remove();
 }
+
+/* A screen reader reads each change. */
+export const write = (id, text) => fill(at(id), text ? [new Text(text)] : []);
 
 export function icon(name) {
     const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");

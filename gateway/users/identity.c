@@ -4,6 +4,7 @@
 #include "gateway/answer.h"
 #include "gateway/http/exchange.h"
 #include "gateway/users/guard.h"
+#include "gateway/users/link.h"
 #include "gateway/users/peer.h"
 #include "gateway/users/user_key.h"
 #include "gateway/users/users.h"
@@ -39,6 +40,13 @@ read_basic(const char *encoded, char key[KEY_BYTES_MAX])
     return colon && *key;
 }
 
+/* A browser adds a password from WebDAV by itself, also to the form of a foreign page. */
+static bool
+may_be_form(const struct request *request)
+{
+    return strcmp(request->method, "POST") == 0 && request_header(request, "Origin");
+}
+
 static bool
 read_key(const struct request *request, char key[KEY_BYTES_MAX])
 {
@@ -46,7 +54,7 @@ read_key(const struct request *request, char key[KEY_BYTES_MAX])
     const char *header = request_header(request, "Authorization");
 
     if ((!given || !*given) && header && strncasecmp(header, "Basic ", 6) == 0)
-        return read_basic(header + 6, key);
+        return !may_be_form(request) && read_basic(header + 6, key);
     if ((!given || !*given) && header && strncasecmp(header, "Bearer ", 7) == 0)
         given = header + 7;
     if (!given || !*given || strlen(given) >= KEY_BYTES_MAX)
@@ -262,6 +270,20 @@ find_anyone(struct request *request)
     return true;
 }
 
+static bool
+find_by_link(struct request *request)
+{
+    request->exchange->is_anonymous = link_is_valid(request);
+    if (request->exchange->is_anonymous)
+        set_identity(request, request_query(request, "account"), request_query(request, "user"),
+            ROLE_USER);
+    else if (pass_asks_for_list(request))
+        return false;
+    else
+        identity_refuse(request, "This link is wrong, or has ended. Ask for a new link");
+    return true;
+}
+
 /* False: call again after identity_look(). */
 static bool
 find_by_mode(struct request *request)
@@ -287,6 +309,8 @@ identity_find(struct request *request, enum role least)
 {
     if (least == ROLE_ANYONE)
         return find_anyone(request);
+    if (request->exchange->route->flags & BY_LINK)
+        return find_by_link(request);
     if (!request->identity.account && !find_by_mode(request))
         return false;
     if (request->identity.account)

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "client/lag.h"
+#include "gateway/watch/scan.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -53,6 +54,7 @@ lag_fini(struct knarr_lag *lag)
 {
     free((char *) lag->backup);
     free((char *) lag->kind);
+    free((char *) lag->address);
     free((char *) lag->state);
     free((char *) lag->oldest_uri);
     free((char *) lag->reason);
@@ -69,6 +71,7 @@ on_lag(void *context, const struct knarr_lag *lag)
     *kept = *lag;
     kept->backup = own(lag->backup);
     kept->kind = own(lag->kind);
+    kept->address = own(lag->address);
     kept->state = own(lag->state);
     kept->oldest_uri = own(lag->oldest_uri);
     kept->reason = own(lag->reason);
@@ -213,6 +216,8 @@ work(void *context)
 
         if (turn % ROOM_POINTS == 0)
             ask_rooms(self);
+        if (knarr)
+            scan_follow(knarr);
         look(self, &knarr);
         sleep_until(due_ms);
     }

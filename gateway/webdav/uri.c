@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "gateway/copy.h"
+#include "gateway/text.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #define SCHEME "viking://"
@@ -69,16 +69,9 @@ void
 webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
 {
     char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
-    char escaped[4];
 
     bytes_add_text(into, WEBDAV_ROOT "/");
-    for (const char *at = path; *at; at++) {
-        const unsigned char byte = (unsigned char) *at;
-        const bool is_plain = byte < 0x80 && (isalnum(byte) || strchr("/-._~", byte));
-
-        snprintf(escaped, sizeof escaped, is_plain ? "%c" : "%%%02X", byte);
-        bytes_add_text(into, escaped);
-    }
+    text_add_escaped(into, path);
     if (is_directory && *path)
         bytes_add_text(into, "/");
     free(path);

@@ -92,6 +92,7 @@ struct feed {
     struct suspect *suspects;
     uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t heard_ms, probe_ms;
+    char address[48];                     /* as in LAG */
     uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
     bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
     struct report down;                   /* an empty text: the backup has reported no fault */

@@ -500,13 +500,19 @@ feed_assign(struct journal *self, unsigned b)
 void
 on_returned(void *arg, struct envelope *envelope)
 {
+    const struct message_returned *m = &envelope_message(envelope)->returned;
     struct journal *self = arg;
 
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->feeds[b].assignment > 0 &&
-            view_is(envelope_message(envelope)->returned.backup, self->backups[b].name) &&
-            backup_has_worker(&self->conf->backups[b]))
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct feed *feed = &self->feeds[b];
+
+        if (!view_is(m->backup, self->backups[b].name) ||
+            !backup_has_worker(&self->conf->backups[b]))
+            continue;
+        snprintf(feed->address, sizeof feed->address, "%.*s", VIEW(m->address));
+        if (feed->assignment > 0)
             feed_assign(self, b);
+    }
 }
 
 /* ---- FOLLOW -------------------------------------------------------------------------------- */

@@ -239,7 +239,8 @@ versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versio
         struct version *version = &versions->at[i];
         const bool is_wanted = !is_decided && !version->is_removal;
 
-        is_decided = (is_decided || is_wanted || is_surely_older(version, at_ns)) &&
+        is_decided = (is_decided || is_wanted ||
+                         (at_ns != PAST_NEWEST && is_surely_older(version, at_ns))) &&
             i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
         if (is_wanted)
             versions->at[kept++] = *version;

@@ -45,14 +45,6 @@ is_done(struct restoring *all, struct knarr_result *result)
 
 /* ---- one file -------------------------------------------------------------------------------- */
 
-static bool
-take_for_hash(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    (void) size;
-    content_hash_add(context, bytes, length);
-    return true;
-}
-
 enum copy { EARLIER_COPY, PRESENT_COPY };
 
 /* True if the primary's file equals this copy on the backup. */
@@ -68,11 +60,12 @@ has_same_content(struct restoring *all, const char *uri, enum copy copy)
     bool is_same;
 
     call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
-    knarr_get(all->writer->knarr, uri, 0, UINT64_MAX, take_for_hash, here, &fresh, &result);
+    knarr_get(all->writer->knarr, uri, 0, UINT64_MAX, content_hash_take, here, &fresh, &result);
     if (result.outcome == KNARR_DONE && copy == EARLIER_COPY)
-        past_get(all->reader.knarr, uri, 0, UINT64_MAX, take_for_hash, there, NULL, &result);
+        past_get(all->reader.knarr, uri, 0, UINT64_MAX, content_hash_take, there, NULL, &result);
     else if (result.outcome == KNARR_DONE)
-        knarr_get(all->reader.knarr, path, 0, UINT64_MAX, take_for_hash, there, &backup, &result);
+        knarr_get(all->reader.knarr, path, 0, UINT64_MAX, content_hash_take, there, &backup,
+            &result);
     content_hash_result(here, hash);
     is_same = result.outcome == KNARR_DONE && content_hash_is(there, hash);
     content_hash_free(&here);

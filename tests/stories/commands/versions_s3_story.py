@@ -7,6 +7,7 @@ import json
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
+from page_routes_story import encrypted
 from restore_story import lose
 from s3_story import on, store
 from services import Ceph
@@ -124,7 +125,13 @@ def first_configuration(place, service):
         set_up(service, service.bucket, "versioning", VERSIONING)
 
 
+def for_the_page(place, service):
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    encrypted(place, store(service, "b1", keep_days=7))
+
+
 stories = [
+    ("the page's routes find and restore a deleted file", on(Ceph, for_the_page)),
     ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
     ("a whole point comes back from the versions of a bucket", on(Ceph, whole_point)),

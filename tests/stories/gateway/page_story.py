@@ -17,12 +17,13 @@ except ImportError:
 
 import paths  # noqa: F401
 from buckets_story import with_s3
-from http_support import addresses, found_at, serve
+from http_support import addresses, ask, found_at, serve
 from monitoring_story import metrics
 from support import backup, content_of, flaky, has, main, same, tree, until
 
 EVIL = "<img src=x onerror=document.title='evil'>&amp; ä 5 %.txt"
-ROLES = ("button", "link", "textbox", "table", "image", "meter", "progressbar")
+ROLES = ("button", "link", "textbox", "table", "image", "meter", "progressbar", "checkbox", "radio", "searchbox", "dialog")
+ACT = "dialog [value=act]"
 
 
 @contextlib.contextmanager
@@ -39,7 +40,7 @@ def browser(place, host="127.0.0.1"):
     try:
         tab.get(url)
         yield tab
-        same([line["message"] for line in tab.get_log("browser") if not re.search(" 40[13] ", line["message"])], [])
+        same([line["message"] for line in tab.get_log("browser") if not re.search(" (40[13]|412) ", line["message"])], [])
         loaded = tab.execute_script("return performance.getEntriesByType('resource').map(entry => entry.name)")
         same([name for name in loaded if not name.startswith((url, "blob:" + url))], [])
     finally:
@@ -65,7 +66,113 @@ def names(tab):
     nodes = tab.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
     found = [(node["role"]["value"], node.get("name", {}).get("value")) for node in nodes if not node["ignored"]]
     same([row for row in found if row[0] in ROLES and not row[1]], [])
-    has([role for role, name in found], "main", "heading", "status")
+    has([role for role, name in found], "heading", *(("dialog", "alert") if text(tab, "dialog") else ("main", "status")))
+
+
+def agrees(place, tab, word):
+    """The page has the verdict of the command.  Returns the colour."""
+    shows(tab, "#check", word)
+    same(place.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
+    return tab.find_element(By.CLASS_NAME, "verdict").value_of_css_property("background-color")
+
+
+def press(tab, keys):
+    tab.switch_to.active_element.send_keys(keys)
+
+
+def lists(tab, *wanted):
+    script = "return [...document.querySelectorAll('#file-rows .icon + *')].map(name => name.textContent)"
+    until(lambda: tuple(tab.execute_script(script)) == wanted, str(wanted))
+
+
+def operates(place):
+    serve(place, items=[backup(name, place.path(name)) for name in ("usb", "nas")])
+    place.write("viking://resources/" + EVIL, "12345", "--wait")
+    with browser(place) as tab:
+        shows(tab, "h1", "Everything is everywhere")
+        shows(tab, "#primary", place.path("data/viking"), "Files\n1\n", "5 B", "Free space", "not yet")
+        colours = {agrees(place, tab, "OK")}
+        tab.find_element(By.NAME, "usb").send_keys(" ")
+        shows(tab, "h1", "usb is paused")
+        colours.add(agrees(place, tab, "OK"))
+        press(tab, " ")  # the button has kept the focus
+        shows(tab, "h1", "Everything is everywhere")
+        os.remove(place.path("nas/default/resources", EVIL))
+        for css in ("#scan", "[value=full]", ACT):
+            click(tab, css)
+        shows(tab, "#hand", "nas:", "missing: viking://resources/" + EVIL)
+        shows(tab, "#backup-rows", "just now")
+        same(len(colours | {agrees(place, tab, "NOT WELL")}), 3)
+        tab.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {"width": 360, "height": 700, "deviceScaleFactor": 1, "mobile": False})
+        same(*tab.execute_script("return [document.documentElement.scrollWidth, document.documentElement.clientWidth]"))
+
+
+def away(place):
+    serve(place, items=[backup("usb", place.path("usb"), away_days=3)])
+    place.in_sync()
+    with browser(place) as tab:
+        click(tab, "[value=pause]")
+        shows(tab, "h1", "usb is away")
+        agrees(place, tab, "OK")
+        click(tab, "[value=resume]")
+        shows(tab, "h1", "Everything is everywhere")
+
+
+def arranges(place):
+    serve(place)
+    place.write("viking://resources/a", "1")
+    place.write("viking://resources/b", "22")
+    with browser(place) as tab:
+        lists(tab, "a", "b")
+        click(tab, "#new-folder")
+        press(tab, "what? #1\n")
+        lists(tab, "what? #1", "a", "b")
+        click(tab, "[aria-label='Rename: a']")
+        press(tab, "b\n")
+        shows(tab, "dialog", "b already exists")
+        names(tab)
+        press(tab, "[Ä]*\n")
+        lists(tab, "what? #1", "b", "b[Ä]*")
+        for wanted in (("b", "b[Ä]*"), ("b[Ä]*", "b")):
+            click(tab, "#by-size")
+            lists(tab, "what? #1", *wanted)
+        for word, answer in (("Share", "knarr access add"), ("Versions", "keep_days")):
+            click(tab, "[aria-label='%s: b']" % word)
+            shows(tab, "dialog[open]", answer)
+            click(tab, "[open] [value=cancel]")
+        place.write("viking://resources/deep/[ä]*.txt", "333")
+        tab.find_element(By.ID, "sought").send_keys("[ä]*\n")
+        lists(tab, "b[Ä]*", "[ä]*.txt")
+        for css in ("#all", "#remove", ACT):
+            click(tab, css)
+        shows(tab, "#files-note", "0 names")
+        same(sorted(os.listdir(place.path("data/viking/default/resources"))), ["b", "deep", "what? #1"])
+
+
+def restores(place):
+    uri = "viking://resources/" + EVIL
+    serve(place, server={"root_api_key": "a root key"}, items=[backup("usb", place.path("usb"), keep_days=7)])
+    for content in ("old", "newer"):
+        place.write(uri, content, "--wait")
+    place.knarr("rm", uri, "--wait")
+    with browser(place) as tab:
+        shows(tab, "h1", "This server needs a key")
+        press(tab, place.knarr("key", "ann", name="knarr-gateway"))
+        shows(tab, "#backups", "7 days")
+        same((text(tab, "#scan"), text(tab, "#backup-rows button")), ("", ""))
+        click(tab, "#deleted")
+        for choice, size in ((":checked", "5 B"), ("label:last-of-type input", "3 B")):
+            click(tab, "[aria-label^=Versions]")
+            shows(tab, "dialog", EVIL, "Deleted on")
+            names(tab)
+            click(tab, "dialog " + choice)
+            click(tab, ACT)
+            shows(tab, "#file-rows", size)
+            place.in_sync()
+        click(tab, "[aria-label^=Share]")
+        click(tab, ACT)
+        shows(tab, "dialog", "The link ends", "only on this machine")
+        same(ask(place, "GET", tab.switch_to.active_element.get_attribute("value")).body, b"old")
 
 
 def down(place):
@@ -87,10 +194,10 @@ def down(place):
         shows(tab, "h1", "nas is down")
         shows(tab, "#detail", "usb has a complete copy")
         shows(tab, "#hand", "nas is down", "Try again")
-        shows(tab, "#backup-rows tr:nth-child(2)", "nas", "Down", "5 bytes")
+        shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
         has(text(tab, "#hour-begin"), "min ago")
-        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "Up to date", "GB")
+        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "idle", "iB", place.path("usb"), "now")
         names(tab)
         place.say("control", "")
         click(tab, "#retry")
@@ -110,7 +217,7 @@ def no_comfort(place):
         place.knarr("sync", "resume", "usb")
         place.say("control", "all down")
         place.write("viking://resources/a.txt", "a")
-        shows(tab, "h1", "2 of 3 backups need a hand")
+        shows(tab, "h1", "2 of 3 backups are not well")
         shows(tab, "#detail", "No backup is complete: the primary may have the only current copy")
 
 
@@ -129,14 +236,14 @@ def files(place):
     with browser(place) as tab:
         shows(tab, "#files-note", "This folder is empty")
         tab.find_element(By.ID, "upload-files").send_keys(place.path(EVIL))
-        shows(tab, "#file-rows", EVIL, "3.0 MB")
+        shows(tab, "#file-rows", EVIL, "2.9 MiB")
         same(place.on_primary(), [EVIL])
         names(tab)
         click(tab, "#file-rows a")
         until(lambda: content_of(place.path(EVIL)) in tree(place.path("downloads")).values(), "the download")
-        click(tab, "#file-rows button")
-        shows(tab, "#delete", "Delete " + EVIL)
-        click(tab, "#delete [value=delete]")
+        click(tab, "[aria-label^=Delete]")
+        shows(tab, "dialog", "Delete " + EVIL)
+        click(tab, ACT)
         shows(tab, "#files-note", "This folder is empty")
         same(place.on_primary(), [])
         until(lambda: tab.title == "Everything is everywhere · knarr", "the title has the next status")
@@ -204,15 +311,19 @@ def replaces(place):
     place.write("viking://resources/a.txt", "old")
     with browser(place) as tab:
         shows(tab, "#file-rows", "a.txt")
-        for choice, word, content in (("keep", "a.txt is unchanged", "old"), ("replace", "a.txt is uploaded", "the new text")):
+        for choice, word, content in (("cancel", "a.txt is unchanged", "old"), ("act", "a.txt is uploaded", "the new text")):
             tab.find_element(By.ID, "upload-files").send_keys(place.path("a.txt"))
-            shows(tab, "#replace", "Replace a.txt?")
-            click(tab, "#replace [value=%s]" % choice)
+            shows(tab, "dialog", "Replace a.txt?")
+            click(tab, "dialog [value=%s]" % choice)
             until(lambda: not tab.find_elements(By.CSS_SELECTOR, "#transfers li"), word)
             same(place.knarr("read", "viking://resources/a.txt"), content)
 
 
 stories = [
+    ("the page pauses, resumes and scans, and has the command's verdict", operates),
+    ("a disk that may be away is no danger", away),
+    ("files are renamed, sorted, found and selected", arranges),
+    ("a deleted file comes back, and is shared", restores),
     ("the page says when no backup is complete", no_comfort),
     ("the page does not hide that rules keep files from a backup", with_rules),
     ("the page shows a backup that is down, and when it is back", down),

@@ -125,6 +125,8 @@ def sound_parameters(dice, handler, upload):
         sound = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": dice.uri()} if handler == "pack_import" else {})}
     else:
         sound = {"uri": dice.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
+                                  "fs_versions": {"backup": "b1"}, "fs_deleted": {"backup": "b1"},
+                                  "fs_restore": {"backup": "b1", "since_ns": "1"},
                                   "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
     return sound
 

@@ -1,0 +1,23 @@
+#ifndef CLIENT_OPERATE_H
+#define CLIENT_OPERATE_H
+
+/*
+ * operate - pauses and scans, for the gateway.  Not part of the installed library.
+ */
+
+#include "client/knarr.h"
+
+enum knarr_outcome operate_pause(struct knarr *, const char *backup, bool pauses,
+    struct knarr_result *);
+
+/* VERIFY and VERIFIED of docs/PROTOCOL.md.  A new scan replaces the scan of the same process. */
+enum scan_step { SCAN_ONLY_REPORT, SCAN_BEGIN_QUICK, SCAN_BEGIN_FULL };
+struct scan_observer {
+    void (
+        *each)(void *context, const char *place, bool is_busy, uint64_t files, const char *unseen);
+    void *context;
+};
+enum knarr_outcome operate_scan(struct knarr *, enum scan_step, struct scan_observer,
+    struct knarr_result *);
+
+#endif

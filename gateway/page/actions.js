@@ -1,0 +1,171 @@
+/* What the user can do with files.  An action returns true if the folder may have changed. */
+
+import { keepers } from "./backups.js";
+import { open, option, options, text } from "./dialog.js";
+import { ask, fetchRaw, headers, key, reason, Refused } from "./server.js";
+import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
+import { bytes, count, make, moment, say } from "./words.js";
+
+const commands = (...lines) => make("pre", {}, make("code", {}, lines.join("\n")));
+const field = (label, attributes) => make("label", { class: "field" }, label,
+    make("input", { type: "text", autocomplete: "off", spellcheck: false, ...attributes }));
+
+/* ---- names ------------------------------------------------------------------------------------ */
+
+function askName(title, verb, folder, value, use) {
+    return open(title, [field("Name", { name: "name", value, required: "" })], { verb, async act({ name }) {
+        if (/^\.\.?$|\//.test(name))
+            throw new Error("A name cannot be . or .., and cannot have a slash.");
+        await use(webdavOf(inside(folder, name))).catch((error) => {
+            throw [405, 412].includes(error.status) ? new Error(`${name} already exists.`) : error;
+        });
+    } });
+}
+
+export const makeFolder = (folder) => askName("New folder", "Create", folder, "", (path) => fetchRaw("MKCOL", path));
+
+export const rename = ({ uri }) => askName(`Rename ${nameOf(uri)}`, "Rename", folderOf(uri), nameOf(uri),
+    (path) => fetchRaw("MOVE", webdavOf(uri), null, null, { Destination: `/${path}`, Overwrite: "F" }));
+
+export async function remove(...entries) {
+    const what = entries.length === 1 ? nameOf(entries[0].uri) : count(entries.length, "item");
+    const [keeper] = keepers();
+    let hasBegun = false;
+
+    await open(`Delete ${what}?`, [
+        text("knarr deletes on the primary and on all backups.", entries.some((entry) => entry.isDir) ? " A folder goes with all its files." : ""),
+        text(keeper ? `${keeper.name} keeps its copies as versions for ${count(keeper.keep_days, "day")}.` : "This page cannot undo that."),
+    ], { verb: "Delete", isDanger: true, async act() {
+        hasBegun = true;
+        for (const { uri, isDir } of entries)
+            await ask("DELETE", "api/v1/fs", { uri, recursive: isDir });
+        say(`Deleted ${what}`);
+    } });
+    return hasBegun;
+}
+
+/* ---- links ------------------------------------------------------------------------------------ */
+
+function showLink(name, { url, end_s }) {
+    const link = new URL(url, location);
+    const isLocal = /^(localhost|127\..*|\[::1\])$/.test(link.hostname);
+
+    return open(`Link to ${name}`, [
+        field("Link", { value: link, readonly: "" }),
+        text(`The link ends on ${moment(end_s * 1000)}, or when your key is revoked.`),
+        isLocal ? text("This address works only on this machine. For other machines, set ", make("code", {}, "server.host"),
+            " and ", make("code", {}, "server.public_base_url"), ".") : null,
+    ], navigator.clipboard && { verb: "Copy", act: () => navigator.clipboard.writeText(link).then(() => say("Copied the link")) });
+}
+
+export async function share({ uri }) {
+    const lives = [[3600, "For 1 hour"], [86400, "For 1 day"], [604800, "For 7 days"]];
+    let link;
+
+    if (!key.get())
+        return open("Links need keys", [
+            text("A link belongs to the key of a user, and this page is open without a key. On the server, run:"),
+            commands("knarr access add NAME --admin"),
+            text("The command turns keys on for all HTTP clients, and prints a key. Open this page with that key.")]);
+    if (await open(`Share ${nameOf(uri)}`, [
+        text("Anybody with the link can download this file, also after you change its content."),
+        options("Duration", lives.map(([seconds, title]) => option(seconds, title, null, seconds === 86400))),
+    ], { verb: "Create link", act: async ({ choice }) => { link = await ask("POST", "api/v1/fs/share", null, { uri, seconds: Number(choice) }); } }))
+        await showLink(nameOf(uri), link);
+    return false;
+}
+
+/* ---- versions --------------------------------------------------------------------------------- */
+
+export const explainVersions = () => open("No versions are available", [
+    text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
+    commands("knarr config set backup.NAME.keep_days 30")]);
+
+/* The versions of all backups, the newest first. */
+async function findVersions(uri) {
+    const found = new Map(), problems = [];
+
+    for (const { name } of keepers())
+        try {
+            for (const version of await ask("GET", "api/v1/fs/versions", { uri, backup: name }))
+                found.set(version.since_ns, { ...version, backups: [...found.get(version.since_ns)?.backups ?? [], name] });
+        } catch (error) {
+            problems.push(make("p", { class: "problem" }, `${name} was not seen: ${error.message}`));
+        }
+    return [[...found.values()].sort((one, other) => other.since_ns - one.since_ns), problems];
+}
+
+function restore(uri, since_ns, [backup, ...others]) {
+    return ask("POST", "api/v1/fs/restore", null, { uri, backup, since_ns })
+        .catch((error) => (others.length > 0 ? restore(uri, since_ns, others) : Promise.reject(error)));
+}
+
+export async function versions({ uri, isDeleted }) {
+    if (keepers().length === 0)
+        return explainVersions();
+    const [all, problems] = await findVersions(uri), title = `Versions of ${nameOf(uri)}`;
+    const kept = all.filter((version) => !version.removed), likely = kept[isDeleted ? 0 : 1];
+    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${moment(version.since_ns / 1e6)}`)
+        : option(i, moment(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups.join(", ")}${i === 0 ? " · newest" : ""}`, version === likely));
+
+    if (kept.length === 0)
+        return open(title, [text("No version was found."), ...problems]);
+    return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
+        { verb: "Restore", act: ({ choice }) => restore(uri, all[choice].since_ns, all[choice].backups).then(() => say(`Restored ${nameOf(uri)}`)) });
+}
+
+/* ---- download and upload ---------------------------------------------------------------------- */
+
+/* A link cannot send the key. */
+export async function download(event, uri) {
+    if (!key.get())
+        return;
+    event.preventDefault();
+    try {
+        const answer = await fetchRaw("GET", "api/v1/content/download", { uri });
+        const url = URL.createObjectURL(await answer.blob());
+
+        make("a", { href: url, download: nameOf(uri) }).click();
+        setTimeout(() => URL.revokeObjectURL(url), 60000);
+    } catch (error) {
+        say(`${nameOf(uri)} was not downloaded: ${error.message}`);
+    }
+}
+
+/* fetch() does not tell how far an upload is. */
+function send(uri, file, progress, replaces) {
+    return new Promise((done, failed) => {
+        const request = new XMLHttpRequest();
+
+        request.open("PUT", webdavOf(uri));
+        for (const [name, value] of Object.entries(headers()))
+            request.setRequestHeader(name, value);
+        if (!replaces)
+            request.setRequestHeader("If-None-Match", "*");
+        request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
+        request.onload = () => (request.status < 300 ? done() : failed(new Refused(request.status, reason(request.status, request.responseText))));
+        request.onerror = () => failed(new Error("the connection was lost"));
+        request.send(file);
+    });
+}
+
+const mayReplace = (name) => open(`Replace ${name}?`,
+    [text("The folder already has a file with this name. The upload replaces the file here and on all backups.")],
+    { verb: "Replace", isDanger: true });
+
+/* False: the user keeps the existing file.  The list may be old or incomplete, so the server checks, too. */
+export async function store(uri, file, progress, isListed) {
+    try {
+        if (!isListed) {
+            await send(uri, file, progress, false);
+            return true;
+        }
+    } catch (error) {
+        if (error.status !== 412)
+            throw error;
+    }
+    if (!await mayReplace(file.name))
+        return false;
+    await send(uri, file, progress, true);
+    return true;
+}
