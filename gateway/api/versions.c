@@ -159,7 +159,8 @@ put_back(struct past *self, uint64_t at_ns)
     reader.knarr = session_take(request->gateway->sessions, who->account, who->user, &self->result);
     if (reader.knarr &&
         knarr_describe_copy(reader.knarr, self->backup, path, keep, self, &self->result) ==
-            KNARR_DONE) {
+            KNARR_DONE &&
+        !self->entry.is_directory) {
         wish.mode = self->entry.mode;
         wish.mtime_ns = self->entry.mtime_ns > 0 ? self->entry.mtime_ns : 1;
         knarr_put(request->knarr, self->uri, KNARR_SIZE_UNKNOWN, reader_more, &reader, &wish,
@@ -168,6 +169,9 @@ put_back(struct past *self, uint64_t at_ns)
     answer_outcome(self->request,
         reader.result.outcome == KNARR_DONE ? &self->result : &reader.result, self->uri,
         json_pack("{s:o}", "uri", text_json(self->uri)));
+    if (self->entry.is_directory)
+        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time",
+            self->uri);
     knarr_result_clear(&self->result);
     session_return(request->gateway->sessions, &reader.knarr, who->account, who->user);
     free(path);

@@ -124,7 +124,7 @@ function row(backup, admin) {
 
     return make("tr", { role: "row", class: look },
         make("td", { role: "rowheader" }, make("strong", {}, name), " ", make("span", { class: "note" }, kinds[backup.kind] ?? backup.kind),
-            make("small", {}, admin?.addresses[name]),
+            make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
         cell("State", make("span", { class: "state" }, icon(look === "busy" && !copying.includes(state) ? "rests" : look), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
