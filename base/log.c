@@ -17,8 +17,11 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -309,6 +312,21 @@ begin_plain(struct log_line *line, const char *date, const char *level, const ch
     log_put_text(line, event);
 }
 
+/* A process with another stderr inherits the variable, too: see systemd.exec(5). */
+const char *
+log_priority(enum log_level level)
+{
+    static const char *const priorities[] = { "<7>", "<6>", "<4>", "<3>" };
+    const char *journal = getenv("JOURNAL_STREAM");
+    struct stat found;
+    char own[48];
+
+    if (!journal || fstat(STDERR_FILENO, &found) != 0)
+        return "";
+    snprintf(own, sizeof own, "%ju:%ju", (uintmax_t) found.st_dev, (uintmax_t) found.st_ino);
+    return strcmp(own, journal) == 0 ? priorities[level] : "";
+}
+
 void
 log_event(enum log_level level, const char *event, const char *pairs, ...)
 {
@@ -326,6 +344,7 @@ log_event(enum log_level level, const char *event, const char *pairs, ...)
     va_end(args);
     stamp(date);
     line.length = 0;
+    log_put_text(&line, log_priority(level));
     if (atomic_load_explicit(&is_json_mode, memory_order_relaxed)) {
         log_begin_json(&line, date, level_names[level], event);
         log_put_json(&line, printed);

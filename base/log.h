@@ -22,6 +22,9 @@ void log_setup(enum log_level least, int is_json);
 void log_event(enum log_level, const char *event, const char *pairs, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* The start of a line on stderr: the priority, such as "<4>", for systemd's journal; else "". */
+const char *log_priority(enum log_level);
+
 /* Quote and escape a value. The result is valid until the eighth next call in this thread. */
 const char *log_quote(const char *text);
 

@@ -129,7 +129,7 @@ serve(const struct options *options)
         listener = listen_as(conf, options->is_s3, &report);
     if (listener < 0 ||
         gateway_start(&gateway, conf, &key, options->is_s3, listener, &report) != DONE) {
-        fprintf(stderr, "knarr-gateway: %s\n", report.text);
+        fprintf(stderr, "%sknarr-gateway: %s\n", log_priority(LEVEL_ERROR), report.text);
         return EXIT_FAILED;
     }
     printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);

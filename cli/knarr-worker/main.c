@@ -74,7 +74,7 @@ serve(const struct conf *conf)
     notify_ready();
     if (worker_run(&args, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "knarr-worker: %s\n", report.text);
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
     return EXIT_FAILED;
 }
 
@@ -103,7 +103,7 @@ prune(const struct conf_backend *backup, const char *time, bool removes)
         printf("%s %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
             old.bytes, removes ? "" : "; add --yes");
     else
-        fprintf(stderr, "knarr-worker: %s\n", report.text);
+        fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
     return is_done ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -123,7 +123,7 @@ run_join(const char *line, const char *config, const char *directory)
     }
     if (join(&invitation, config, directory, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "knarr-worker: %s\n", report.text);
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
     return EXIT_FAILED;
 }
 

@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 #include "base/disk.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/line/arguments.h"
@@ -9,20 +10,24 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 enum { SENTENCE_BYTES = 4096 };
 
 static void
-print_line(const char *format, va_list args)
+print_line(enum log_level level, const char *format, va_list args)
 {
     char sentence[SENTENCE_BYTES];
 
     vsnprintf(sentence, sizeof sentence, format, args);
     fflush(stdout);
-    text_line(stderr, "knarr: %s", sentence);
+    text_line(stderr, "%sknarr: %s", log_priority(level), sentence);
 }
 
 enum exit_code
@@ -31,7 +36,7 @@ call_usage(const struct call *call, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    print_line(format, args);
+    print_line(LEVEL_ERROR, format, args);
     va_end(args);
     if (call->command)
         fprintf(stderr, "Usage: knarr %s %s\n", call->command->name, call->command->arguments);
@@ -55,7 +60,7 @@ call_failed(const char *format, ...)
     if (diverted)
         vsnprintf(diverted->text, sizeof diverted->text, format, args);
     else
-        print_line(format, args);
+        print_line(LEVEL_ERROR, format, args);
     va_end(args);
     return EXIT_FAILED;
 }
@@ -66,14 +71,31 @@ call_notice(const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    print_line(format, args);
+    print_line(LEVEL_WARN, format, args);
     va_end(args);
+}
+
+/* The server's sentence is OpenViking's, and repeats the line of each backup. */
+static void
+print_missed_quorum(const struct knarr_result *result)
+{
+    char primary[64] = "";
+
+    if (result->seq > 0)
+        snprintf(primary, sizeof primary, "; the primary has the change as seq %" PRIu64,
+            result->seq);
+    call_failed("%" PRIu64 " of %" PRIu64 " required backups succeeded%s (%s)", result->acked,
+        result->required, primary, result->code);
 }
 
 enum exit_code
 call_refused(const struct knarr_result *result)
 {
-    call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given", result->code);
+    if (result->copy_count > 0 && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0)
+        print_missed_quorum(result);
+    else
+        call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given",
+            result->code);
     for (size_t i = 0; i < result->copy_count; i++) {
         const struct knarr_copy *copy = &result->copies[i];
 
@@ -217,14 +239,32 @@ watch_delay(struct call *call, const struct knarr_identity *identity)
     delay_watch(&call->delay, options.endpoint, identity);
 }
 
-/* A running server holds the lock of its workspace. */
-/* A member of the group may not open the lock, and can only be a client. */
+/* True also if the answer is unknown. */
 static bool
-is_locked(const char *workspace)
+may_listen(const char *endpoint)
 {
-    char *path = memory_print("%s/.knarr/lock", workspace);
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    bool is_closed;
+    int fd;
+
+    if (!view_begins(view_of(endpoint), "ipc://"))
+        return true;
+    snprintf(address.sun_path, sizeof address.sun_path, "%s", endpoint + strlen("ipc://"));
+    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    is_closed = connect(fd, (struct sockaddr *) &address, sizeof address) != 0 &&
+        (errno == ENOENT || errno == ECONNREFUSED);
+    close(fd);
+    return !is_closed;
+}
+
+/* A running server holds the lock of its workspace. A member of the group sees only the socket. */
+static bool
+is_locked(const struct conf *conf)
+{
+    char *path = memory_print("%s/.knarr/lock", conf->workspace);
     const int lock = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const bool is_free = lock < 0 ? errno != EACCES : disk->lock(lock, LOCK_SH) == 0;
+    const bool is_free =
+        lock < 0 ? errno != EACCES || !may_listen(conf->endpoint) : disk->lock(lock, LOCK_SH) == 0;
 
     if (lock >= 0)
         disk->close(lock);
@@ -236,7 +276,7 @@ bool
 call_is_served(void)
 {
     struct conf *conf = options.endpoint ? NULL : call_conf(false);
-    const bool is_served = options.endpoint || (conf && is_locked(conf->workspace));
+    const bool is_served = options.endpoint || (conf && is_locked(conf));
 
     conf_free(&conf);
     return is_served;
@@ -248,7 +288,7 @@ explain_relative_workspace(void)
     struct conf *conf = call_conf(false);
 
     if (conf && conf->is_relative && strcmp(options.endpoint, conf->endpoint) == 0 &&
-        !is_locked(conf->workspace))
+        !is_locked(conf))
         call_notice(
             "the workspace in %s is relative, and means %s in this working directory. If the "
             "server runs in another directory, go there, or make storage.workspace absolute",

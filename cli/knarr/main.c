@@ -126,7 +126,6 @@ run_command(struct call *call, const char **words)
 static enum exit_code
 run_without_command(poptContext context, const char **words)
 {
-    const struct call call = { .command = NULL };
     const int count = table_group_words(words);
     const char *next = words[count];
 
@@ -134,15 +133,13 @@ run_without_command(poptContext context, const char **words)
         options.help = 1;
     else if (next || (count > 0 && !options.help))
         return table_refuse(words);
-    if (!options.help)
-        return call_usage(&call, "which command? See knarr --help");
     if (count > 0) {
         table_print_group(words, count);
     } else {
         poptPrintHelp(context, stdout, 0);
         table_print_all();
     }
-    return EXIT_DONE;
+    return options.help ? EXIT_DONE : EXIT_USAGE;
 }
 
 static enum exit_code

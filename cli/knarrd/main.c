@@ -74,7 +74,7 @@ finish(enum outcome outcome, const struct report *report)
 {
     if (outcome == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "knarrd: %s\n", report->text);
+    fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), report->text);
     return EXIT_FAILED;
 }
 

@@ -300,7 +300,7 @@ renewer_woken(void *arg)
 
     if (outcome == REFUSED) {
         LOG(ERROR, "lease_lost", "reason=%s", log_quote(report.text));
-        fprintf(stderr, "knarrd: %s\n", report.text);
+        fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), report.text);
         fflush(NULL);
         _exit(EXIT_FAILURE);
     }

@@ -226,7 +226,9 @@ run_accept(struct call *call)
         return become_server(call);
     if (!call_connect(call))
         return call->status;
-    knarr_accept(call->knarr, name, is_forced, &result);
+    if (knarr_accept(call->knarr, name, is_forced, &result) == KNARR_DONE)
+        text_line(stdout,
+            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status.", name);
     return call_end(&result);
 }
 

@@ -1,10 +1,12 @@
 #include "cli/knarr/watch/watcher.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
+#include "cli/knarr/output/text.h"
 #include "client/folder.h"
 #include "transport/folder.h"
 
@@ -187,7 +189,9 @@ report(struct watcher *self)
     self->report_ms = clock_ms() + (self->plan.is_over ? RECONNECT_MS : FOLDER_REPORT_MS);
     news = self->plan.is_over ? self->error.text : *trouble ? trouble : "watching";
     if (!self->told || strcmp(news, self->told) != 0)
-        call_notice("%s: %s", self->plan.uri, news);
+        text_line(stderr, "%sknarr: %s: %s",
+            log_priority(self->plan.is_over || *trouble ? LEVEL_WARN : LEVEL_INFO), self->plan.uri,
+            news);
     free(self->told);
     self->told = memory_print("%s", news);
     free(trouble);

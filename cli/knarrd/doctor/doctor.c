@@ -7,6 +7,7 @@
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/cluster.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
+#include "cli/knarrd/owner.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,7 +40,7 @@ look_at_config(const char *named, struct checks *checks)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
-    enum outcome outcome = conf_load(&conf, named, &problems);
+    enum outcome outcome = owner_load_conf(&conf, named, &problems);
     char *list = list_problems(&problems);
 
     if (outcome != DONE)
@@ -119,19 +120,34 @@ look_at_key(struct conf *conf, struct checks *checks)
 }
 
 /* A member of the server's group may use the socket, but neither the places nor the keys. */
-static bool
+static void
 look_as_client(const struct conf *conf, struct checks *checks)
 {
-    char *lock = memory_print("%s/.knarr/lock", conf->workspace);
-    json_t *status = access(lock, W_OK) != 0 && errno == EACCES ? ask_status(conf) : NULL;
+    static const char fix[] = "for all checks, run: sudo knarr doctor";
+    json_t *status = ask_status(conf);
 
-    free(lock);
-    if (!status)
-        return false;
-    check_warn(checks, "Workspace", "for all checks, run knarr doctor as the server's user",
+    if (!status) {
+        check_fail(checks, "Workspace", fix, "%s belongs to another user, and no server answers",
+            conf->workspace);
+        return;
+    }
+    check_warn(checks, "Workspace", fix,
         "%s belongs to another user, so only the server's findings follow", conf->workspace);
     look_at_status(&(struct patient){ .conf = conf, .checks = checks }, status);
-    return true;
+}
+
+/* Root may do everything, so only the rights of the server's user are worth a check. */
+static void
+look_as_owner(struct conf *conf, struct checks *checks)
+{
+    struct report report;
+
+    if (owner_is_other(conf))
+        look_as_client(conf, checks);
+    else if (owner_become(conf, false, &report) != DONE)
+        check_fail(checks, "Workspace", "run knarr doctor as the server's user", "%s", report.text);
+    else if (look_at_key(conf, checks))
+        look_at_all(conf, checks);
 }
 
 static void
@@ -156,9 +172,8 @@ doctor(const char *config, bool is_json)
     conf = look_at_config(config, &checks);
     if (conf && conf->cluster.name)
         look_at_cluster(&conf->cluster, &checks);
-    if (conf && look_for_workspace(conf, &checks) && !look_as_client(conf, &checks) &&
-        look_at_key(conf, &checks))
-        look_at_all(conf, &checks);
+    if (conf && look_for_workspace(conf, &checks))
+        look_as_owner(conf, &checks);
     conf_free(&conf);
     return checks_end(&checks);
 }

@@ -6,9 +6,11 @@
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/openviking/move.h"
+#include "cli/knarrd/owner.h"
 #include "conf/places.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,7 +22,6 @@
 #include <unistd.h>
 
 #define USER_FILE "~/.openviking/ov.conf"
-#define SERVICE_FILE "/etc/openviking/ov.conf"
 #define DIRECTORY "~/knarr"
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
@@ -141,7 +142,7 @@ check_service(struct setup *self)
     char *answer = NULL;
     bool is_wanted;
 
-    if (!exists(SERVICE_FILE))
+    if (!exists(SERVICE_FILE) && errno != EACCES) /* only the group may look */
         return DONE;
     if (self->asks) {
         puts("The service knarr has the configuration " SERVICE_FILE ".\n"
@@ -150,11 +151,12 @@ check_service(struct setup *self)
     }
     is_wanted = answer && (*answer == 'y' || *answer == 'Y');
     free(answer);
-    return is_wanted ? DONE
-                     : refuse(self,
-                           "the service has the configuration " SERVICE_FILE
-                           ": add backups there. For a server of your own: knarr init "
-                           "--config " USER_FILE);
+    return is_wanted
+        ? DONE
+        : refuse(self,
+              "the service has the configuration " SERVICE_FILE
+              ". To use the service, join its group (sudo usermod -aG knarr $USER), and see knarr "
+              "backup --help. For a server of your own: knarr init --config " USER_FILE);
 }
 
 /* The file that all other commands will find. */

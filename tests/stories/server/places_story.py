@@ -297,7 +297,7 @@ def nothing_is_acknowledged_elsewhere(place):
     os.rename(place.path("b"), place.path("away"))
     os.mkdir(place.path("b"))
     has(place.refused("write", ROOT + "b", "--content", "two", "--wait", "--timeout", "1"),
-        "0/1 backups succeeded")
+        "0 of 1 required backups succeeded")
     is_down(place, "b", "backup 'b' is not found at")
     os.rmdir(place.path("b"))
     os.rename(place.path("away"), place.path("b"))

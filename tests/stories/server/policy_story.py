@@ -280,7 +280,7 @@ def who_acknowledges(place):
     same(answer["backups"][1]["reason"], "excludes[0]: FileExtensionPolicy 'zip'")
     place.write(ROOT + "a.zip", "again", "--wait")
     place.knarr("rm", ROOT + "a.zip", "--wait")
-    until(lambda: "1/2 backups succeeded (required 2)" in
+    until(lambda: "1 of 2 required backups succeeded" in
           place.refused("write", ROOT + "b.txt", "--content", "x", "--timeout", "0.3"),
           "the one that is up acknowledges in time")
 
@@ -293,8 +293,8 @@ def nobody_gets_it(place):
     place.write(ROOT + "b.zip", "x")
     has(place.knarr("explain", ROOT + "b.zip"), "waits for no backup")
     has(place.refused("write", ROOT + "a.zip", "--content", "x", "--acks", "1"),
-        "sync write quorum failed: 0/0 backups succeeded (required 1)",
-        "the primary has the change as seq", "b1: excluded: excludes[0]")
+        "0 of 1 required backups succeeded",
+        "the primary has the change as seq", "b1: excluded, excludes[0]")
     same(place.knarr("read", ROOT + "a.zip"), "x")
     place.write(ROOT + "a.zip", "y", "--wait")
     place.write(ROOT + "a.txt", "y")
