@@ -146,7 +146,9 @@ story(regions long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/services/regions_t
 busy_story(many long)
 # The package in a machine of its own.  cpack writes into the build, as form/install does.
 story(service long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
-set_tests_properties(${KNARR_TEST_PREFIX}stories/service PROPERTIES RESOURCE_LOCK package)
+story(package long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/package_story.py ${CMAKE_BINARY_DIR})
+set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}stories/package
+                     PROPERTIES RESOURCE_LOCK package)
 foreach(release bookworm trixie) # Debian 12 and 13
   busy_story(quickstart_${release} long /usr/bin/python3
              ${CMAKE_SOURCE_DIR}/tests/install/quickstart_story.py ${CMAKE_BINARY_DIR} ${release})

@@ -83,7 +83,7 @@ static int
 load(const char *named, struct conf **conf, bool needs_keys)
 {
     struct conf_problems problems = { 0 };
-    enum outcome outcome = conf_load(conf, named, &problems);
+    enum outcome outcome = owner_load_conf(conf, named, &problems);
     struct report report;
 
     conf_problems_print(&problems);
@@ -124,6 +124,8 @@ do_accept(struct run *run)
     bucket_lease_free(&lease);
     workers_leave(&workers);
     workspace_close(&workspace);
+    if (outcome == DONE)
+        printf("Accepted '%s'. Start the server now.\n", name);
     return finish(outcome, &run->report);
 }
 
@@ -201,7 +203,7 @@ rescue(struct run *run, const char *workspace)
                       : "a restore may lack files");
     status = finish(outcome, &run->report);
     if (outcome != DONE && run->report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
-        fputs("Run the command as root, or as the user of the server.\n", stderr);
+        fputs("Run the command with sudo, or as the user of the server.\n", stderr);
     if (wish.has_hung)
         _exit(status);
     return status;
@@ -286,31 +288,52 @@ do_doctor(struct run *run)
 static const char backup_usage[] = "rename OLD NEW | backup accept NAME [--force]";
 static const char key_usage[] = "init | rotate";
 
+/* The user that a command needs. */
+enum user {
+    ANYBODY,
+    OWNER_OR_ROOT,
+    OWNER, /* root becomes the server's user, because the command makes files */
+};
+
 /* The rows of a word are neighbours. The first row is for no word. */
 static const struct command {
     const char *word, *verb; /* `verb` NULL: the name has a single word */
     int least, most;         /* arguments */
     int (*run)(struct run *);
+    enum user user;
     const char *usage; /* after `word` */
 } commands[] = {
-    { "", NULL, 0, 0, do_serve, "" },
-    { "accept", NULL, 1, 1, do_accept, "NAME|primary [--force]" },
-    { "backup", "accept", 1, 1, do_accept, backup_usage },
-    { "backup", "check", 1, 1, do_check, backup_usage }, /* only for the program knarr */
-    { "backup", "rename", 2, 2, do_rename, backup_usage },
-    { "key", "init", 0, 0, do_key_init, key_usage },
-    { "key", "rotate", 0, 0, do_key_rotate, key_usage },
-    { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
-    { "restore", NULL, 0, 1, do_restore, "[NAME] [--whole | --unlisted] [--json]" },
-    { "promote", NULL, 1, 2, do_promote, "NAME [WORKER.conf] [--whole] [--json]" },
-    { "drill", NULL, 0, 1, do_drill, "[NAME] [--all] [--json]" },
-    { "cluster", NULL, 0, 2, do_cluster,
+    { "", NULL, 0, 0, do_serve, ANYBODY, "" },
+    { "accept", NULL, 1, 1, do_accept, OWNER, "NAME|primary [--force]" },
+    { "backup", "accept", 1, 1, do_accept, OWNER, backup_usage },
+    { "backup", "check", 1, 1, do_check, ANYBODY, backup_usage }, /* only for the program knarr */
+    { "backup", "rename", 2, 2, do_rename, OWNER, backup_usage },
+    { "key", "init", 0, 0, do_key_init, OWNER, key_usage },
+    { "key", "rotate", 0, 0, do_key_rotate, OWNER, key_usage },
+    { "plan", NULL, 1, 1, do_plan, OWNER_OR_ROOT, "NEW.conf [--json]" },
+    { "restore", NULL, 0, 1, do_restore, OWNER_OR_ROOT, "[NAME] [--whole | --unlisted] [--json]" },
+    { "promote", NULL, 1, 2, do_promote, OWNER_OR_ROOT, "NAME [WORKER.conf] [--whole] [--json]" },
+    { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--json]" },
+    { "cluster", NULL, 0, 2, do_cluster, ANYBODY,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
-    { "notify", "test", 0, 0, do_notify, "test" },
-    { "notify", "run", 1, 1, do_notify, "test" },
-    { "export", NULL, 0, 0, do_export, "" },
-    { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
+    { "notify", "test", 0, 0, do_notify, ANYBODY, "test" },
+    { "notify", "run", 1, 1, do_notify, ANYBODY, "test" },
+    { "export", NULL, 0, 0, do_export, OWNER, "" },
+    { "doctor", NULL, 0, INT_MAX, do_doctor, ANYBODY, "" },
 };
+
+static int
+run_as_user(const struct command *command, struct run *run)
+{
+    enum outcome outcome = DONE;
+
+    if (command->user != ANYBODY && owner_is_other(run->conf))
+        outcome = report_set(&run->report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%.200s belongs to the server's user. Run the command with sudo", run->conf->workspace);
+    else if (command->user == OWNER)
+        outcome = owner_become(run->conf, false, &run->report);
+    return outcome == DONE ? command->run(run) : finish(outcome, &run->report);
+}
 
 static int
 run_command(const struct command *command, const struct options *options, const char **arguments)
@@ -325,8 +348,8 @@ run_command(const struct command *command, const struct options *options, const 
     status = load(options->config, &run.conf, command->run != do_notify);
     if (status == EXIT_DONE) {
         log_setup((enum log_level) run.conf->log_level, run.conf->log_json);
-        status =
-            count >= command->least && count <= command->most ? command->run(&run) : SHOW_USAGE;
+        status = count >= command->least && count <= command->most ? run_as_user(command, &run)
+                                                                   : SHOW_USAGE;
     }
     conf_free(&run.conf);
     return status;

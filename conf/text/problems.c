@@ -1,5 +1,6 @@
 #include "conf/text/problems.h"
 
+#include "base/log.h"
 #include "base/memory.h"
 #include "conf/text/locate.h"
 
@@ -212,7 +213,7 @@ conf_problems_print(const struct conf_problems *problems)
     for (size_t i = 0; i < problems->count; i++) {
         char *line = conf_problem_line(&problems->at[i], problems->file);
 
-        fprintf(stderr, "%s\n", line);
+        fprintf(stderr, "%s%s\n", log_priority(LEVEL_WARN), line);
         free(line);
     }
 }

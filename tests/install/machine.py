@@ -7,13 +7,14 @@ The files are an overlay in memory over a bare root, which is made once and kept
 this machine has its own.  All that runs inside ends with this program, however that ends.
 """
 
+import ctypes
 import os
 import shutil
 import subprocess
 
 PATIENCE_SECONDS = 240
 
-# Arguments: the bare root, the package, a cgroup's name.  Mounts and what they hold end with the namespace.
+# Arguments: the bare root, the package, a cgroup's name, BOOT, more packages.  Mounts and what they hold end with the namespace.
 PREPARE = """
 mount -t tmpfs none /mnt
 mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
@@ -21,7 +22,7 @@ mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mn
 cp "$2" /mnt/root/knarr.deb
 cp /etc/resolv.conf /mnt/root/etc/
 mount -t proc none /mnt/root/proc
-chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb
+chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb $5
 umount /mnt/root/proc
 mount -t cgroup2 none /mnt/cgroups
 mkdir "/mnt/cgroups/$3"
@@ -95,12 +96,12 @@ def name_of(process):
 
 
 class Machine:
-    def __init__(self, directory, package):
+    def __init__(self, directory, package, tools=""):
         look_around()
         self.cgroup = "knarr-test-%d" % os.getpid()
         self.log = open(os.path.join(directory, "log"), "w+")
         self.outer = subprocess.Popen(
-            ["unshare", "--mount", "sh", "-euc", PREPARE, "sh", bare_root(directory), package, self.cgroup, BOOT],
+            ["unshare", "--mount", "sh", "-euc", PREPARE, "sh", bare_root(directory), package, self.cgroup, BOOT, tools],
             stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
     def __enter__(self):
@@ -124,12 +125,24 @@ class Machine:
             children = file.read().split()
         return next((child for child in children if name_of(child) == "systemd"), None)
 
-    def run(self, *words, user="root", **more):
+    def inside(self, *words, user="root"):
+        """The command line that runs these words on the machine."""
         root = "/proc/%s/root" % self.init()
         command = words if user == "root" else ("runuser", "-u", user, "--", *words)
-        return subprocess.run(["nsenter", "--target", self.init(), "--all", "--root=" + root, "--wd=" + root, "env", "-i",
-                               "PATH=/usr/sbin:/usr/bin", *command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        return ["nsenter", "--target", self.init(), "--all", "--root=" + root, "--wd=" + root, "env", "-i",
+                "PATH=/usr/sbin:/usr/bin", *command]
+
+    def run(self, *words, user="root", **more):
+        return subprocess.run(self.inside(*words, user=user), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, timeout=PATIENCE_SECONDS, **more)
+
+    def has_booted(self):
+        return self.init() and self.run("systemctl", "is-system-running").stdout == "running\n"
+
+    def share_network(self):
+        """From now on, the servers of this program listen on the machine's loopback."""
+        with open("/proc/%s/ns/net" % self.init()) as namespace:
+            assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
 
     def say(self, *words, code=0, user="root"):
         """What a command prints; its exit status must be as told."""

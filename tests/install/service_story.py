@@ -214,7 +214,7 @@ def passes_lintian(package):
 
 
 def tell(machine):
-    until(lambda: machine.init() and machine.run("systemctl", "is-system-running").stdout == "running\n", "the boot")
+    until(machine.has_booted, "the boot")
     for user in (MEMBER, STRANGER):
         machine.say("useradd", "--create-home", user)
     machine.say("usermod", "-aG", "knarr", MEMBER)
@@ -243,4 +243,5 @@ def main():
         sys.exit(77)
 
 
-main()
+if __name__ == "__main__":
+    main()

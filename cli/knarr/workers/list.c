@@ -147,7 +147,7 @@ reach_hub(const struct conf *conf)
     zsock_t *hub = NULL;
 
     if (access(path, W_OK) != 0 && errno == EACCES) {
-        call_failed("warning: only the server's user sees the states; use sudo");
+        call_failed("warning: only the server's user sees the states. Run the command with sudo");
     } else if (access(path, W_OK) == 0 && call_is_served()) {
         zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
         hub = zsock_new(ZMQ_DEALER);
@@ -170,7 +170,7 @@ run_worker_list(struct call *call)
         return EXIT_FAILED;
     if (conf->worker_curve_dir && access(conf->worker_curve_dir, R_OK | X_OK) != 0 &&
         errno == EACCES) {
-        code = call_failed("%s cannot be read; use sudo", conf->worker_curve_dir);
+        code = call_failed("%s cannot be read. Run the command with sudo", conf->worker_curve_dir);
     } else {
         self.hub = reach_hub(conf);
         if (options.json)

@@ -27,6 +27,23 @@ from services import Swift, free_ports
 PROGRAMS = "knarr", "knarrd", "knarr-worker", "knarr-gateway", "openviking", "openviking-server"
 
 
+# A quick imitation of the package.  tests/install/package_story.py has the real service, and also runs NEEDS_PACKAGE.
+SERVICE = """sudo() { "$@"; }
+install() { mkdir -p "${@: -1}"; }
+plug() { mkdir -p /mnt/.$1$2 && mv /mnt/.$1$2 /mnt/$1; }
+unplug() { mv /mnt/$1 /mnt/.$1; }
+systemctl() {
+    case $1 in
+    start) knarrd >>knarrd.log 2>&1 & server=$!; until knarr ping; do kill -0 $server || return; done ;;
+    stop) kill $server; wait $server ;;
+    kill) kill -9 $server; wait $server ;;
+    esac >/dev/null 2>&1
+    true
+}
+knarr init --dir /var/lib/knarr && systemctl start"""
+NEEDS_PACKAGE = re.compile("knarr-worker join|apt install")
+
+
 def document(name):
     with open(os.path.join(HERE, "../../..", name)) as file:
         return file.read()
@@ -42,7 +59,8 @@ def new_machine(place, more=()):
         os.chown(place.path(directory), place.as_user.get("user", -1), -1)
     for name in PROGRAMS:
         shutil.copy(os.path.join(place.programs, name), place.path("bin"))
-    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "knarr init ": "knarr init --port %d " % http,
+    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "/var/lib/knarr": place.path("home/ann/knarr"),
+                 "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
                  "backup add region ": "backup add region --port %d " % workers,
                  "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
@@ -52,7 +70,8 @@ def new_machine(place, more=()):
 
 
 @contextlib.contextmanager
-def machine_for(place, text):
+def services_for(text):
+    """Starts the services that the text names, and gives their stand-ins."""
     with contextlib.ExitStack() as stack:
         more = {}
         if "s3.example.com" in text:
@@ -62,12 +81,14 @@ def machine_for(place, text):
         if "notify_url" in text:
             url = stack.enter_context(Receiver()).url
             more.update({"https://ntfy.sh": url, "https://hc-ping.com": url + "/ping"})
-        yield stack.enter_context(new_machine(place, more))
+        yield more
 
 
 def told(text):
     def story(place):
-        with machine_for(place, text) as shell:
+        with services_for(text) as more, new_machine(place, more) as shell:
+            if "sudo " in text and "$ knarr init" not in text:
+                same(shell.run(SERVICE)[0], 0)
             shell.compare(text)
     return story
 
@@ -167,8 +188,9 @@ stories = [("the comparison ignores only the parts that vary", comparison),
            ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
            ("the start of the S3 API", told(document("docs/S3.md").split("\n## Settings")[0])),
            ("the programs understand every command of the reference", reference),
-           ("a newcomer's day", told(document("docs/DAY.md")))]
-stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes]
+           ("a newcomer's day", told(document("docs/DAY.md").split("\n## A copy on another machine")[0]))]
+stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes
+            if not NEEDS_PACKAGE.search(recipe)]
 
 if __name__ == "__main__":
     main(stories)

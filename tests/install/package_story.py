@@ -1,0 +1,199 @@
+#!/usr/bin/python3
+"""package_story - the recipes, the first day and every command: with the package under systemd, as a member of the group.
+
+    package_story.py BUILD [--record] [PART OF A SENTENCE...]
+
+Each sentence begins with a new installation.  --record writes the output into the documents.  Exit status 77: this machine
+cannot start another one.
+"""
+
+import os
+import re
+import sys
+import tempfile
+import traceback
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.dont_write_bytecode = True
+sys.path += [os.path.join(HERE, "../stories"), os.path.join(HERE, "../stories/commands")]
+
+from documents_story import beginning, document, recipes, services_for
+from machine import Machine, Unable
+from service_story import package_of
+from support import has, same, until
+from transcript import Shell
+
+USERS = """
+useradd ann; usermod -aG knarr ann; useradd --create-home bob
+echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
+echo "127.0.0.1 localhost storage.example.com $(hostname)" >/etc/hosts
+mkdir /disks; mount -t tmpfs none /disks
+"""
+
+INSTALL = """
+dpkg --purge knarr
+umount -lq /mnt/* || true
+rm -rf /var/lib/knarr /etc/knarr /etc/openviking /mnt/* /srv/* /disks/* /home/ann
+install -d -m 700 -o ann /home/ann
+journalctl --rotate --vacuum-time=1us
+dpkg --install /knarr.deb
+"""
+
+LOGIN = """cd; umask 022; export LC_ALL=C.UTF-8
+plug() { sudo mkdir -p /mnt/$1 /disks/$1$2 && sudo mount --bind /disks/$1$2 /mnt/$1; }
+unplug() { sudo umount -l /mnt/$1; }"""
+
+# Every command of `knarr --help`, in an order that works.  A command with "sudo" must ask for sudo.
+COMMANDS = """
+write a --content abc --wait; read a; cat a; truncate a 2; put photos/1.jpg b; get b fetched; import photos more; ls; tree
+stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; sync wait; versions a; explain a
+status; sync status; sync retry; sync pause disk; sync resume disk; sync limit disk off
+system backend sync-status a; system backend sync-retry a; health; ping; reload; doctor; verify; adopt; prune disk
+restore; drill; accept disk; plan --apply; sudo plan /etc/openviking/ov.conf; keygen laptop
+sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; sudo share a; share b
+sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; notify test; sudo config unset knarr.notify_url
+sudo backup add disk second /mnt/second; sudo backup remove second
+sudo backup add s3 cloud my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
+sudo backup remove cloud; sudo backup add region eu; sudo worker invite eu; sudo worker allow eu laptop; sudo worker list
+sudo worker revoke eu; sudo backup remove eu; sync wait
+"""
+WITHOUT_SERVER = """
+sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept primary; sudo accept disk; sudo backup accept disk
+sudo export; sudo config set backup.disk.name usb; sudo backup rename disk usb
+sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key init; sudo key rotate
+"""
+WITH_KEY = "write e --content secret --wait; cat e; key audit; doctor; drill"
+REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "sync confirm a": "folder"}
+
+
+def lines_of(commands):
+    return re.split(r"; |\n", commands.strip())
+
+
+def say(shell, command):
+    status, output = shell.run(command)
+    same(status, 0, command + "\n" + output)
+    return output
+
+
+def run_all(shell, commands):
+    for line in lines_of(commands):
+        command = "knarr " + line.removeprefix("sudo ")
+        if line.startswith("sudo "):
+            refusal = shell.run(command)[1]
+            assert re.search("with sudo|run: sudo knarr", refusal), command + "\n" + refusal
+            command = "sudo " + command
+        assert "with sudo" not in say(shell, command), command
+
+
+def every_command(_, shell):
+    shell.compare(beginning)
+    tried = [line.removeprefix("sudo ") + " " for line in (*lines_of(COMMANDS + WITHOUT_SERVER + WITH_KEY), *REFUSED)]
+    names = re.findall(r"^  ((?:[a-z][-a-z0-9]*\b ?)+)", say(shell, "knarr --help"), re.M)
+    assert len(names) > 50, names
+    same([name for name in names if not any(line.startswith(name.strip() + " ") for line in tried)], [])
+    for command, reason in REFUSED.items():
+        has(shell.run("knarr " + command)[1], reason, "[exit status 1]")
+    run_all(shell, COMMANDS)
+    say(shell, "sudo systemctl stop knarr")
+    run_all(shell, WITHOUT_SERVER)
+    same(say(shell, "sudo find /var/lib/knarr /mnt/usb/knarr -user root"), "")
+    say(shell, "sudo systemctl start knarr")
+    run_all(shell, WITH_KEY)
+
+
+def init_hides_nothing(machine, _):
+    for user in "ann", "bob", "root":
+        has(machine.shell("cd; knarr init --dir own", user=user, code=1), "the service has the configuration", "usermod")
+    same(machine.say("find", "/home", "/root", "-name", "ov.conf"), "")
+
+
+def gateways_are_confined(machine, shell):
+    say(shell, "sudo knarr access add app --bucket pictures")
+    for port in 1933, 9000:
+        until(lambda port=port: shell.run("curl -s http://127.0.0.1:%d/" % port)[0] == 0, "a gateway answers")
+    filters = [machine.shell("for p in $(pidof %s); do grep Seccomp_filters /proc/$p/status | cut -f2; done" % name).split()
+               for name in ("knarrd", "knarr-gateway")]
+    same(filters[1], 2 * [str(int(filters[0][0]) + 1)])
+    journal = machine.shell("journalctl --sync; journalctl -u knarr")
+    assert "http_ready" in journal and "gateway_unconfined" not in journal, journal
+
+
+def journal_has_priorities(machine, shell):
+    def logs(unit, priority, text):
+        until(lambda: text in machine.say("journalctl", "-u", unit, "-p", priority + ".." + priority), text)
+
+    shell.compare(beginning)
+    logs("knarr", "info", "http_ready")
+    say(shell, "unplug usb; knarr write a --content a")
+    logs("knarr", "warning", "backup_down")
+    say(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
+    logs("knarr", "warning", "knarr: viking://resources/w")
+    say(shell, 'sudo knarr-worker join "$(sudo knarr backup add region eu --host localhost)" --dir /srv/eu')
+    say(shell, "knarr sync wait --on eu; sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
+    logs("knarr-worker@eu", "warning", " warn ")
+    logs("knarr", "err", "knarrd: ")
+
+
+def disk_is_ejected(_, shell):
+    shell.compare(beginning)
+    say(shell, "knarr sync pause disk && sudo umount /mnt/usb && plug usb && knarr sync resume disk")
+    say(shell, "knarr write a --content a && knarr sync wait")
+
+
+def told(name, text, before=""):
+    def story(_, shell):
+        shell.compare(before)
+        if "--record" not in sys.argv:
+            return shell.compare(text)
+        recorded = document(name).replace(text, shell.record(text))
+        with open(os.path.join(HERE, "../..", name), "w") as file:
+            file.write(recorded)
+    return story, text
+
+
+SENTENCES = [  # with the text that names the services of the sentence
+    ("every command works for a member, or asks for sudo", every_command, COMMANDS),
+    ("init does not hide the service's configuration", init_hides_nothing, ""),
+    ("the unit lets the gateways confine themselves", gateways_are_confined, ""),
+    ("the journal's lines have their priority", journal_has_priorities, ""),
+    ("a paused disk can be ejected", disk_is_ejected, ""),
+    ("a first day", *told("docs/DAY.md", document("docs/DAY.md"))),
+    *(("recipe: " + recipe.split("\n")[0], *told("docs/RECIPES.md", recipe, beginning)) for recipe in recipes),
+]
+
+
+def holds(machine, sentence, story, text):
+    machine.shell(INSTALL)
+    try:
+        with services_for(text) as stand_ins, Shell(machine.inside("bash", user="ann"), stand_ins) as shell:
+            say(shell, LOGIN)
+            story(machine, shell)
+    except AssertionError:
+        print("NOT SO", sentence, traceback.format_exc(-2), machine.say("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
+              sep="\n", flush=True)
+        return False
+    print("ok", sentence, flush=True)
+    return True
+
+
+def main():
+    build = os.path.abspath(sys.argv[1])
+    parts = [word for word in sys.argv[2:] if word != "--record"] or [""]
+    kept = os.path.join(build, "machine")
+    os.makedirs(kept, exist_ok=True)
+    try:
+        with (tempfile.TemporaryDirectory(prefix="knarr-package-") as directory,
+              Machine(kept, package_of(build, directory), "sudo curl rclone") as machine):
+            until(machine.has_booted, "the boot")
+            machine.shell(USERS)
+            machine.share_network()
+            results = [holds(machine, *row) for row in SENTENCES if any(part in row[0] for part in parts)]
+    except Unable as why:
+        print("left out:", why)
+        sys.exit(77)
+    sys.exit(0 if results and all(results) else 1)
+
+
+if __name__ == "__main__":
+    main()
