@@ -225,7 +225,7 @@ static const char *const refill_words[] = { "background", "lazy", NULL };
 /* Only for the comparison: the reader finds these settings in several objects. */
 static const struct key backup_keys[] = {
     { ROW_TEXT("backend", conf_backend, kind, NULL) },
-    { ROW_TEXT("place", conf_backend, place, NULL) },
+    { ROW_TEXT("location", conf_backend, place, NULL) },
     { ROW_NUMBER("max_bytes", conf_backend, max_bytes, 0, 0, INT64_MAX, NULL) },
     { ROW_WORD("refill", conf_backend, refill, refill_words) },
     { ROW_FLAG("history", conf_backend, has_history, true) },
@@ -252,6 +252,10 @@ compare_backup(struct conf_changes *changes, const struct conf_backend *was,
     char *where = memory_print("storage.agfs.backups.items['%s']", is->name);
 
     compare_object(changes, where, &backup_object, was, is);
+    if (was->bucket && is->bucket && strcmp(was->place, is->place) == 0 &&
+        !bucket_equal(was->bucket, is->bucket))
+        note(changes, memory_print("%s.s3", where), memory_print("(not shown)"),
+            memory_print("(other keys or settings)"), false);
     note(changes, memory_print("%s.operations", where), operations_text(was), operations_text(is),
         false);
     compare_rules(changes, memory_print("%s.excludes", where),

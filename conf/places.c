@@ -3,8 +3,10 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include <dirent.h>
+#include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /*
@@ -390,4 +392,23 @@ location_shares_disk(const struct location *a, const struct location *b, char na
     disk_of(a, name);
     disk_of(b, other);
     return strcmp(name, other) == 0;
+}
+
+static bool
+is_closed(const char *path)
+{
+    return access(path, W_OK) != 0 && errno == EACCES;
+}
+
+/* Before the first start there is no lock.  A new disk belongs to root, and has no server. */
+bool
+places_is_guest(const char *workspace)
+{
+    char *lock = memory_print("%s/.knarr/lock", workspace);
+    struct stat found;
+    const bool is_guest = stat(workspace, &found) == 0 && found.st_uid != getuid() &&
+        (is_closed(lock) || (found.st_uid != 0 && is_closed(workspace)));
+
+    free(lock);
+    return is_guest;
 }

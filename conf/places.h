@@ -85,4 +85,7 @@ void mounts_free(struct mounts *);
  */
 char *mounts_resolve(const struct mounts *, const char *path, const char *home);
 
+/* Another user runs the server of this workspace, so this user can only be a client. */
+bool places_is_guest(const char *workspace);
+
 #endif

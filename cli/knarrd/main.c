@@ -40,6 +40,7 @@
 #include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan.h"
 #include "cli/knarrd/promote.h"
+#include "conf/places.h"
 #include "conf/text/guess.h"
 
 #include <limits.h>
@@ -83,7 +84,7 @@ static int
 load(const char *named, struct conf **conf, bool needs_keys)
 {
     struct conf_problems problems = { 0 };
-    enum outcome outcome = owner_load_conf(conf, named, &problems);
+    enum outcome outcome = conf_load(conf, named, &problems);
     struct report report;
 
     conf_problems_print(&problems);
@@ -327,7 +328,7 @@ run_as_user(const struct command *command, struct run *run)
 {
     enum outcome outcome = DONE;
 
-    if (command->user != ANYBODY && owner_is_other(run->conf))
+    if (command->user != ANYBODY && places_is_guest(run->conf->workspace))
         outcome = report_set(&run->report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%.200s belongs to the server's user. Run the command with sudo", run->conf->workspace);
     else if (command->user == OWNER)

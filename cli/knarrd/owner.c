@@ -2,18 +2,13 @@
 
 #include "actors/server/places/identity.h"
 #include "base/disk.h"
-#include "base/memory.h"
 
 #include <czmq.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
-
-#define SERVICE_USER "knarr"
 
 enum { ANSWER_MS = 10000 };
 
@@ -94,31 +89,4 @@ owner_provide(const struct conf *conf, const char *directory)
     if (access(directory, F_OK) != 0 && zsys_dir_create("%s", directory) == 0)
         chmod(directory, 0750);
     give(directory, &owner, &untold);
-}
-
-bool
-owner_is_other(const struct conf *conf)
-{
-    char *lock = memory_print("%s/.knarr/lock", conf->workspace);
-    const bool is_closed = access(lock, W_OK) != 0 && errno == EACCES;
-
-    free(lock);
-    return is_closed;
-}
-
-/* Looks at no directory of the configuration, because a disk may hang. */
-enum outcome
-owner_load_conf(struct conf **conf, const char *named, struct conf_problems *problems)
-{
-    const enum outcome outcome = conf_load(conf, named, problems);
-    const bool is_service =
-        geteuid() == 0 && problems->file && strcmp(problems->file, SERVICE_FILE) == 0;
-    const struct passwd *user = is_service ? getpwnam(SERVICE_USER) : NULL;
-
-    if (!user)
-        return outcome;
-    setenv("HOME", user->pw_dir, 1);
-    conf_free(conf);
-    conf_problems_free(problems);
-    return conf_load(conf, SERVICE_FILE, problems);
 }

@@ -9,14 +9,6 @@
 
 #include "conf/conf.h"
 
-#define SERVICE_FILE "/etc/openviking/ov.conf"
-
-/* The workspace is closed to this user, because another user runs the server. */
-bool owner_is_other(const struct conf *);
-
-/* As conf_load().  For root, "~" in SERVICE_FILE is the home of the service's user. */
-enum outcome owner_load_conf(struct conf **, const char *named, struct conf_problems *);
-
 /* `may_be_new`: the user also gets a workspace that is missing, or belongs to root. */
 enum outcome owner_become(const struct conf *, bool may_be_new, struct report *);
 

@@ -53,6 +53,17 @@ check_unused(const struct conf_backend *backup, struct stat *found, struct repor
     return outcome;
 }
 
+/* The package's service makes the empty directory. */
+static bool
+has_key(const char *directory)
+{
+    char *path = memory_print("%s/server_secret", directory);
+    const bool exists = access(path, F_OK) == 0 || errno != ENOENT;
+
+    free(path);
+    return exists;
+}
+
 /* A server needs its key even without a worker. But other workers know only the old key. */
 static enum outcome
 replace_lost_key(const struct conf *conf, uid_t owner, struct report *report)
@@ -64,7 +75,7 @@ replace_lost_key(const struct conf *conf, uid_t owner, struct report *report)
     for (size_t b = 0; b < conf->backup_count; b++)
         if (backup_has_worker(&conf->backups[b]))
             return DONE;
-    if (!conf->worker_curve_dir || access(conf->worker_curve_dir, F_OK) == 0)
+    if (!conf->worker_curve_dir || has_key(conf->worker_curve_dir))
         return DONE;
     pair = zcert_new();
     path = memory_print("%s/server", conf->worker_curve_dir);

@@ -64,6 +64,14 @@ static const struct key encryption_keys[] = {
 };
 static const struct object encryption = OBJECT("encryption", encryption_keys);
 
+/* The first start creates the file.  A member of the server's group needs no key. */
+static bool
+is_expected(const struct conf *conf, enum cause cause)
+{
+    return cause == CAUSE_NOT_FOUND ||
+        (cause == CAUSE_PERMISSION_DENIED && conf->workspace && places_is_guest(conf->workspace));
+}
+
 /* Read the key file now, to report its errors together with the errors in ov.conf. */
 static void
 read_key(struct reader *self, const struct spot *spot)
@@ -73,7 +81,7 @@ read_key(struct reader *self, const struct spot *spot)
 
     if (keys_read(conf->key_file, &conf->keys, &report) == DONE)
         conf->key_id = keys_id(conf->keys, 0);
-    else if (report.cause != CAUSE_NOT_FOUND) /* the first start creates the file */
+    else if (!is_expected(conf, report.cause))
         complain(self, spot, "%s", report.text);
 }
 

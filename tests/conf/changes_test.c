@@ -26,7 +26,13 @@ struct row {
         "a", "") "," LOCAL("b", "") "]},\"redirects\":[{\"type\":\"FileOverSizePolicy\","          \
                                     "\"max_size_mb\":5,\"target\":[" target "]}]}}}"
 
+#define BUCKET(secret)                                                                   \
+    "{\"name\":\"s\",\"backend\":\"s3\",\"s3\":{\"bucket\":\"b\",\"endpoint\":\"http://" \
+    "h\",\"region\":\"r\",\"access_key\":\"k\",\"secret_key\":\"" secret "\"}}"
+
 static const struct row rows[] = {
+    { FILE_OF("", "", BUCKET("old"), ""), FILE_OF("", "", BUCKET("new"), ""),
+        ITEMS "['s'].s3: (not shown) -> (other keys or settings); " },
     { "{\"server\":{\"root_api_key\":\"a\"}}",
         "{\"server\":{\"root_api_key\":\"b\",\"port\":80,\"cors_origins\":[\"x\",\"y\"]}}",
         "server.port: 1933 -> 80; server.root_api_key: (not shown) -> (another); "

@@ -50,7 +50,8 @@ stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; 
 status; sync status; sync retry; sync pause disk; sync resume disk; sync limit disk off
 system backend sync-status a; system backend sync-retry a; health; ping; reload; doctor; verify; adopt; prune disk
 restore; drill; accept disk; plan --apply; sudo plan /etc/openviking/ov.conf; keygen laptop
-sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; sudo share a; share b
+mkdir s3://pictures; cp a s3://pictures/a
+sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; share s3://pictures/a
 sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; notify test; sudo config unset knarr.notify_url
 sudo backup add disk second /mnt/second; sudo backup remove second
 sudo backup add s3 cloud my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
@@ -58,8 +59,8 @@ sudo backup remove cloud; sudo backup add region eu; sudo worker invite eu; sudo
 sudo worker revoke eu; sudo backup remove eu; sync wait
 """
 WITHOUT_SERVER = """
-sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept primary; sudo accept disk; sudo backup accept disk
-sudo export; sudo config set backup.disk.name usb; sudo backup rename disk usb
+sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk;  sudo accept disk; sudo backup accept disk
+sudo config set backup.disk.name usb; sudo backup rename disk usb
 sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key init; sudo key rotate
 """
 WITH_KEY = "write e --content secret --wait; cat e; key audit; doctor; drill"
@@ -130,8 +131,9 @@ def journal_has_priorities(machine, shell):
     say(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
     logs("knarr", "warning", "knarr: viking://resources/w")
     say(shell, 'sudo knarr-worker join "$(sudo knarr backup add region eu --host localhost)" --dir /srv/eu')
-    say(shell, "knarr sync wait --on eu; sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
-    logs("knarr-worker@eu", "warning", " warn ")
+    say(shell, "knarr sync wait --on eu; sudo systemctl kill -s STOP knarr")
+    logs("knarr-worker@eu", "warning", "server_lost")
+    say(shell, "sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
     logs("knarr", "err", "knarrd: ")
 
 

@@ -15,7 +15,7 @@ A document has three kinds of steps:
 After `knarrd ... &`, the next step begins when the server is ready.
 
 Two outputs are equal if they differ only in the parts that VARYING names, and in the number of blanks.  In a document, the
-line "..." stands for any lines.
+line "..." stands for any lines, but not for an exit status.
 """
 
 import collections
@@ -37,6 +37,7 @@ VARYING = re.compile("|".join([
 ]))
 NEXT_PROBE = re.compile(r"^ +next try in .*\n", re.M)  # missing during a probe
 ONE_DISK = re.compile(r"^knarr: warning: (.* is on the primary's disk|nothing is mounted at).*\n", re.M)  # a test has a single disk
+ANY_LINES = r"(?:(?!\[exit status).*\n)*"
 END = "\x1e"  # follows the output of a command, with the exit status
 
 Step = collections.namedtuple("Step", "kind command output span")  # span: of the output, in the text
@@ -52,7 +53,7 @@ def is_equal(expected, found):
         return re.sub(" +", " ", VARYING.sub("*", NEXT_PROBE.sub("", text)))
 
     lines = plain(expected).splitlines(keepends=True)
-    return re.fullmatch("".join(r"(?:.*\n)*" if line == "...\n" else re.escape(line) for line in lines), plain(found)) is not None
+    return re.fullmatch("".join(ANY_LINES if line == "...\n" else re.escape(line) for line in lines), plain(found)) is not None
 
 
 class Shell:
@@ -80,7 +81,7 @@ class Shell:
             is_readable = select.select([self.process.stdout], [], [], max(0, end - time.monotonic()))[0]
             more = self.process.stdout.read(65536) if is_readable else b""
             assert more, "no end of: %s\n%s" % (command, self.unread)
-            self.unread += more.decode(errors="replace")
+            self.unread += more.decode(errors="replace").replace("\r", "")
 
     def run(self, command):
         """The exit status, and the output as a document shows the output."""

@@ -194,13 +194,14 @@ findings_describe(struct journal *self, unsigned place, char text[FINDINGS_TEXT_
     text[0] = '\0';
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
         const uint64_t count = catalog_finding_count(self->catalog, place_id(self, place), kind);
+        const char *plural = kind == FINDING_MISSING ? "s or directories" : "s";
         char *files;
 
         if (count == 0 || !kinds[kind].is_fault)
             continue;
         faults += count;
-        files =
-            memory_print("%" PRIu64 " file%s %s", count, count == 1 ? "" : "s", kinds[kind].files);
+        files = memory_print("%" PRIu64 " file%s %s", count, count == 1 ? "" : plural,
+            kinds[kind].files);
         add_sentence(text,
             catalog_finding_at(self->catalog, place_id(self, place), "/") == kind
                 ? kinds[kind].files

@@ -537,6 +537,8 @@ print_counts(const struct folder *self)
         plan->files == 1 ? "file" : "files", text_count(self->copied, copied),
         is_dry_run ? self->direction->planned : self->direction->done,
         text_count(plan->files_there, there), plan->files_there == 1 ? "was" : "were");
+    if (plan->skipped > 0)
+        fprintf(out, ", %s skipped", text_count(plan->skipped, there));
     if (failed > 0)
         fprintf(out, ", %s failed", text_count(failed, files));
     fputc('\n', out);

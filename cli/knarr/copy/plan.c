@@ -75,6 +75,7 @@ static void
 pass_over(struct copy_plan *self, char *take_name, const char *reason)
 {
     progress_end(&self->progress);
+    self->skipped++;
     self->code = call_failed("%s is skipped: %s", take_name, reason);
     free(take_name);
 }

@@ -57,6 +57,7 @@ struct copy_plan {
     struct items items;
     struct proofs proofs;
     uint64_t files, files_there, bytes_missing; /* without excluded files */
+    uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
     struct progress progress;
     enum exit_code code;
     bool is_glancing; /* a file without a proof is not read, and counts as different */

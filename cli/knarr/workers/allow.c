@@ -15,6 +15,20 @@ struct desk {
     struct roster roster;
 };
 
+struct conf *
+workers_conf(void)
+{
+    struct conf *conf = call_conf(true);
+
+    if (conf && conf->worker_curve_dir && access(conf->worker_curve_dir, W_OK) != 0 &&
+        errno == EACCES) {
+        call_failed("this command must change %s. Run the command with sudo",
+            conf->worker_curve_dir);
+        conf_free(&conf);
+    }
+    return conf;
+}
+
 /*
  * The directory with the workers' keys; NULL if the configuration has none, and the reason is
  * printed.
@@ -22,7 +36,7 @@ struct desk {
 static char *
 worker_directory(void)
 {
-    struct conf *conf = call_conf(true);
+    struct conf *conf = workers_conf();
     char *directory = NULL;
 
     if (conf && !conf->worker_curve_dir)

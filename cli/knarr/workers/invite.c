@@ -206,7 +206,7 @@ invite_prepare(const struct call *call, const struct conf *conf)
 enum exit_code
 run_worker_invite(struct call *call)
 {
-    struct conf *conf = call_conf(true);
+    struct conf *conf = workers_conf();
     struct invitation invitation = { .backup = "" };
     uint64_t valid_ms = 0;
     enum exit_code code = prepare(call, conf, &invitation, &valid_ms);

@@ -9,6 +9,9 @@
 #include "cli/knarr/call.h"
 #include "conf/conf.h"
 
+/* The configuration, if this user may change the workers' keys; else NULL, with a message. */
+struct conf *workers_conf(void);
+
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 

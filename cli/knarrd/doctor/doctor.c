@@ -8,6 +8,7 @@
 #include "cli/knarrd/cluster.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,7 +41,7 @@ look_at_config(const char *named, struct checks *checks)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
-    enum outcome outcome = owner_load_conf(&conf, named, &problems);
+    enum outcome outcome = conf_load(&conf, named, &problems);
     char *list = list_problems(&problems);
 
     if (outcome != DONE)
@@ -142,7 +143,7 @@ look_as_owner(struct conf *conf, struct checks *checks)
 {
     struct report report;
 
-    if (owner_is_other(conf))
+    if (places_is_guest(conf->workspace))
         look_as_client(conf, checks);
     else if (owner_become(conf, false, &report) != DONE)
         check_fail(checks, "Workspace", "run knarr doctor as the server's user", "%s", report.text);

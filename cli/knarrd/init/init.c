@@ -6,7 +6,6 @@
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/openviking/move.h"
-#include "cli/knarrd/owner.h"
 #include "conf/places.h"
 
 #include <ctype.h>
@@ -142,10 +141,10 @@ check_service(struct setup *self)
     char *answer = NULL;
     bool is_wanted;
 
-    if (!exists(SERVICE_FILE) && errno != EACCES) /* only the group may look */
+    if (!exists(SERVICE_CONF) && errno != EACCES) /* only the group may look */
         return DONE;
     if (self->asks) {
-        puts("The service knarr has the configuration " SERVICE_FILE ".\n"
+        puts("The service knarr has the configuration " SERVICE_CONF ".\n"
              "With a server of your own, your commands no longer reach the service.");
         prompt_line("Set up a server of your own? (yes or no)", &answer);
     }
@@ -154,7 +153,7 @@ check_service(struct setup *self)
     return is_wanted
         ? DONE
         : refuse(self,
-              "the service has the configuration " SERVICE_FILE
+              "the service has the configuration " SERVICE_CONF
               ". To use the service, join its group (sudo usermod -aG knarr $USER), and see knarr "
               "backup --help. For a server of your own: knarr init --config " USER_FILE);
 }

@@ -179,6 +179,7 @@ def reference(place):
 
 def comparison(_):
     assert is_equal("a  0.5 s\n...\nz\n", "a 12.0 s\nb\nc\nz\n")
+    assert not is_equal("...\n", "no\n[exit status 1]\n")
     for found in "idle 1\n", "down 2\n", "down 1\nmore\n", "down 1\n[exit status 1]\n", "":
         assert not is_equal("down 1\n", found), found
 

@@ -95,6 +95,7 @@ def changes(place):
     watcher.terminate()
     same(watcher.wait(), 0)
     well(place)
+    has(place.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
     has(place.refused("import", "source", URI, "--delete", code=2), "--delete needs --watch")
     has(place.refused("sync", "confirm", URI), "no watched folder")
 

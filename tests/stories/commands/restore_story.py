@@ -200,7 +200,7 @@ def unnoticed(place):
     shutil.rmtree(primary + "d")
     with open(place.path("b/default/resources/held"), "w"):
         pass
-    has(place.knarr("verify", code=1), "primary: 3 files missing")
+    has(place.knarr("verify", code=1), "primary: 3 files or directories missing")
     place.in_sync()
     place.say("b.control", "change fail refused permission_denied")
     place.knarr("rm", ROOT + "gone")
