@@ -59,7 +59,7 @@ sudo backup remove cloud; sudo backup add region eu; sudo worker invite eu; sudo
 sudo worker revoke eu; sudo backup remove eu; sync wait
 """
 WITHOUT_SERVER = """
-sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk;  sudo accept disk; sudo backup accept disk
+sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept disk; sudo backup accept disk
 sudo config set backup.disk.name usb; sudo backup rename disk usb
 sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key init; sudo key rotate
 """
