@@ -59,7 +59,7 @@ def new_machine(place, more=()):
         os.chown(place.path(directory), place.as_user.get("user", -1), -1)
     for name in PROGRAMS:
         shutil.copy(os.path.join(place.programs, name), place.path("bin"))
-    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "/var/lib/knarr": place.path("home/ann/knarr"),
+    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "/var/lib/knarr": place.path("home/ann/service"),
                  "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
                  "backup add region ": "backup add region --port %d " % workers,
