@@ -7,7 +7,7 @@ import time
 
 from cluster import cluster
 from engine import must
-from single import single
+from single import single, with_backups
 from world import until
 
 PARTS = ("worker-b", "store-c", "server")
@@ -109,6 +109,7 @@ def turned(world, pace):
 SCENARIOS = [
     ("the image is small, and tells that it is well", imaged),
     ("the image runs with one command, and with the short compose file", single),
+    ("a compose file of 25 lines has a server, a worker and a bucket", with_backups),
     ("the cluster's compose file survives the leader", cluster),
     ("a steady load", steady),
     ("both regions are cut off, and come back", partitioned),

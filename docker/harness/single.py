@@ -1,4 +1,4 @@
-"""single - the image as a newcomer starts it: with one command, and with docker/single/compose.yaml."""
+"""single - the image as a newcomer starts it: with one command, and with the compose files in docker/single and docker/backups."""
 
 import http.client
 import os
@@ -9,7 +9,6 @@ from engine import ROOT, must, run
 from world import until
 
 NAME = "knarr-rig-single"
-COMPOSE_FILE = os.path.join(ROOT, "docker/single/compose.yaml")
 URI = "viking://resources/a.txt"
 
 
@@ -47,30 +46,71 @@ def status_of(port, key):
         connection.close()
 
 
-def composed(image):
-    with open(COMPOSE_FILE) as file:
-        assert len(file.readlines()) <= 15
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    tool = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
-    environment = {**os.environ, "KNARR_IMAGE": image, "KNARR_PORT": str(port), "KNARR_ROOT_KEY": "for a test"}
+class Project:
+    """A compose file of at most `lines` lines, with a free port."""
 
-    def compose(*words):
-        return must(*tool, "-p", NAME, "-f", COMPOSE_FILE, *words, env=environment)
+    def __init__(self, directory, lines, image):
+        self.file = os.path.join(ROOT, "docker", directory, "compose.yaml")
+        with open(self.file) as file:
+            assert len(file.readlines()) <= lines
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        self.environment = {**os.environ, "KNARR_IMAGE": image, "KNARR_PORT": str(self.port), "KNARR_ROOT_KEY": "for a test",
+                            "S3_SECRET_KEY": "another key for a test"}
 
-    try:
-        compose("up", "-d", "--no-build")
-        container = compose("ps", "-q").split()[-1]
-        ready(container)
-        must("docker", "exec", container, "knarr", "write", URI, "--content", "hello")
-        key = must("docker", "exec", container, "knarr-gateway", "key", "ann").strip()
-        until(lambda: status_of(port, key) == 200, "HTTP finds the file")
-        until(lambda: status_of(port, "wrong") == 401, "HTTP refuses a wrong key")
-    finally:
-        compose("down", "--volumes", "--timeout", "1")
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.compose("down", "--volumes", "--timeout", "1")
+
+    def compose(self, *words):
+        tool = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
+        return must(*tool, "-p", NAME, "-f", self.file, *words, env=self.environment)
+
+    def container(self, service):
+        return self.compose("ps", "-q", service).split()[-1]
+
+    def up(self):
+        self.compose("up", "-d", "--no-build")
+        self.server = self.container("knarr")
+        ready(self.server)
+
+    def knarr(self, *words):
+        return must("docker", "exec", self.server, "knarr", *words)
+
+
+def serves_http(project):
+    project.knarr("write", URI, "--content", "hello")
+    key = must("docker", "exec", project.server, "knarr-gateway", "key", "ann").strip()
+    until(lambda: status_of(project.port, key) == 200, "HTTP finds the file")
+    until(lambda: status_of(project.port, "wrong") == 401, "HTTP refuses a wrong key")
 
 
 def single(world, pace):
     one_command(world.image)
-    composed(world.image)
+    with Project("single", 15, world.image) as project:
+        project.up()
+        serves_http(project)
     return "the files stay in the volume, and HTTP needs the key"
+
+
+def with_backups(world, pace):
+    with Project("backups", 25, world.image) as project:
+        project.up()
+        serves_http(project)
+        project.knarr("put", "/usr/bin/knarrd", "program", "--wait", "--timeout", "120")
+        assert "gateway_unconfined" not in project.compose("logs")
+        project.compose("down")
+        project.up()
+        project.knarr("write", URI, "--content", "again", "--wait", "--timeout", "120")
+        verdict = project.knarr("verify", "--content")
+        assert verdict.count("2 files, no findings") == 3, verdict
+        project.compose("down")
+        must("docker", "volume", "rm", NAME + "_data")
+        project.compose("up", "-d", "--no-build", "worker", "bucket")
+        ready(project.container("bucket"))
+        project.compose("run", "--rm", "-T", "knarr", "knarr", "restore")
+        project.up()
+        assert project.knarr("read", URI) == "again"
+    return "the gateways are confined, and both backups outlive a restart and the server's volume"
