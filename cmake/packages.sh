@@ -30,7 +30,7 @@ packages_long="
     g++ clang llvm libclang-rt-dev python3-yaml debootstrap xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
-    s3cmd awscli python3-boto3 s3fs haproxy
+    s3cmd awscli python3-boto3 s3fs haproxy openssh-server
     swift-proxy swift-account swift-container swift-object memcached
     zsh fish
 "

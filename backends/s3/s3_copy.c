@@ -13,6 +13,7 @@
 
 #define MODE "x-amz-meta-mode"
 #define TIME "x-amz-meta-mtime"
+#define COPY_TAG "CopyObjectResult/ETag"
 #define PART_BYTES "x-amz-meta-knarr-part-bytes"
 
 enum { NUMBER_BYTES = 24 };
@@ -99,7 +100,7 @@ add_source(const struct copying *self, struct ask *ask)
     bytes_add(&source, view_of("/"));
     percent_encode(&source, view_of(self->copy->from), "/");
     ask_header(ask, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
-    if (self->copy->tag && !self->is_looked_at)
+    if (version_of(self->copy->tag) && !self->is_looked_at)
         ask_header(ask, "x-amz-copy-source-if-match", "%s", self->copy->tag);
     bytes_free(&source);
 }
@@ -107,7 +108,10 @@ add_source(const struct copying *self, struct ask *ask)
 static void
 prepare_whole(const struct copying *self, struct ask *ask)
 {
-    ask->proof = "CopyObjectResult/ETag";
+    const bool is_in_place = strcmp(self->copy->from, self->copy->to) == 0;
+
+    /* rclone reports no ETag if only the metadata changes. */
+    ask->proof = is_in_place ? "CopyObjectResult" : COPY_TAG;
     ask_patiently(ask, self->copy->size);
     if (self->source)
         ask_header(ask, "x-amz-metadata-directive", "REPLACE");
@@ -267,6 +271,7 @@ object_copy(struct job *job, const struct copy *copy)
     if (copy->size > job->place->bucket->copy_bytes)
         return copy_parts(&self);
     outcome = send_copy(&self, NULL, 0);
+    job->ask.proof = COPY_TAG; /* for upload_tag() */
     if (outcome == DONE)
         record(&self);
     return outcome;

@@ -13,6 +13,7 @@
 #include "backends/s3/directory/s3_listed.h"
 #include "backends/s3/directory/s3_past.h"
 #include "base/crypto/cipher.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 
 #include <inttypes.h>
@@ -36,6 +37,25 @@ struct piece {
 
 /* ---- lookup --------------------------------------------------------------------------------- */
 
+/* After the service has lost the metadata, any time, mode and attributes may be right. */
+static void
+describe(const struct ask *response, struct reading *reading)
+{
+    object_entry(response, &reading->entry);
+    object_attributes(response, reading->attributes);
+    if (!response->place->bucket->loses_metadata)
+        return;
+    if (!reading->entry.version) /* no ETag */
+        reading->entry.version = reading->entry.mtime_ns | 1;
+    if (http_header(&response->http, "x-amz-meta-mtime"))
+        return;
+    reading->entry.has_no_mode = true;
+    reading->entry.least_ns = MTIME_MIN;
+    reading->entry.most_ns = MTIME_MAX;
+    if (reading->attributes)
+        reading->attributes->are_unsupported = true;
+}
+
 static char *
 version_query(const char *version_id)
 {
@@ -49,8 +69,7 @@ head(struct job *job, const char *key, const char *version_id, struct reading *r
 
     if (outcome != DONE)
         return outcome;
-    object_entry(&job->ask, &reading->entry);
-    object_attributes(&job->ask, reading->attributes);
+    describe(&job->ask, reading);
     return DONE;
 }
 
@@ -258,8 +277,7 @@ verify(struct piece *piece, const struct ask *response)
     uint64_t size, left;
     enum proof proof;
 
-    object_entry(response, &reading->entry);
-    object_attributes(response, reading->attributes);
+    describe(response, reading);
     size = reading->entry.size;
     left = size > piece->from ? size - piece->from : 0;
     if (piece->from == 0 && came.length != size)

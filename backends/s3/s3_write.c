@@ -81,6 +81,7 @@ outlast_doubt(struct task *task, uint64_t version)
     struct job *job = &task->job;
     const uint64_t until_ms = doubt_of(job->place, task->key);
     enum outcome outcome;
+    uint64_t found;
     bool exists;
 
     if (until_ms == 0)
@@ -92,7 +93,8 @@ outlast_doubt(struct task *task, uint64_t version)
         return outcome;
     tag_note(job->place, task->key, ask_tag(&job->ask));
     folder_forget_above(job->place, task->key);
-    if (version_of(ask_tag(&job->ask)) == version &&
+    found = version_of(ask_tag(&job->ask)); /* rclone has no ETag if its cloud has no MD5 */
+    if (exists && (found == version || found == 0) &&
         object_has_mode_and_time(task->change, &job->ask))
         return DONE;
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,

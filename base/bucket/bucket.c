@@ -75,5 +75,5 @@ bucket_equal(const struct bucket *a, const struct bucket *b)
         a->deletes_singly == b->deletes_singly && a->tells_type == b->tells_type &&
         a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
         a->connections == b->connections && a->connect_ms == b->connect_ms &&
-        a->stall_ms == b->stall_ms;
+        a->stall_ms == b->stall_ms && a->loses_metadata == b->loses_metadata;
 }

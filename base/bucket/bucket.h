@@ -29,6 +29,7 @@ struct bucket {
     bool is_path_style; /* server/bucket/key instead of bucket.server/key */
     bool deletes_singly;
     bool tells_type;      /* Content-Type follows from the file name */
+    bool loses_metadata;  /* an object without metadata may still be ours */
     uint64_t part_bytes;  /* larger files use multipart uploads with parts of this size */
     uint64_t copy_bytes;  /* larger objects are copied in parts */
     uint64_t connections; /* most at a time */

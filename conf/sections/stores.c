@@ -116,6 +116,7 @@ static const struct key store_keys[] = {
     { ROW_NUMBER("connections", store_parameters, connections, 32, 1, 200, NULL) },
     { ROW_NUMBER("connect_ms", store_parameters, connect_ms, 10000, 100, 3600000, "ms") },
     { ROW_NUMBER("stall_ms", store_parameters, stall_ms, 30000, 1000, 3600000, "ms") },
+    { ROW_FLAG("loses_metadata", store_parameters, loses_metadata, false) },
 };
 const struct object store_object = OBJECT("an S3-compatible store", store_keys);
 
@@ -136,6 +137,7 @@ static const struct key bucket_keys[] = {
     { ROW_NUMBER("connections", bucket, connections, 0, 0, 0, NULL), .needs_restart = true },
     { ROW_NUMBER("connect_ms", bucket, connect_ms, 0, 0, 0, "ms"), .needs_restart = true },
     { ROW_NUMBER("stall_ms", bucket, stall_ms, 0, 0, 0, "ms"), .needs_restart = true },
+    { ROW_FLAG("loses_metadata", bucket, loses_metadata, false), .needs_restart = true },
 };
 const struct object bucket_object = OBJECT("a bucket", bucket_keys);
 
@@ -308,6 +310,7 @@ settle_store(struct reader *self, const struct spot *spot, struct store_paramete
         .is_path_style = given->use_path_style,
         .deletes_singly = given->disable_batch_delete,
         .tells_type = given->auto_detect_content_type,
+        .loses_metadata = given->loses_metadata,
         .part_bytes = given->part_bytes,
         .copy_bytes = UINT64_C(5) * GIB,
         .connections = given->connections,

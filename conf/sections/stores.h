@@ -14,6 +14,7 @@ struct store_parameters {
     char *ca_file, *normalize_encoding_chars;
     char **headers; /* as in struct bucket */
     bool use_ssl, disable_ssl, use_path_style, disable_batch_delete, auto_detect_content_type;
+    bool loses_metadata;
     int directory_marker_mode; /* enum bucket_marker */
     uint64_t part_bytes, connections, connect_ms, stall_ms;
 };

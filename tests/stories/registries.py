@@ -3,6 +3,7 @@
     command_line(directory)     "ov" of npm
     sdk(directory)              a directory for PYTHONPATH with openviking_sdk of PyPI
     boto3(directory)            a directory for PYTHONPATH with the newest boto3 of PyPI
+    rclone(directory)           an rclone with `serve s3`: $KNARR_RCLONE, or from conda-forge
     openviking_server(version, directory)   the server of that version of PyPI; some minutes, and a gigabyte
 
 None, and a word on standard output, where a registry cannot be reached.
@@ -16,6 +17,7 @@ import venv
 
 COMMAND_LINE = "@openviking/cli-linux-x64@0.4.20"
 SDK = "openviking-sdk"
+RCLONE = "rclone=1.73"
 SECONDS = 120
 
 
@@ -52,6 +54,12 @@ def sdk(directory):
 
 def boto3(directory):
     return from_pypi("boto3", directory)
+
+
+def rclone(directory):
+    target = os.path.join(directory, "rclone")
+    command = ["micromamba", "create", "--yes", "--quiet", "--prefix", target, "--channel", "conda-forge", RCLONE]
+    return os.environ.get("KNARR_RCLONE") or (target + "/bin/rclone" if fetched(RCLONE, command, directory) else None)
 
 
 def openviking_server(version, directory):

@@ -17,7 +17,7 @@
 enum { ITEM_KEY_BYTES = 64, LOOKS = 10, LOOK_MS = 100 };
 
 static char *keep_days, *s3_endpoint, *region, *access_key; /* the options */
-static int port = 1935, is_lost;
+static int port = 1935, is_lost, is_rclone;
 
 void
 config_warn_of_disks(const char *name)
@@ -158,6 +158,10 @@ run_add_s3(struct call *call)
         "s3", "keep_days", (json_int_t) days, "s3", "bucket", bucket, strcspn(bucket, "/"),
         "prefix", slash ? slash + 1 : NULL, "endpoint", s3_endpoint, "region", region, "access_key",
         access_key);
+    if (is_rclone) /* concurrent writes leave wrong sizes in rclone's cache of directories */
+        json_object_update_new(json_object_get(item, "s3"),
+            json_pack("{s:s, s:b, s:i}", "directory_marker_mode", "none", "loses_metadata", true,
+                "connections", 1));
     if (begin_adding(&revision, name, item) && access_key) {
         snprintf(key, sizeof key, KEY_BACKUPS "[%zu].s3.secret_key", revision.conf->backup_count);
         revision_ask(&revision, key, "Secret key (not shown): ");
@@ -345,6 +349,7 @@ const struct poptOption add_s3_options[] = {
     { "region", 0, POPT_ARG_STRING, &region, 0, "default: us-east-1", "REGION" },
     { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
         "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
+    { "rclone", 0, POPT_ARG_NONE, &is_rclone, 0, "the service is rclone serve s3", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) add_disk_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };

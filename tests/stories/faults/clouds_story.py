@@ -1,0 +1,253 @@
+#!/usr/bin/python3
+"""docs/operations/clouds.md: a backup behind `rclone serve s3`, on a real OpenSSH server that allows only SFTP.
+
+The commands and the unit come from the document. The test takes the part of systemd.
+"""
+
+import contextlib
+import functools
+import getpass
+import http.client
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+
+import paths  # noqa: F401
+import registries
+from services import free_ports
+from support import LeftOut, content_of, has, main, replace, same, tree, until
+from transcript import Shell
+
+DOCUMENT = content_of(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/operations/clouds.md")).decode()
+UNIT = dict(re.findall(r"^(EnvironmentFile|ExecStart)=(.*)$", DOCUMENT, re.M))
+SYSTEM = """
+sudo() { [ "$1" != -u ] || shift 2; "$@"; }
+useradd() { mkdir "$4"; }
+systemctl() { (set -a; . %(EnvironmentFile)s; exec %(ExecStart)s) >>rclone.log 2>&1 & }
+""" % UNIT
+SSHD = "/usr/sbin/sshd"
+LARGE = 20 << 20  # three parts
+ODD_NAMES = "a b", "é+%20&<x>.txt", "100%", "q?#=;", "'$(x)\"", " edge ", "dot.", "日本語", "n" * 200
+DOWNLOADS = tempfile.TemporaryDirectory(prefix="knarr-story-")
+find_rclone = functools.cache(lambda: registries.rclone(DOWNLOADS.name))
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+class Cloud(contextlib.ExitStack):
+    def __init__(self, place):
+        super().__init__()
+        if not os.path.exists(SSHD) or not find_rclone():
+            raise LeftOut("needs openssh-server, and rclone 1.65 or later from conda-forge or $KNARR_RCLONE")
+        self.place = place
+        self.ssh_port, self.s3_port = free_ports(2)
+        self.root = place.path("far/backups/knarr")
+        for directory in "bin", "far":
+            os.mkdir(place.path(directory))
+        os.symlink(os.path.abspath(find_rclone()), place.path("bin/rclone"))
+        stand_ins = {"/var/lib/rclone": place.path("rclone"), "/usr/bin/rclone": place.path("bin/rclone"),
+                     "sftp.example.com": "localhost", "-p 22": "-p %d" % self.ssh_port, "port=22": "port=%d" % self.ssh_port,
+                     "user=ann": "user=" + getpass.getuser(), ":8333": ":%d" % self.s3_port}
+        environment = {**place.environment(), "RCLONE_CONFIG": place.path("rclone/rclone.conf")}
+        self.shell = self.enter_context(Shell(["bash"], stand_ins, cwd=place.directory, env=environment))
+        self.shell.run(SYSTEM + "PATH=$PWD/bin:$PATH; ssh-keygen -q -t ed25519 -N '' -f host_key")
+
+    def start_sshd(self):
+        path = self.place.path
+        if os.geteuid() == 0:
+            os.makedirs("/run/sshd", exist_ok=True)
+        settings = {"ListenAddress": "127.0.0.1:%d" % self.ssh_port, "HostKey": path("host_key"), "PidFile": "none",
+                    "AuthorizedKeysFile": path("rclone/key.pub"), "AuthenticationMethods": "publickey", "StrictModes": "no",
+                    "Subsystem": "sftp internal-sftp", "ForceCommand": "internal-sftp -d " + path("far")}
+        replace(path("sshd.conf"), "".join("%s %s\n" % pair for pair in settings.items()))
+        self.sshd = self.enter_context(subprocess.Popen([SSHD, "-D", "-f", path("sshd.conf"), "-E", path("sshd.log")]))
+        self.callback(self.sshd.kill)
+        until(lambda: listens(self.ssh_port), "sshd listens")
+
+    def kill_sshd(self):
+        kill_tree(self.sshd.pid)
+        self.sshd.wait()
+
+    def start_rclone(self):
+        self.shell.run("systemctl start rclone-s3")
+        until(lambda: listens(self.s3_port), "rclone listens")
+
+    def kill_rclone(self):
+        self.shell.run("kill -9 $!; wait")
+
+    def follow_document(self):
+        before, after = DOCUMENT.split("## Add the backup")
+        self.start_sshd()
+        self.shell.compare(before)
+        until(lambda: listens(self.s3_port), "rclone listens")
+        self.shell.compare(after)
+
+    def files(self):
+        """Like OpenViking, knarr writes a few characters of a key as !XX."""
+        return {re.sub(rb"!(..)", lambda found: bytes([int(found[1], 16)]), name): content
+                for name, content in files_of(self.root + "/default/resources").items()}
+
+
+def kill_tree(pid):
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        children = content_of("/proc/%d/task/%d/children" % (pid, pid)).split()
+        os.kill(pid, signal.SIGKILL)
+        for child in children:
+            kill_tree(int(child))
+
+
+def files_of(directory):
+    return {name: hash(content) for name, content in tree(directory).items() if content is not None}
+
+
+@contextlib.contextmanager
+def served(place, *settings):
+    with Cloud(place) as cloud:
+        place.configure([])
+        os.chmod(place.conf, 0o600)
+        if settings:
+            place.knarr("config", "set", *settings)
+        place.start()
+        cloud.follow_document()
+        yield cloud
+
+
+def change(place, *commands):
+    """One by one, so that the backup gets each change."""
+    for command in commands:
+        place.knarr(*command.split(), "--wait", "--timeout", "30")
+
+
+def fill(place):
+    os.makedirs(place.path("in/odd"))
+    os.makedirs(place.path("in/many"))
+    sizes = {"empty": 0, "small": 100, "medium": 600000, "large": LARGE, **{"odd/" + name: 10 for name in ODD_NAMES},
+             **{"many/%d" % number: number for number in range(50)}}
+    for name, size in sizes.items():
+        with open(place.path("in", name), "wb") as file:
+            file.write(os.urandom(size))
+    place.knarr("import", "in", "a")
+    place.in_sync()
+
+
+def seen_by_client(place):
+    shutil.rmtree(place.path("out"), ignore_errors=True)
+    place.knarr("get", "-r", "viking://resources", "out")
+    return files_of(place.path("out"))
+
+
+def verify(place):
+    verdict = place.knarr("verify", "--content")
+    same(verdict.count("files, no findings"), 2, verdict)
+
+
+def lose_and_restore(place, cloud):
+    before = seen_by_client(place)
+    place.stop(signal.SIGKILL)
+    cloud.kill_rclone()
+    shutil.rmtree(place.path("data"))
+    cloud.start_rclone()
+    place.knarr("restore")
+    place.start()
+    same(seen_by_client(place), before)
+
+
+def life(place, cloud):
+    fill(place)
+    change(place, "mv a/large a/moved", "mv a b", "chmod 600 b/small", "chmod 600 b/moved", "rm -r b/many",
+           "write b/many --content file", "rm b/medium", "write b/medium/x --content directory")
+    assert "apply_failed" not in place.said()
+    cloud.kill_rclone()
+    cloud.start_rclone()
+    change(place, "mv b/empty b/renamed", "write b/many --content FILE")
+    verify(place)
+    cloud.kill_rclone()
+    for command in "rm -r b/medium", "write b/medium --content again", "rm b/many", "write b/many/x --content y", "mv b c":
+        place.knarr(*command.split())
+    cloud.start_rclone()
+    place.in_sync()
+    verify(place)
+    lose_and_restore(place, cloud)
+    assert content_of(place.path("out/c/moved")) == content_of(place.path("in/large"))
+    same(os.stat(place.path("data/viking/default/resources/c/moved")).st_mode & 0o777, 0o600)
+    change(place, "write c/small --content later")
+
+
+def plain(place):
+    with served(place) as cloud:
+        stranger = http.client.HTTPConnection("127.0.0.1", cloud.s3_port, timeout=10)
+        stranger.request("GET", "/knarr/.knarr-place")
+        assert stranger.getresponse().status in (400, 403)
+        life(place, cloud)
+        same(cloud.files(), seen_by_client(place))
+
+
+def encrypted(place):
+    with served(place, "encryption.enabled", "true", "encryption.local.key_file", place.path("master.key")) as cloud:
+        life(place, cloud)
+        same(cloud.files().keys(), seen_by_client(place).keys())
+        assert content_of(place.path("in/large"))[:32] not in content_of(cloud.root + "/default/resources/c/moved")
+
+
+def outage(place):
+    with served(place) as cloud:
+        change(place, *("write d/%s --content old" % name for name in "abc"))
+        cloud.kill_sshd()
+        for command in "write d/a --content new", "rm d/b", "mv d/c e":
+            place.knarr(*command.split())
+        place.knarr("sync", "wait", "--timeout", "10", code=1)
+        cloud.start_sshd()
+        place.in_sync()
+        same(cloud.files(), seen_by_client(place))
+        lose_and_restore(place, cloud)
+
+
+def long_listing(place):
+    with served(place) as cloud:
+        cloud.shell.run("mkdir -p in/0 in/z; for name in 0/x z/x $(seq 1010); do echo $name >in/$name; done")
+        place.knarr("import", "in", "a")
+        place.in_sync(240)
+        verify(place)
+        lose_and_restore(place, cloud)
+
+
+def tear(place, cloud, name, content=""):
+    """rclone overwrites in place, so a kill can leave an empty file."""
+    place.stop()
+    cloud.kill_rclone()
+    replace(os.path.join(cloud.root, name), content)
+    cloud.start_rclone()
+
+
+def torn(place):
+    with served(place) as cloud:
+        change(place, "write a --content old")
+        for damage in "", "\0\0\0":
+            tear(place, cloud, "default/resources/a", damage)
+            place.start()
+            place.knarr("verify", "--content", "--repair")
+            same(cloud.files()[b"a"], hash(b"old"))
+        tear(place, cloud, ".knarr-place")
+        place.start()
+        until(lambda: b"backup 'far' is not found" in place.run("sync", "status").stdout, "the marker is missed")
+        place.knarr("accept", "far")
+        change(place, "write a --content new")
+        tear(place, cloud, ".knarr-place")
+        shutil.rmtree(place.path("data"))
+        has(place.refused("restore"), "has no marker of a backup")
+        place.knarr("restore", "far", "--unlisted")
+        same(content_of(place.path("data/viking/default/resources/a")), b"new")
+
+
+main([("plain files outlive a kill of rclone and the loss of the workspace", plain),
+      ("encrypted files do the same", encrypted),
+      ("the backup catches up after an outage of the SFTP server", outage),
+      ("a directory has more files than a page of a listing", long_listing),
+      ("torn files are repaired", torn)])
