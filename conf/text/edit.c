@@ -242,7 +242,7 @@ edit_text(char **text, const char *key, const char *value, struct report *report
         rest = read_step(rest, &step);
         if (!rest)
             return report_set(report, REFUSED, CAUSE_CONFIG,
-                "'%.200s' is no key such as server.port", key);
+                "'%.200s' is not a setting such as server.port", key);
         if (!(parent == '{' && step.kind <= BY_NAME) && !(parent == '[' && step.kind != BY_KEY))
             return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s: the part before '%.*s' is %s",
                 key, VIEW(step.name),

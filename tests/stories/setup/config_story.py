@@ -119,7 +119,7 @@ def settings(place):
     place.knarr("config", "unset", "storage.agfs.backups.items['a.b'].keep_days", "server.root_api_key")
     same(content_of(place.conf), before)
     for key, value, reason in (("knarr.log_levl", "info", "log_level"), ("backup.c.keep_days", "1", "no 'c'"), ("server.port", "x", "port"),
-                               ("knarr.endpoint", "ipc://" + place.path("s"), "needs a restart"), ("a..b", "1", "no key"),
+                               ("knarr.endpoint", "ipc://" + place.path("s"), "needs a restart"), ("a..b", "1", "not a setting"),
                                ("server.root_api_key", "-", "standard input"), ("server.prot", "1", "port"), ("log_level", "info", "log_level")):
         has(unchanged(place, "config", "set", key, value), reason)
     has(place.knarr("complete", "knarr backup add "), "disk", "s3", "region")
