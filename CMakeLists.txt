@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(knarr VERSION 0.1.0 LANGUAGES C
+project(knarr VERSION 1.0.0 LANGUAGES C
         DESCRIPTION "Multi-write storage: one primary, any number of named backups")
 
 set(CMAKE_C_STANDARD 11)

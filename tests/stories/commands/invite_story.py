@@ -125,7 +125,7 @@ def thief_with_a_program(place):
             return zmq.curve_keypair()[0].decode()
 
         hail("near", new_key())
-        hail("far", "knarr-worker 0.1.0")
+        hail("far", "knarr-worker 1.0.0")
         has(refusal(), "an invitation is not a key of a worker")
         hail("far", listed(place, "near")[0]["key"])
         same(refusal(), "the key is in use")
