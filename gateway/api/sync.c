@@ -166,6 +166,13 @@ sync_pause_resume(struct request *request)
 
     if (!request_text(request, "backup", &backup))
         return;
+    if (request->identity.role != ROLE_ROOT &&
+        strcmp(request->identity.account, request->gateway->conf->default_account) != 0) {
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+            "a backup serves all accounts: use the root key, or an administrator of the default "
+            "account");
+        return;
+    }
     operate_pause(request->knarr, backup, strcmp(request->text, "pause") == 0, &result);
     answer_outcome(request, &result, backup, text_json(result.reason));
 }

@@ -66,7 +66,7 @@ static void
 print_requests(struct bytes *out)
 {
     static const char name[] = "openviking_http_requests_total";
-    char status[8];
+    char status[12];
 
     exposition_metric(out, name, "counter",
         "HTTP requests that have ended. Status 499: the client left before the answer.");

@@ -61,6 +61,8 @@ def operating(place):
         same([post(place, route, key, backup="b1").status for key in ("", ann)], [401, 403])
     same(*[get(place, "observer/findings/" + name).error(401, "UNAUTHENTICATED") for name in ("b1", "none")])
     same(("admin" in state(place, ann), state(place, boss)["admin"]["addresses"]["b1"]), (False, place.path("b1")))
+    tenant = {"X-API-Key": place.knarr("key", "eve", "--admin", "--account", "tenant", name="knarr-gateway").strip()}
+    ask(place, "POST", "/api/v1/system/backend/pause", {"backup": "b1"}, headers=tenant).error(403, "PERMISSION_DENIED")
     post(place, "system/backend/pause", boss, backup="b1").result()
     same(place.status("b1")["state"], "paused")
     post(place, "system/backend/resume", boss, backup="b1").result()
