@@ -4,8 +4,8 @@
  */
 
 #include "base/names/uri.h"
-#include "client/lag.h"
-#include "client/operate.h"
+#include "client/backups/lag.h"
+#include "client/backups/operate.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"

@@ -5,7 +5,7 @@
  * 0.
  */
 
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"

@@ -3,7 +3,7 @@
  * and for the web page.
  */
 
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"

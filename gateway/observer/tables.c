@@ -12,7 +12,7 @@
  */
 
 #include "base/memory.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"

@@ -1,7 +1,7 @@
 #include "gateway/watch/scan.h"
 
 #include "base/clock.h"
-#include "client/operate.h"
+#include "client/backups/operate.h"
 #include "gateway/answer.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"

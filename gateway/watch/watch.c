@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "gateway/watch/scan.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "tests/check.h"
 
 static void

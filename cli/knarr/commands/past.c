@@ -7,7 +7,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/text.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "conf/conf.h"
 
 #include <inttypes.h>

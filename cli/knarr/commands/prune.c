@@ -8,7 +8,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -10,7 +10,7 @@
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/restored.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -13,7 +13,7 @@
 #include "cli/knarr/output/status.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/watch/watcher.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 #include "client/pages.h"
 #include "transport/limit.h"
 
@@ -29,7 +29,7 @@ enum { LOOK_AGAIN_MS = 500 };
 /*
  * `sync status --check` for monitors: one line on stdout, and an exit status.
  *
- *     0   every backup is well, and at least one backup is complete; see client/lag.h
+ *     0   every backup is well, and at least one backup is complete; see client/backups/lag.h
  *     1   otherwise
  *     2   the server does not answer
  */

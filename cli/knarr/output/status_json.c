@@ -12,7 +12,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
-#include "client/lag.h"
+#include "client/backups/lag.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "client/operate.h"
+#include "client/backups/operate.h"
 
 #include "client/pages.h"
 #include "transport/limit.h"

@@ -1,5 +1,5 @@
-#ifndef CLIENT_LAG_H
-#define CLIENT_LAG_H
+#ifndef CLIENT_BACKUPS_LAG_H
+#define CLIENT_BACKUPS_LAG_H
 
 /*
  * lag - the meaning of a status, for the command line and for HTTP.

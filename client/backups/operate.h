@@ -1,5 +1,5 @@
-#ifndef CLIENT_OPERATE_H
-#define CLIENT_OPERATE_H
+#ifndef CLIENT_BACKUPS_OPERATE_H
+#define CLIENT_BACKUPS_OPERATE_H
 
 /*
  * operate - pauses and scans, for the gateway.  Not part of the installed library.
