@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -20,6 +21,7 @@ enum {
     DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
     DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
     STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
+    USERS_MS = 1000,       /* between two looks for new users and groups */
     LOOK_MS = 10,
 };
 
@@ -155,10 +157,40 @@ start(struct http *self, const struct conf *conf)
     free(program);
 }
 
+static uint64_t
+stamp_of(const char *path)
+{
+    struct stat found;
+
+    return stat(path, &found) == 0 ? found.st_ino + (uint64_t) found.st_ctim.tv_nsec : 0;
+}
+
+/*
+ * Without keys, the gateway looks up the groups of a user.  usermod replaces the files, and the
+ * sandbox allows only the old inodes, so a new gateway takes over.  Returns the time until the next
+ * look, or -1.
+ */
+static int
+follow_users(struct http *self, const struct conf *conf)
+{
+    uint64_t stamp;
+
+    if (self->is_s3 || conf->http.root_key)
+        return -1;
+    stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
+    if (self->gateway > 0 && stamp != self->users_stamp) {
+        kill(self->gateway, SIGHUP);
+        self->gateway = 0;
+    }
+    self->users_stamp = stamp;
+    return USERS_MS;
+}
+
 static int
 keep(struct http *self, const struct conf *conf)
 {
     const uint64_t now_ms = clock_ms();
+    int look_ms;
 
     if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
         close_listener(self);
@@ -169,8 +201,9 @@ keep(struct http *self, const struct conf *conf)
         close_listener(self);
         return -1;
     }
+    look_ms = follow_users(self, conf);
     if (self->gateway > 0)
-        return -1;
+        return look_ms;
     if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->again_ms == 0)
         self->again_ms = now_ms + STANDBY_MS;
     if (now_ms < self->again_ms)
@@ -180,7 +213,7 @@ keep(struct http *self, const struct conf *conf)
         start(self, conf);
     if (self->gateway > 0) {
         note_start(self, conf);
-        return -1;
+        return look_ms;
     }
     self->again_ms = now_ms + DELAY_MOST_MS;
     return DELAY_MOST_MS;

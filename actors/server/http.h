@@ -25,11 +25,12 @@ struct http {
     pid_t gateway; /* or 0 */
     pid_t *living; /* `gateway`, and the gateways that finish their requests */
     size_t living_count;
-    json_t *keys;      /* a set: the keys of ov.conf that these gateways accept */
-    uint64_t began_ms; /* start of the gateway, or of the last attempt to listen */
-    uint64_t again_ms; /* earliest time of the next start */
-    uint64_t delay_ms; /* delay of the next start */
-    bool is_told;      /* the log has the reason for missing HTTP */
+    json_t *keys;         /* a set: the keys of ov.conf that these gateways accept */
+    uint64_t began_ms;    /* start of the gateway, or of the last attempt to listen */
+    uint64_t again_ms;    /* earliest time of the next start */
+    uint64_t delay_ms;    /* delay of the next start */
+    bool is_told;         /* the log has the reason for missing HTTP */
+    uint64_t users_stamp; /* of /etc/passwd and /etc/group, before the start of `gateway` */
 };
 
 /* Every function takes both gateways. */

@@ -66,7 +66,8 @@ def http(machine, user):
 
 
 def names_the_group(machine):
-    same((http(machine, MEMBER), http(machine, STRANGER)), ("200", "403"))
+    until(lambda: http(machine, MEMBER) == "200", "HTTP for a member who has joined after the start")
+    same(http(machine, STRANGER), "403")
     said = machine.say("knarr", "ls", "viking://", code=2, user=STRANGER)
     command = re.search("run: sudo (usermod -aG knarr bob), and log in again", said)
     assert command, said
