@@ -48,10 +48,10 @@ struct journal_backup;
 
 /*
  * Describes the backups of `conf->next` for a reload, or refuses the reload. Runs in the journal's
- * thread, and may commit the catalog.
+ * thread, and may commit the catalog. `absent`: the current backups that are down or paused.
  */
-typedef enum outcome journal_describe(void *context, struct catalog *, struct journal_backup *,
-    struct report *);
+typedef enum outcome journal_describe(void *context, struct catalog *, uint64_t absent,
+    struct journal_backup *, struct report *);
 
 struct journal_args {
     const struct conf *conf;

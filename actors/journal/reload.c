@@ -233,6 +233,17 @@ send_to_all(struct journal *self, const unsigned actors[])
     self->reload.is_router_behind = true;
 }
 
+static uint64_t
+absent_backups(struct journal *self)
+{
+    uint64_t absent = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (feed_down_by(self, b) || limits_is_paused(self, b))
+            absent |= UINT64_C(1) << b;
+    return absent;
+}
+
 void
 reload_committed(struct journal *self)
 {
@@ -244,7 +255,8 @@ reload_committed(struct journal *self)
         return;
     self->reload.is_asked = false;
     backups = memory_new(sizeof self->backups);
-    if (self->reload.describe(self->reload.context, self->catalog, backups, &report) == DONE) {
+    if (self->reload.describe(self->reload.context, self->catalog, absent_backups(self), backups,
+            &report) == DONE) {
         change(self, backups, actors);
         send_to_all(self, actors);
     } else {

@@ -10,6 +10,8 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <utlist.h>
 
@@ -171,8 +173,15 @@ state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct
     const char *away = away_state(self, b, reason);
     struct report limited;
 
-    if (away) /* a disk that has left incomplete has no excuse */
-        return *gap_of(self, b) ? "down" : away;
+    if (away && *gap_of(self, b)) { /* a disk that has left incomplete has no excuse */
+        const struct report absence = *reason;
+
+        report_set(reason, RETRY, CAUSE_NONE, "away_days do not count, because the backup %s; %s",
+            gap_of(self, b), absence.text);
+        return "down";
+    }
+    if (away)
+        return away;
     limits_reason(self, b, &limited);
     if (down && is_paused)
         report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);
@@ -222,6 +231,17 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->scanned_s = scan_ended_s(self, 1 + b);
 }
 
+/* Another backup may be complete by its rules, and still lack these files. */
+static void
+describe_unprotected(uint64_t files, const char *backup, char text[FINDINGS_TEXT_BYTES])
+{
+    const size_t used = strlen(text);
+
+    snprintf(text + used, FINDINGS_TEXT_BYTES - used,
+        "%s%" PRIu64 " pending file%s that no active backup gets (knarr sync resume %s)",
+        used ? ", " : "", files, files == 1 ? "" : "s", backup);
+}
+
 static void
 pack_lag(struct packing *p, unsigned b)
 {
@@ -253,6 +273,8 @@ pack_lag(struct packing *p, unsigned b)
 
     add_counts(self, b, &message.lag);
     message.lag.faults = findings_describe(self, 1 + b, findings);
+    if (backlog->unprotected > 0 && strcmp(state, "paused") == 0)
+        describe_unprotected(backlog->unprotected, self->backups[b].name, findings);
     message.lag.findings = view_of(findings);
     pack(p, &message);
 }

@@ -111,13 +111,13 @@ describe_backups(const struct server *s, const struct conf *conf, struct journal
 
 /* Runs in the journal's thread.  The supervisor leaves these fields alone until RECONFIGURED. */
 static enum outcome
-describe_next(void *context, struct catalog *catalog, struct journal_backup *backups,
-    struct report *report)
+describe_next(void *context, struct catalog *catalog, uint64_t absent,
+    struct journal_backup *backups, struct report *report)
 {
     struct server *s = context;
     const char *lost = s->accepted.is_removal ? s->accepted.name : "";
 
-    if (places_check_removed(s->conf, s->conf->next, lost, catalog, report) != DONE)
+    if (places_check_removed(s->conf, s->conf->next, lost, absent, catalog, report) != DONE)
         return REFUSED;
     if (s->accepted.name[0] && !*lost && acceptance_note(&s->accepted, catalog, report) != DONE)
         return REFUSED;

@@ -62,6 +62,7 @@ struct standing {
 
 struct backlog {
     uint64_t rows, bytes, faults, quarantined, dead;
+    uint64_t unprotected; /* files that only paused backups get */
     uint64_t oldest_ns;
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
     uint64_t valid_ms; /* a long count is used again until then */

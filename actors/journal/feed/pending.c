@@ -6,6 +6,7 @@
  */
 #include "actors/journal/journal_internal.h"
 
+#include "actors/policy/plan.h"
 #include "backends/place/judge.h"
 #include "base/clock.h"
 
@@ -113,6 +114,22 @@ note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
     strcpy(backlog->oldest, path);
 }
 
+/* True if rules keep the file from all other backups that are at work. */
+static bool
+has_no_other_taker(const struct journal *self, const struct catalog_row *row)
+{
+    bool is_excluded = false;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!self->backups[b].receives || self->backups[b].is_fresh || limits_is_paused(self, b))
+            continue;
+        if (!plan_rule(self->conf, b, row->path, row->size))
+            return false;
+        is_excluded = true;
+    }
+    return is_excluded;
+}
+
 static bool
 count_row(void *context, const struct catalog_row *row)
 {
@@ -131,6 +148,8 @@ count_row(void *context, const struct catalog_row *row)
         note_oldest(&feed->backlog, row->path, whole.changed_ns);
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
+    if (row->kind != MKDIR && row->kind != REMOVE && limits_is_paused(self, count->backup))
+        feed->backlog.unprotected += has_no_other_taker(self, row);
     return true;
 }
 

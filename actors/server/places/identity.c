@@ -152,20 +152,28 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
 
 /* Redirected files that only one backup has. */
 struct sole {
-    const struct conf *next; /* only its backups count as other keepers; or NULL */
+    const struct conf *conf; /* NULL: all other keepers count */
+    uint64_t staying;        /* the backups of `conf` that count */
     uint32_t id, *others;
     size_t other_count;
     uint64_t count, last;
     char path[200]; /* an example */
 };
 
+static bool
+stays(const struct sole *sole, const char *name)
+{
+    const struct conf_backend *backup = conf_find_backup(sole->conf, name);
+
+    return backup && (sole->staying >> (backup - sole->conf->backups) & 1);
+}
+
 static void
 take_other(void *context, const struct catalog_backup *row)
 {
     struct sole *sole = context;
 
-    if (row->retired || row->id == sole->id ||
-        (sole->next && !conf_find_backup(sole->next, row->name)))
+    if (row->retired || row->id == sole->id || (sole->conf && !stays(sole, row->name)))
         return;
     sole->others = memory_resize(sole->others, (sole->other_count + 1) * sizeof *sole->others);
     sole->others[sole->other_count++] = row->id;
@@ -187,9 +195,9 @@ count_sole(void *context, const struct catalog_redirected *redirected)
 }
 
 static struct sole
-find_sole(struct catalog *catalog, uint32_t id, const struct conf *next)
+find_sole(struct catalog *catalog, uint32_t id, const struct conf *conf, uint64_t staying)
 {
-    struct sole sole = { .next = next, .id = id };
+    struct sole sole = { .conf = conf, .staying = staying, .id = id };
 
     catalog_backups(catalog, take_other, &sole);
     while (catalog_redirected_files(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
@@ -204,32 +212,39 @@ static bool
 continues(const struct conf_backend *backup, const struct conf *next)
 {
     for (size_t b = 0; b < next->backup_count; b++)
-        if (strcmp(next->backups[b].name, backup->name) == 0 ||
-            strcmp(next->backups[b].place, backup->place) == 0)
+        if (place_is_kept(&next->backups[b]) &&
+            (strcmp(next->backups[b].name, backup->name) == 0 ||
+                strcmp(next->backups[b].place, backup->place) == 0))
             return true;
     return false;
 }
 
 enum outcome
 places_check_removed(const struct conf *conf, const struct conf *next, const char *lost,
-    struct catalog *catalog, struct report *report)
+    uint64_t absent, struct catalog *catalog, struct report *report)
 {
+    uint64_t continuing = 0;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        continuing |= (uint64_t) continues(&conf->backups[b], next) << b;
     for (size_t b = 0; b < conf->backup_count; b++) {
         const char *name = conf->backups[b].name;
         struct catalog_backup row;
         struct sole sole;
 
-        if (continues(&conf->backups[b], next) || strcmp(name, lost) == 0 ||
+        if ((continuing >> b & 1) || !place_is_kept(&conf->backups[b]) || strcmp(name, lost) == 0 ||
             !catalog_backup_find(catalog, name, &row))
             continue;
-        sole = find_sole(catalog, row.id, next);
+        sole = find_sole(catalog, row.id, conf, continuing & ~absent);
         if (sole.count > 0)
             return report_set(report, REFUSED, CAUSE_CONFLICT,
                 "removing '%s' would lose %" PRIu64
-                " redirected file%s, such as %s. Keep the backup, remove it only from the rules, "
+                " redirected file%s, such as %s%s. Keep the backup, "
+                "remove it only from the rules, "
                 "and run: knarr plan --apply --wait. If the backup is lost for good: knarr backup "
                 "remove %s --lost",
-                name, sole.count, sole.count == 1 ? "" : "s", log_quote(sole.path), name);
+                name, sole.count, sole.count == 1 ? "" : "s", log_quote(sole.path),
+                continuing & absent ? " (backups that are down or paused do not count)" : "", name);
     }
     return DONE;
 }
@@ -237,7 +252,7 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
 static enum outcome
 check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
 {
-    const struct sole sole = find_sole(catalog, row->id, NULL);
+    const struct sole sole = find_sole(catalog, row->id, NULL, 0);
 
     if (sole.count == 0)
         return DONE;

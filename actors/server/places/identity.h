@@ -43,9 +43,12 @@ enum outcome places_know(const struct conf *, const char *directory, struct know
 void places_read(const struct conf *, struct catalog *,
     struct known_places *); /* only the backups */
 
-/* REFUSED: redirected files are only on backups that `next` lacks.  The backup `lost` may go. */
+/*
+ * REFUSED: `next` lacks a keeper of a redirected file, and the file has no other keeper outside the
+ * set `absent`.  The backup `lost` may go.
+ */
 enum outcome places_check_removed(const struct conf *, const struct conf *next, const char *lost,
-    struct catalog *, struct report *);
+    uint64_t absent, struct catalog *, struct report *);
 
 /* The operator's command, while no server uses the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,

@@ -41,6 +41,7 @@ enum { LOOK_MS = 100 }; /* between two requests for the progress */
 struct told {
     struct json json;
     size_t changes, restarts, problems;
+    bool has_rule;
 };
 
 static void
@@ -54,7 +55,10 @@ count(struct told *told, const char *what)
 static bool
 print_remark(void *context, const struct knarr_remark *remark)
 {
-    count(context, remark->what);
+    struct told *told = context;
+
+    count(told, remark->what);
+    told->has_rule |= !*remark->text && config_is_rule(remark->path);
     if (*remark->text)
         text_line(stdout, "%s", remark->text);
     else
@@ -126,6 +130,8 @@ run_reload(struct call *call)
     }
     if (warns && code == EXIT_DONE)
         config_warn_of_disks(NULL);
+    if (told.has_rule && code == EXIT_DONE)
+        config_advise_apply();
     knarr_result_clear(&result);
     return code;
 }

@@ -19,6 +19,18 @@ enum { ITEM_KEY_BYTES = 64, LOOKS = 10, LOOK_MS = 100 };
 static char *keep_days, *s3_endpoint, *region, *access_key; /* the options */
 static int port = 1935, is_lost, is_rclone;
 
+bool
+config_is_rule(const char *key)
+{
+    return strstr(key, ".excludes") || strstr(key, ".redirects");
+}
+
+void
+config_advise_apply(void)
+{
+    call_notice("existing files follow the new rules only after: knarr plan --apply --wait");
+}
+
 void
 config_warn_of_disks(const char *name)
 {
@@ -73,7 +85,7 @@ judge_newest(void *context, const struct knarr_lag *lag)
     const struct conf *conf = revision->conf;
 
     if (strcmp(lag->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
-        strcmp(lag->state, "down") == 0)
+        (strcmp(lag->state, "down") == 0 || strcmp(lag->state, "paused") == 0))
         revision->code = call_failed("but the server cannot use the backup yet: %s", lag->reason);
     return true;
 }
@@ -204,7 +216,7 @@ cross_off(void *context, const struct knarr_lag *lag)
 {
     const char **name = context;
 
-    if (*name && strcmp(*name, lag->backup) == 0)
+    if (*name && strcmp(*name, lag->backup) == 0 && strcmp(lag->kind, "standby") != 0)
         *name = NULL;
     return true;
 }
@@ -283,6 +295,12 @@ full_key(const struct conf *conf, const char *key)
     return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
 }
 
+static bool
+is_secret(const char *key)
+{
+    return strstr(key, "notify_url") || strstr(key, "secret_key") || strstr(key, "api_key");
+}
+
 /* A '$' in a word stays a variable. */
 static void
 set_word(struct revision *revision, const char *key, const char *word)
@@ -290,6 +308,7 @@ set_word(struct revision *revision, const char *key, const char *word)
     json_t *parsed = json_loads(word, JSON_DECODE_ANY, NULL), *text = json_string(word);
     char *quoted = json_dumps(text, JSON_ENCODE_ANY);
 
+    revision->has_secret |= is_secret(key) && !strchr(word, '$');
     if (strcmp(word, "-") == 0)
         revision_ask(revision, key, "Value (not shown): ");
     else
@@ -304,10 +323,12 @@ change_settings(const struct call *call, bool has_values)
 {
     struct revision revision;
     struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
+    bool has_rule = false;
 
     for (int i = 0; old && i < call->count; i += 1 + has_values) {
         char *key = full_key(old, call->arguments[i]);
 
+        has_rule |= config_is_rule(key);
         if (has_values)
             set_word(&revision, key, call->arguments[i + 1]);
         else
@@ -320,6 +341,8 @@ change_settings(const struct call *call, bool has_values)
             check_backup(&revision, old->backups[b].name);
     if (revision_apply(&revision))
         text_line(stdout, "Changed %s.", revision.conf->file);
+    if (revision.code == EXIT_DONE && has_rule)
+        config_advise_apply();
     conf_free(&old);
     return revision_end(&revision);
 }

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "cli/knarr/options.h"
+#include "conf/changes.h"
 #include "conf/text/edit.h"
 
 #include <errno.h>
@@ -125,6 +126,7 @@ judge_remark(void *context, const struct knarr_remark *remark)
 {
     struct revision *self = context;
 
+    self->is_noticed |= strcmp(remark->what, "changed") == 0;
     if (strcmp(remark->what, "restart") == 0)
         self->code = call_failed("%s needs a restart: stop the server, and repeat the command",
             remark->path);
@@ -133,6 +135,23 @@ judge_remark(void *context, const struct knarr_remark *remark)
     else if (*remark->text)
         call_notice("%s", remark->text);
     return true;
+}
+
+static bool
+changes_a_setting(const struct revision *self)
+{
+    struct conf_problems problems = { 0 };
+    struct conf_changes changes = { NULL, 0 };
+    struct conf *old;
+    bool differs;
+
+    if (conf_parse(&old, self->old, strlen(self->old), self->conf->file, &problems) == DONE)
+        conf_compare(old, self->conf, &changes);
+    differs = changes.count > 0;
+    conf_changes_free(&changes);
+    conf_problems_free(&problems);
+    conf_free(&old);
+    return differs;
 }
 
 static void
@@ -144,9 +163,13 @@ reload(struct revision *self)
     if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
         knarr_result_clear(&result);
         knarr_accept(self->server.knarr, self->lost, true, &result);
+        self->is_noticed = true;
     }
     if (call_end(&result) != EXIT_DONE)
         self->code = EXIT_FAILED;
+    if (self->code == EXIT_DONE && !self->is_noticed && changes_a_setting(self))
+        call_notice("warning: the server saw no change. Does the server use another file than %s?",
+            self->conf->file);
     if (self->code != EXIT_DONE && save(self, self->old))
         call_notice("%s is as before", self->conf->file);
 }

@@ -29,6 +29,7 @@ struct revision {
     char *old, *text;
     const char *lost; /* a removed backup whose redirected files are given up; or NULL */
     bool has_secret;  /* the change adds a secret */
+    bool is_noticed;  /* the reload has changed a setting */
 };
 
 /* Each function with a bool returns false after a failure.  revision_end() follows in any case. */

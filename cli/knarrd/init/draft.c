@@ -215,6 +215,9 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
             backup->bucket ? "prefix" : "directory", backup->place);
     if (place_look_at(conf, &conf->primary, NULL, ANSWER_MS, &primary, report) != DONE)
         return REFUSED;
+    if (strcmp(place.marker.id, primary.marker.id) == 0)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.200s is the primary, or a copy of the primary", backup->place);
     if (primary.marker.id[0] && strcmp(place.marker.workspace, primary.marker.workspace) != 0)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s has the files of another server: %.200s", backup->place, place.marker.used_by);
@@ -252,7 +255,7 @@ check_removed(const struct conf *conf, const struct conf *next, struct report *r
     if (outcome == DONE && workspace.directory && !workspace.is_new)
         outcome = catalog_open(&catalog, workspace.directory, report);
     if (outcome == DONE && catalog)
-        outcome = places_check_removed(conf, next, "", catalog, report);
+        outcome = places_check_removed(conf, next, "", 0, catalog, report);
     catalog_close(&catalog);
     workspace_close(&workspace);
     return outcome;

@@ -297,6 +297,26 @@ a_file_stays_that_is_no_longer_redirected(void)
     journal_end();
 }
 
+/* The rule still redirects the file, but the new target has no copy yet. */
+static void
+a_file_stays_whose_keeper_a_reload_has_removed(void)
+{
+    const struct journal_backup other = { .name = "b2",
+        .kind = backend_kind_find("memory"),
+        .args = { .place = "there" },
+        .place_id = "",
+        .receives = true };
+
+    begin_with_redirected_file();
+    journal_redirects = "{\"type\": \"FileExtensionPolicy\", \"extensions\": [\"bin\"], "
+                        "\"target\": [\"b2\"]}";
+    journal_reload(&other, 1);
+    journal_redirects = "";
+    commit_file(RELEASE, "/default/resources/a.bin", "", 1);
+    check(router_hears_the_end_of(1, CAUSE_CONFLICT));
+    journal_end();
+}
+
 /* Otherwise, two changes would share a seq, and a backup would mistake the older for the newer. */
 static void
 a_number_is_never_used_twice(void)
@@ -481,6 +501,8 @@ static const struct test tests[] = {
     { "a file that was away and came back is not let go for what it was",
         a_file_that_was_away_and_came_back_stays },
     { "a file stays that is no longer redirected", a_file_stays_that_is_no_longer_redirected },
+    { "a file stays whose keeper a reload has removed",
+        a_file_stays_whose_keeper_a_reload_has_removed },
     { "a backup is down by its own place only", a_backup_is_down_by_its_own_place_only },
     { "a last checkpoint covers all", a_last_checkpoint_covers_all },
     { "one checkpoint ends before the next begins", one_checkpoint_ends_before_the_next_begins },

@@ -238,6 +238,7 @@ def notifications(rig):
         leader = rig.leader()
         until(lambda: "notify_failed" in rig.log(leader), "the leader tries to send")
         same(notifiers(), [leader])
+        has(rig.knarr("backup", "remove", rig.others(leader)[0], "--lost", at=leader, code=1), "has no backup")
         rig.knarr("cluster", "switch", rig.others(leader)[0])
 
 
@@ -248,7 +249,7 @@ if __name__ == "__main__":
         ("a backup's failed path stays pending after a takeover", failed_path),
         ("a node that returns catches up", catching_up),
         ("the nodes mend each other, and a lost file stops no node", damage),
-        ("only the leader sends notifications", notifications),
+        ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", strangers),
         ("settings that a cluster cannot have are refused", refused_settings),

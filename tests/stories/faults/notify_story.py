@@ -191,6 +191,17 @@ def worker_travels(place):
     place.knarr("sync", "status", "--check")
 
 
+def never_complete(place):
+    place.configure([])
+    place.start()
+    place.write("viking://resources/a", "a")
+    place.configure([backup("b1", place.path("b1"), away_days=7, history=False)])
+    place.knarr("reload")
+    becomes(place, "idle")
+    place.knarr("sync", "pause", "b1")
+    has(becomes(place, "down"), "away_days do not count, because the backup lacks older files")
+
+
 def broken(place):
     place.configure([{**flaky("b1", place.path("b1"), place.say("control", "")), "away_days": 7}])
     place.start()
@@ -212,5 +223,6 @@ if __name__ == "__main__":
         ("an unplugged disk is away for its days, also after a restart", travels(False)),
         ("a paused disk is away for its days", travels(True)),
         ("a worker without a connection is away", worker_travels),
+        ("a disk that was never complete is not away", never_complete),
         ("a disk that fails is not away", broken),
     ])

@@ -119,6 +119,18 @@ def new_target_lags(place):
     is_readable(place, "at-b")
 
 
+def only_taker_is_paused(place):
+    begin(place, "at-b")
+    place.knarr("sync", "pause", "a")
+    place.write(ROOT + "twice/x", "x")
+    until(lambda: place.run("status", "--check").returncode == 0, "b has all files")
+    move(place, "at-b", "once")
+    has(place.knarr("status", "--check", code=1), "2 pending files that no active backup gets (knarr sync resume a)")
+    place.knarr("sync", "resume", "a")
+    settles(place, "once", WANTED["once"])
+    until(lambda: place.run("status", "--check").returncode == 0, "all is well")
+
+
 def damaged(place):
     begin(place, "twice", "primary a b")
     place.knarr("sync", "pause", "a")
@@ -194,6 +206,7 @@ if __name__ == "__main__":
         ("the parent of a ruled folder is renamed", parent),
         ("the copies follow through a crash, a pause and a second rename", crash),
         ("while the new target lags, a restore finds the files on the old target", new_target_lags),
+        ("the check fails while the only backup of a folder is paused", only_taker_is_paused),
         ("a rename into an exclude does not drop the last good copy", damaged),
         ("after a restore, a directory keeps its rule until a target confirms the files", unconfirmed),
         ("explain and export know rules by path", explained),

@@ -67,6 +67,8 @@ def wrong_places(place):
     for more in (), ("--lost",):
         has(unchanged(place, "backup", "remove", "b2", *more), "no backup 'b2'")
     same(place.stop(), 0)
+    shutil.copytree(place.path("data/viking"), place.path("twin"))
+    has(unchanged(place, "backup", "add", "disk", "x", "twin"), "is the primary")
     shutil.rmtree(place.path("data"))
     place.configure([])
     place.start()
@@ -126,6 +128,23 @@ def settings(place):
     same(place.knarr("complete", "knarr backup remove a."), "a.b\n")
 
 
+def advice(place):
+    place.configure()
+    place.start()
+    has(warnings(place, "config", "set", "backup.b1.excludes[]", '{"type": "FilePathPolicy", "paths": ["s3://a-b"]}'), "plan --apply")
+    place.configure()
+    has(warnings(place, "reload"), "plan --apply")
+    os.chmod(place.conf, 0o644)
+    said = warnings(place, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
+    same(("every user" in said, "plan --apply" in said, "/token" in said + place.said()), (True, False, False), said)
+    place.knarr("sync", "pause", "b1")
+    place.knarr("backup", "remove", "b1")
+    has(place.refused("backup", "add", "disk", "b1", "b1"), "knarr sync resume b1")
+    shutil.copy(place.conf, place.path("copy.conf"))
+    for conf in "copy.conf", "ov.conf":
+        same("saw no change" in warnings(place, "--config", conf, "backup", "add", "disk", "b2", "b2"), conf == "copy.conf")
+
+
 def region(place):
     packaged(place)
     place.start()
@@ -166,6 +185,19 @@ def two_keepers(place):
     has(unchanged(place, "config", "unset", "backup.one", "backup.two"), "1 redirected file")
     place.knarr("backup", "remove", "one")
     has(unchanged(place, "backup", "remove", "two"), "1 redirected file")
+    same(place.knarr("read", "a.zip"), "zip")
+
+
+def other_keeper_is_gone(place):
+    redirected(place, "one", "two")
+    place.knarr("sync", "pause", "two")
+    has(unchanged(place, "backup", "remove", "one"), "1 redirected file", "down or paused")
+    os.rename(place.path("two"), place.path("gone"))
+    place.knarr("sync", "resume", "two")
+    until(lambda: place.status("two")["state"] == "down", "the disk is missed")
+    has(unchanged(place, "backup", "remove", "one"), "1 redirected file", "down or paused")
+    place.knarr("backup", "remove", "two")
+    has(unchanged(place, "config", "set", "backup.one", '{"name": "one", "backend": "memory"}'), "1 redirected file")
     same(place.knarr("read", "a.zip"), "zip")
 
 
@@ -242,9 +274,11 @@ stories = [
     ("sudo makes the directory for the server's user", with_sudo),
     ("commands at the same time lose no change", at_once),
     ("settings are set and unset, or refused", settings),
+    ("new rules, a readable secret, an old pause and an unused file are pointed out", advice),
     ("a region gets a port, keys and an invitation", region),
     ("the only keeper of a file stays until the file has moved", only_keeper),
     ("of two keepers, only one may go", two_keepers),
+    ("a keeper that is down, paused or in memory is no second copy", other_keeper_is_gone),
     ("a lost keeper is given up on purpose, and may return", lost_keeper),
     ("after a start without the keeper, the status is not well", start_without_keeper),
     ("a region that alone keeps a file stays, too", worker_keeper),
