@@ -124,37 +124,6 @@ lacks_at_end(struct denial *self, int error)
         (error == EPERM && self->stat.st_uid != geteuid());
 }
 
-/* False if the whole path is accessible. */
-static bool
-find_denial(struct denial *self, struct view path, int error)
-{
-    for (size_t length = 1; length <= path.length; length++) {
-        struct stat found;
-
-        if (length > 1 && length < path.length && path.at[length] != '/')
-            continue;
-        memcpy(self->path, path.at, length);
-        self->path[length] = '\0';
-        if (stat(self->path, &found) != 0) {
-            char *slash = strrchr(self->path, '/');
-
-            slash[slash == self->path] = '\0';
-            self->is_missing = true;
-            return lacks(self, W_OK | X_OK);
-        }
-        self->is_inside = length > 1 && self->stat.st_uid == geteuid();
-        self->stat = found;
-        if (length == path.length)
-            return lacks_at_end(self, error);
-        self->is_above = lacks(self, X_OK);
-        if (self->is_above)
-            return true;
-    }
-    return false;
-}
-
-/* ---- advice ----------------------------------------------------------------------- */
-
 /*
  * FAT, exFAT and NTFS have no owners. With FUSE, exFAT and NTFS have a block device, and other file
  * systems have none.
@@ -174,6 +143,38 @@ has_owners(const struct denial *denial)
     default: return true;
     }
 }
+
+/* False if the whole path is accessible. */
+static bool
+find_denial(struct denial *self, struct view path, int error)
+{
+    for (size_t length = 1; length <= path.length; length++) {
+        struct stat found;
+
+        if (length > 1 && length < path.length && path.at[length] != '/')
+            continue;
+        memcpy(self->path, path.at, length);
+        self->path[length] = '\0';
+        if (stat(self->path, &found) != 0) {
+            char *slash = strrchr(self->path, '/');
+
+            slash[slash == self->path] = '\0';
+            self->is_missing = true;
+            return lacks(self, W_OK | X_OK) || /* only the owner of the disk may set a time */
+                (error == EPERM && self->stat.st_uid != geteuid() && !has_owners(self));
+        }
+        self->is_inside = length > 1 && self->stat.st_uid == geteuid();
+        self->stat = found;
+        if (length == path.length)
+            return lacks_at_end(self, error);
+        self->is_above = lacks(self, X_OK);
+        if (self->is_above)
+            return true;
+    }
+    return false;
+}
+
+/* ---- advice ----------------------------------------------------------------------- */
 
 /* Quote a path for the shell. False if quotes are not enough. */
 static bool

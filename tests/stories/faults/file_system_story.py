@@ -10,7 +10,7 @@ import sys
 
 import paths  # noqa: F401
 from repair_story import rot
-from support import backup, content_of, has, main, same, tree, until
+from support import backup, content_of, has, main, needs_no_worker, same, tree, until
 
 OLD_NS = 1  # as a Nix store has it; exFAT begins in 1980
 ODD_NS = 1234567891987654321
@@ -39,6 +39,15 @@ def has_all(place):
     place.knarr("plan", "--apply", "--wait")
     has(place.knarr("verify"), "no findings")
     return applied
+
+
+def mounted_for_root(place):
+    needs_no_worker("the server's user writes")
+    on_disk(place, "exfat")
+    place.nobody()
+    place.start()
+    place.write("a", "a")
+    until(lambda: "mount that disk with -o uid=nobody" in place.status("usb")["reason"], "the advice")
 
 
 def backup_on(file_system):
@@ -161,6 +170,7 @@ def primary_that_goes(place):
 stories = [
     ("a backup on exFAT is the same as far as exFAT can keep it", backup_on("exfat")),
     ("a backup on NTFS is the same as far as NTFS can keep it", backup_on("ntfs")),
+    ("an exFAT disk of root gets the advice to mount it for the user", mounted_for_root),
     ("a primary may be on exFAT", primary_on("exfat")),
     ("a primary may be on NTFS", primary_on("ntfs")),
     ("a copy with a coarse time replaces damaged bytes", mended_from_exfat),
