@@ -22,7 +22,7 @@ copy_entry(const char *name)
     json_t *entry;
 
     pthread_mutex_lock(&mutex);
-    entry = json_incref(json_object_get(list, name));
+    entry = json_deep_copy(json_object_get(list, name));
     pthread_mutex_unlock(&mutex);
     return entry;
 }
