@@ -218,6 +218,14 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
+/* This disk has only one user. */
+static int
+sim_lock(int fd, int how)
+{
+    (void) fd, (void) how;
+    return 0;
+}
+
 /* The subsets of unsynced changes cover both results: written and not written. */
 static int
 sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
@@ -439,6 +447,7 @@ const struct disk disk_sim = {
     .utimens = sim_utimens,
     .getxattr = sim_getxattr,
     .setxattr = sim_setxattr,
+    .lock = sim_lock,
     .list = sim_list,
     .list_end = sim_list_end,
 };

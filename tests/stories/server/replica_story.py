@@ -301,7 +301,7 @@ def one_bad_path(place):
     target = place.entries("viking://resources/bad")[0]["targets"][0]
     same((target["quarantined"], target["in_sync"]), (True, False))
     has(target["reason"], "was told to fail")
-    has(place.knarr("sync", "status", "viking://resources/bad"), "quarantined")
+    has(place.knarr("sync", "status", "viking://resources/bad"), "b1: failing")
     place.say("control", "")
     time.sleep(0.5)
     assert b"bad" not in replica(place)  # nobody tries before its time
