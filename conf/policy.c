@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <sys/param.h>
 #include <uthash.h>
+#include <xxhash.h>
 
 struct row { /* an extension or a path, and the first rule with this key */
     UT_hash_handle hh;
@@ -199,6 +200,25 @@ policies_equal(const struct policies *a, const struct policies *b)
             a->limits[i].rule != b->limits[i].rule)
             return false;
     return rows_equal(a->extensions, b->extensions) && rows_equal(a->paths, b->paths);
+}
+
+static uint64_t
+rows_digest(const struct row *row)
+{
+    uint64_t sum = 0;
+
+    for (; row; row = row->hh.next)
+        sum += XXH3_64bits(row->key, strlen(row->key));
+    return sum;
+}
+
+uint64_t
+policies_digest(const struct policies *self)
+{
+    if (!self)
+        return 0;
+    return rows_digest(self->extensions) + rows_digest(self->paths) +
+        (self->limit_count > 0 ? self->limits[self->limit_count - 1].max_bytes + 1 : 0);
 }
 
 /* ---- paths, extensions and limits ------------------------------------------------------- */

@@ -39,6 +39,8 @@ void policies_each_rule(const struct policies *, void (*each)(void *context, con
     void *context);
 /* True if both lists match the same files with the same rules. */
 bool policies_equal(const struct policies *, const struct policies *);
+/* Changes with the set of matching files; 0 for no rules. The catalog stores this number. */
+uint64_t policies_digest(const struct policies *);
 
 /* False: each file below a renamed directory certainly keeps its rule. */
 bool policies_tell_apart(const struct policies *, const char *directory, const char *to);

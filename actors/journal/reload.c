@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "conf/changes.h"
+#include "conf/policy.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -87,6 +88,8 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
         return;
     if (conf_same_place(was, is) && !row.retired && !feed_down_by(self, b) &&
         was->has_history == is->has_history &&
+        (backup->is_fresh || !was->excludes ||
+            policies_digest(was->excludes) == policies_digest(is->excludes)) &&
         (is->has_history || was->serves_reads == is->serves_reads) &&
         (!old->keys || keys_count(old->keys) == keys_count(old->next->keys)))
         *actor = *feed = b;
@@ -190,6 +193,8 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         if (actors[b] == BACKUPS_MAX)
             outcome = feed_load(self, b, report);
+        else
+            self->feeds[b].standing.excludes = policies_digest(self->conf->backups[b].excludes);
     if (outcome == DONE)
         outcome = feeds_retire_others(self, report);
     feeds_save(self);

@@ -58,6 +58,7 @@ struct standing {
     uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
     uint64_t failed;     /* paths at the last checkpoint; a standby gets only this number */
     uint64_t promoted_s; /* the marker of the place has at least this number */
+    uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
 };
 
 struct backlog {

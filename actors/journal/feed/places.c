@@ -9,6 +9,7 @@
  *     a new catalog, a takeover, a restore            begins a new series: all rows again, as
  *     `knarr accept`; a damaged manifest                comparisons, and then a search for
  *     the catalog has dropped a missed tombstone        files without a row
+ *     its excludes change, so it may lack files
  *
  * Each disk has its own row in the table of backups, so its failed paths and its redirected content
  * stay with the disk. The disk in use has the name of the backup.
@@ -19,6 +20,7 @@
 #include "backends/place/judge.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "conf/policy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,7 +60,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "promoted", "accepted" };
+        "older_files", "failed", "promoted", "excludes", "accepted" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -236,6 +238,7 @@ feed_load(struct journal *self, unsigned b, struct report *report)
 {
     const struct journal_backup *backup = &self->backups[b];
     const bool leaves_older = !backup->has_history && !backup->serves_reads;
+    const uint64_t excludes = policies_digest(self->conf->backups[b].excludes);
     struct feed *feed = &self->feeds[b];
     struct standing *standing = &feed->standing;
     struct catalog_backup row = { 0 };
@@ -247,8 +250,10 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     is_new = row.retired || standing->series == 0;
     if (row.retired)
         standing->promoted_s = 0;
-    if (is_new || !backup->receives || (standing->older_seq > 0 && !leaves_older))
+    if (is_new || !backup->receives || (standing->older_seq > 0 && !leaves_older) ||
+        (standing->excludes != 0 && standing->excludes != excludes))
         renew(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name));
+    standing->excludes = excludes;
     if (is_new || !leaves_older)
         standing->older_files = standing->older_seq = 0;
     if (is_new && leaves_older && !(self->redo && self->redo->forgot)) {

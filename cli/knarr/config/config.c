@@ -28,7 +28,7 @@ config_is_rule(const char *key)
 void
 config_advise_apply(void)
 {
-    call_notice("existing files follow the new rules only after: knarr plan --apply --wait");
+    call_notice("existing files leave a location only after: knarr plan --apply --wait");
 }
 
 void

@@ -175,6 +175,22 @@ def explained(place):
     has(place.knarr("export"), "Remove each FilePathPolicy")
 
 
+def lifted(place):
+    configure(place, excludes=[], redirects=[])
+    place.start()
+    for folder, apply in ("reloaded", lambda: place.knarr("reload")), ("restarted", lambda: (place.stop(signal.SIGKILL), place.start())):
+        configure(place, excludes=[rule(folder)], redirects=[])
+        place.knarr("reload")
+        place.write(ROOT + folder + "/file", "x")
+        place.in_sync()
+        same(content_if_there(on(place, "b", folder, "file")), None)
+        configure(place, excludes=[rule("reloaded/file")] if folder == "restarted" else [], redirects=[])
+        apply()
+        until(lambda: place.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "all is well")
+        same(content_if_there(on(place, "b", folder, "file")), b"x")
+    same(content_if_there(on(place, "b", "reloaded/file")), b"x")  # only plan --apply takes a copy away
+
+
 def planned(place):
     begin(place, "twice")
     for rules, wanted in ({"excludes": [rule("twice")]}, "primary a"), ({"redirects": [rule("twice", target=["b"])]}, "b"):
@@ -210,6 +226,7 @@ if __name__ == "__main__":
         ("a rename into an exclude does not drop the last good copy", damaged),
         ("after a restore, a directory keeps its rule until a target confirms the files", unconfirmed),
         ("explain and export know rules by path", explained),
+        ("after the end of an exclude, OK means that the backup has the older files", lifted),
         ("plan, reload and plan --apply know rules by path", planned),
         ("a target must not exclude its files", contradictions),
     ])
