@@ -3,7 +3,6 @@
 #include "base/bytes.h"
 #include "base/mtime.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
@@ -78,18 +77,4 @@ const char *
 text_in(const json_t *value)
 {
     return json_is_string(value) ? json_string_value(value) : "";
-}
-
-void
-text_add_escaped(struct bytes *into, const char *text)
-{
-    char escaped[4];
-
-    for (const char *at = text; *at; at++) {
-        const unsigned char byte = (unsigned char) *at;
-        const bool is_plain = byte < 0x80 && (isalnum(byte) || strchr("/-._~", byte));
-
-        snprintf(escaped, sizeof escaped, is_plain ? "%c" : "%%%02X", byte);
-        bytes_add_text(into, escaped);
-    }
 }

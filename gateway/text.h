@@ -21,10 +21,6 @@ void text_date(char text[TEXT_BYTES], uint64_t mtime_ns);
 /* The ETag of a file, with quotes. */
 void text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size);
 
-/* For a URL: percent escapes for all but letters, digits and "/-._~". */
-struct bytes;
-void text_add_escaped(struct bytes *, const char *text);
-
 bool text_ends_with_slash(const char *); /* the text may be empty */
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/names/percent.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
@@ -74,7 +75,7 @@ answer_link(struct request *request, const char *uri, unsigned long long end_s)
         bytes_add_text(&url, i == 0 ? "?" : "&");
         bytes_add_text(&url, names[i]);
         bytes_add_text(&url, "=");
-        text_add_escaped(&url, values[i]);
+        percent_encode(&url, view_of(values[i]), "/");
     }
     answer_result(request,
         json_pack("{s:o, s:I}", "url", text_json_of(bytes_view(&url)), "end_s",

@@ -3,6 +3,7 @@
 #include "gateway/webdav/webdav.h"
 
 #include "base/memory.h"
+#include "base/names/percent.h"
 #include "base/names/uri.h"
 #include "gateway/copy.h"
 #include "gateway/text.h"
@@ -71,7 +72,7 @@ webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
     char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
 
     bytes_add_text(into, WEBDAV_ROOT "/");
-    text_add_escaped(into, path);
+    percent_encode(into, view_of(path), "/");
     if (is_directory && *path)
         bytes_add_text(into, "/");
     free(path);
