@@ -101,10 +101,13 @@ renew_lease(struct sessions *sessions, struct report *report)
 static bool
 holds(const struct pass *self)
 {
-    json_t *entry = copy_entry(self->name);
-    const bool is_same = entry == self->key.record || json_equal(entry, self->key.record);
+    const json_t *entry;
+    bool is_same;
 
-    json_decref(entry);
+    pthread_mutex_lock(&mutex);
+    entry = json_object_get(list, self->name);
+    is_same = entry ? json_equal(entry, self->key.record) : !self->key.record;
+    pthread_mutex_unlock(&mutex);
     return is_same && !listed_key_has_ended(&self->key);
 }
 
