@@ -110,8 +110,8 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
     self->root = plain_root(conf);
-    if (is_s3 && s3_start(self, report) != DONE)
-        return REFUSED;
+    if (is_s3)
+        s3_start(self);
     confine(self);
     if (is_s3)
         jobs_add(self->jobs, &self->s3->sweeper);

@@ -39,11 +39,12 @@ sweep(struct job *job)
                 sweep_account(self->gateway, conf->keys[i].account);
 }
 
-enum outcome
-s3_start(struct gateway *gateway, struct report *report)
+void
+s3_start(struct gateway *gateway)
 {
     const struct conf_s3 *conf = &gateway->conf->s3;
     struct s3_service *self = memory_new(sizeof *self);
+    struct report report;
 
     gateway->protocol = &s3_protocol;
     gateway->s3 = self;
@@ -52,12 +53,11 @@ s3_start(struct gateway *gateway, struct report *report)
     pthread_cond_init(&self->unlocked, NULL);
     self->secrets = memory_new((conf->key_count + 1) * sizeof *self->secrets);
     for (size_t i = 0; i < conf->key_count; i++) {
-        self->secrets[i] = conf_s3_secret(&conf->keys[i], report);
+        self->secrets[i] = conf_s3_secret(&conf->keys[i], &report);
         if (!self->secrets[i])
-            LOG(WARN, "s3_key_off", "reason=%s", log_quote(report->text));
+            LOG(WARN, "s3_key_off", "reason=%s", log_quote(report.text));
     }
     self->sweeper.run = sweep;
-    return DONE;
 }
 
 /* ---- locks of keys ------------------------------------------------------------------------ */

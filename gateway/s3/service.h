@@ -35,7 +35,7 @@ struct s3_service {
 };
 
 /* Makes the gateway speak S3. */
-enum outcome s3_start(struct gateway *, struct report *);
+void s3_start(struct gateway *);
 
 /*
  * One change of a key at a time, because the file of a key has two possible names.  The holder of a
