@@ -86,18 +86,25 @@ join_patterns(json_t *list)
 }
 
 static void
+begin_list_rule(struct ruling *ruling, const struct spot *spot, enum rule_kind kind, json_t *list)
+{
+    char *joined = join_patterns(list);
+    struct shown shown;
+
+    policies_begin(ruling->into, spot->index,
+        memory_print("%s[%zu]: %s %s", ruling->list, spot->index, kind_words[kind],
+            show_text(joined, &shown)));
+    free(joined);
+}
+
+static void
 read_extension_rule(struct reader *self, json_t *json, const struct spot *spot,
     struct ruling *ruling)
 {
     struct spot list_spot = { spot, "extensions", 0 };
     json_t *list = json_object_get(json, "extensions");
-    char *joined = join_patterns(list);
-    struct shown shown;
 
-    policies_begin(ruling->into, spot->index,
-        memory_print("%s[%zu]: FileExtensionPolicy %s", ruling->list, spot->index,
-            show_text(joined, &shown)));
-    free(joined);
+    begin_list_rule(ruling, spot, BY_EXTENSION, list);
     if (!list || (json_is_array(list) && json_array_size(list) == 0))
         complain(self, &list_spot, "missing: the extensions, such as [\"(pdf|zip)\"]");
     else if (json_is_array(list))
@@ -155,13 +162,8 @@ read_path_rule(struct reader *self, json_t *json, const struct spot *spot, struc
 {
     struct spot list_spot = { spot, "paths", 0 };
     json_t *list = json_object_get(json, "paths");
-    char *joined = join_patterns(list);
-    struct shown shown;
 
-    policies_begin(ruling->into, spot->index,
-        memory_print("%s[%zu]: FilePathPolicy %s", ruling->list, spot->index,
-            show_text(joined, &shown)));
-    free(joined);
+    begin_list_rule(ruling, spot, BY_PATH, list);
     if (json_array_size(list) > 0)
         read_list(self, list, &list_spot, read_path, ruling);
     else if (!list || json_is_array(list))
