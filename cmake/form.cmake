@@ -4,7 +4,7 @@ find_program(MANDOC mandoc)
 
 function(form name)
   add_test(NAME form/${name} COMMAND ${ARGN})
-  test_in_tier(form/${name} form quick)
+  test_in_part(form/${name} form quick)
   set_tests_properties(form/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} SKIP_RETURN_CODE 77)
 endfunction()
 

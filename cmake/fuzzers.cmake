@@ -2,7 +2,6 @@
 # With KNARR_FUZZ they search; with KNARR_TESTS any compiler replays the corpus.
 set(KNARR_FUZZ_SECONDS 40 CACHE STRING "How long each fuzzer searches when ctest runs it")
 set(KNARR_FUZZ_SEED 0 CACHE STRING "Where each fuzzer begins to search; 0: a fresh seed, which the fuzzer prints")
-enable_testing()
 
 function(fuzzer source)
   get_filename_component(name ${source} NAME_WE)
@@ -16,12 +15,13 @@ function(fuzzer source)
     add_test(NAME fuzz/${subject}
       COMMAND ${name} -seed=${KNARR_FUZZ_SEED} -max_total_time=${KNARR_FUZZ_SECONDS} -timeout=60
               -malloc_limit_mb=1024 -rss_limit_mb=4096 -print_final_stats=1 ${found} ${corpus})
+    test_in_part(fuzz/${subject} fuzz fuzz)
     math(EXPR patience "4 * ${KNARR_FUZZ_SECONDS} + 300")
-    set_tests_properties(fuzz/${subject} PROPERTIES TIMEOUT ${patience} LABELS fuzz)
+    set_tests_properties(fuzz/${subject} PROPERTIES TIMEOUT ${patience})
   else()
     add_executable(${name} ${source} ${CMAKE_SOURCE_DIR}/tests/fuzz/replay.c)
     add_test(NAME ${KNARR_TEST_PREFIX}fuzz/${subject}_corpus COMMAND ${name} ${corpus})
-    test_in_tier(${KNARR_TEST_PREFIX}fuzz/${subject}_corpus unit quick)
+    test_in_part(${KNARR_TEST_PREFIX}fuzz/${subject}_corpus unit quick)
   endif()
   target_link_libraries(${name} PRIVATE knarr_gateway knarr_actors knarr_client)
 endfunction()

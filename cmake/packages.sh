@@ -14,25 +14,19 @@ packages_build="
     libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev libseccomp-dev
 "
 
+# Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
+packages_stories="python3 python3-zmq python3-msgpack python3-cryptography mount util-linux procps strace openssl"
+packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs"
+packages_ceph="radosgw ceph-mon ceph-osd ceph-common"
+packages_swift="swift-proxy swift-account swift-container swift-object memcached"
+packages_clients="curl rclone cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"
+packages_browser="chromium chromium-driver python3-selenium"
+
 # The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
 packages_test="
-    clang-format git binutils dpkg-dev file
-    python3 python3-zmq python3-msgpack python3-cryptography
+    $packages_stories $packages_disks $packages_ceph
+    clang-format git binutils dpkg-dev file mandoc restic etcd-server
     python3-fsspec python3-pip python3-setuptools python3-wheel
-    mount util-linux mandoc procps strace
-    radosgw ceph-mon ceph-osd ceph-common
-    bindfs exfat-fuse exfatprogs ntfs-3g restic etcd-server e2fsprogs
-"
-
-# The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
-# to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, a second S3 service, shells.
-packages_long="
-    g++ clang llvm libclang-rt-dev python3-yaml debootstrap xfsprogs user-mode-linux libfaketime
-    prometheus chromium chromium-driver python3-selenium
-    curl rclone cadaver davfs2 litmus lintian
-    s3cmd awscli python3-boto3 s3fs haproxy openssh-server
-    swift-proxy swift-account swift-container swift-object memcached
-    zsh fish
 "
 
 # cmake/tsan-libraries.sh builds libzmq and czmq from Debian's sources.
@@ -47,16 +41,12 @@ packages_release="
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
     python3 rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
-    nginx-light wrk
-    radosgw ceph-mon ceph-osd ceph-common
+    nginx-light wrk $packages_ceph
 "
 
 # docker/rig: an engine where there is none, and what its containers have inside.
 packages_rig="docker.io docker-compose debootstrap iptables python3"
-packages_rig_tools="
-    python3 iproute2 libfaketime
-    swift-proxy swift-account swift-container swift-object memcached
-"
+packages_rig_tools="python3 iproute2 libfaketime $packages_swift"
 
 packages_missing()
 {

@@ -6,5 +6,5 @@ if(NOT KNARR_STORIES OR KNARR_SANITIZE)
   return() # its images are built from the sources, however this build is
 endif()
 add_test(NAME ${KNARR_TEST_PREFIX}rig COMMAND ${CMAKE_SOURCE_DIR}/docker/rig --quick)
-test_in_tier(${KNARR_TEST_PREFIX}rig rig long)
+test_in_part(${KNARR_TEST_PREFIX}rig rig rig)
 set_tests_properties(${KNARR_TEST_PREFIX}rig PROPERTIES PROCESSORS 2 SKIP_RETURN_CODE 77)

@@ -6,10 +6,10 @@ add_executable(knarr-sim ${sources} tests/stories/workload/plan.c)
 target_link_libraries(knarr-sim PRIVATE knarr_history knarr_server)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/parts.c
 
-function(simulation name tier)
+function(simulation name part)
   set(test ${KNARR_TEST_PREFIX}sim/${name})
   add_test(NAME ${test} COMMAND ${ARGN})
-  test_in_tier(${test} sim ${tier})
+  test_in_part(${test} sim ${part})
   set_tests_properties(${test} PROPERTIES COST 1000) # begins first
 endfunction()
 
@@ -23,13 +23,13 @@ simulation(same_again quick ${tests}/same_again.sh $<TARGET_FILE:knarr-sim> ${pl
 if(KNARR_SANITIZE MATCHES thread)
   return() # a world has one
 endif()
-simulation(logs long knarr-sim --scenario logs --seeds 150 --from 1)
-simulation(paths long knarr-sim --scenario paths --seeds 300 --from 1)
-simulation(known_seeds long knarr-sim --file ${tests}/seeds.txt)
+simulation(logs sim knarr-sim --scenario logs --seeds 150 --from 1)
+simulation(paths sim knarr-sim --scenario paths --seeds 300 --from 1)
+simulation(known_seeds sim knarr-sim --file ${tests}/seeds.txt)
 if(KNARR_SANITIZE)
   simulation(fixed_seeds quick knarr-sim --seeds 20 --from 1)
-  simulation(fresh_seeds long ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 60)
+  simulation(fresh_seeds sim ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 60)
 else()
   simulation(fixed_seeds quick knarr-sim --seeds 500 --from 1)
-  simulation(fresh_seeds long ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 2500)
+  simulation(fresh_seeds sim ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 2500)
 endif()

@@ -1,22 +1,8 @@
-# Every test belongs to one of two tiers, which are labels: ./check runs the quick tests, and
-# ./check --long then runs the long ones, too.  Unit tests are quick.  A story names its tier:
-# cmake/stories.cmake.  In a build with sanitizers a test is long, unless KNARR_QUICK_NAMES
-# matches its name.
-function(test_in_tier test kind tier)
-  if(KNARR_TEST_PREFIX AND NOT test MATCHES "${KNARR_QUICK_NAMES}")
-    set(tier long)
-  endif()
-  set(seconds_quick 900)
-  set(seconds_long 2400)
-  set_tests_properties(${test} PROPERTIES LABELS "${kind};${tier}" TIMEOUT ${seconds_${tier}})
-  if(test MATCHES "/(random|local_states|wal_damage)_test$") # slow, so they begin early
-    set_tests_properties(${test} PROPERTIES COST 200)
-  endif()
-endfunction()
-
+# The unit tests, and then all other tests.  Each test names its part: cmake/parts.cmake.
 set(KNARR_TEST_PREFIX "" CACHE STRING "In front of every test's name: which build it speaks for")
 set(KNARR_TEST_NAMES "_test$" CACHE STRING "Only those unit tests whose names match this")
-set(KNARR_QUICK_NAMES "^$" CACHE STRING "With a prefix, only tests whose names match this are quick")
+set(KNARR_TEST_PART "" CACHE STRING "The part of all tests of this build, in place of their own")
+set(KNARR_QUICK_NAMES "^$" CACHE STRING "Tests whose names match this stay quick in spite of KNARR_TEST_PART")
 option(KNARR_STORIES "Also the tests that run whole programs, beside the soak and the commands" ON)
 
 # These tests read files of the source tree, and a compiler cache may shorten __FILE__.
@@ -58,21 +44,21 @@ foreach(layer base conf transport backends actors client gateway)
           set_tests_properties(${test}_${service} PROPERTIES ENVIRONMENT KNARR_TEST_STEPS=15)
         endif()
       endforeach()
-      test_in_tier(${test}_ceph unit quick)
-      test_in_tier(${test}_swift unit long) # takes minutes
+      test_in_part(${test}_ceph unit quick)
+      test_in_part(${test}_swift unit buckets) # takes minutes
       continue()
     endif()
     if(name STREQUAL "local_disks_test") # disks that keep less of a file than others
       foreach(file_system exfat ntfs)
         add_test(NAME ${test}_${file_system} COMMAND ${CMAKE_SOURCE_DIR}/tests/services/disk
                  ${file_system} run $<TARGET_FILE:${target}>)
-        test_in_tier(${test}_${file_system} unit quick)
+        test_in_part(${test}_${file_system} unit quick)
         set_tests_properties(${test}_${file_system} PROPERTIES SKIP_RETURN_CODE 77)
       endforeach()
       continue()
     endif()
     add_test(NAME ${test} COMMAND ${target})
-    test_in_tier(${test} unit quick)
+    test_in_part(${test} unit quick)
   endforeach()
 endforeach()
 
@@ -80,6 +66,7 @@ include(cmake/history.cmake)
 include(cmake/fuzzers.cmake)
 include(cmake/stories.cmake)
 include(cmake/sim.cmake)
+add_custom_target(quick_programs DEPENDS knarrd knarr knarr-gateway knarr-sim) # for KNARR_QUICK_NAMES
 include(cmake/rig.cmake)
 if(KNARR_STORIES)
   include(cmake/form.cmake)

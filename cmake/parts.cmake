@@ -1,0 +1,43 @@
+# Every test belongs to exactly one part of tests/parts.txt.  ./check runs the part "quick", and
+# ./check --long runs all parts, or the named parts.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/parts.txt)
+file(READ tests/parts.txt table)
+string(REGEX MATCHALL "\n[a-z][^ ]*" test_parts "${table}")
+list(TRANSFORM test_parts STRIP)
+
+# Gives the test its labels (KIND, "quick" or "long", "part:PART") and its timeout.  A build with
+# sanitizers has a part of its own for all tests, unless KNARR_QUICK_NAMES matches the name.
+function(test_in_part test kind part)
+  if(KNARR_TEST_PART AND NOT test MATCHES "${KNARR_QUICK_NAMES}")
+    set(part ${KNARR_TEST_PART})
+  endif()
+  if(NOT part IN_LIST test_parts)
+    list(JOIN test_parts ", " names)
+    message(SEND_ERROR "The test ${test} names the part '${part}'. tests/parts.txt has: ${names}.")
+  endif()
+  set(tier long)
+  set(seconds 2400)
+  if(part STREQUAL "quick")
+    set(tier quick)
+    set(seconds 900)
+  endif()
+  set_property(TEST ${test} APPEND PROPERTY LABELS ${kind} ${tier} part:${part})
+  set_tests_properties(${test} PROPERTIES TIMEOUT ${seconds})
+  if(test MATCHES "/(random|local_states|wal_damage)_test$") # slow, so they begin early
+    set_tests_properties(${test} PROPERTIES COST 200)
+  endif()
+endfunction()
+
+# Refuses a test that ./check --long would run never, or twice.
+function(check_parts)
+  get_directory_property(tests TESTS)
+  foreach(test ${tests})
+    get_test_property(${test} LABELS labels)
+    list(FILTER labels INCLUDE REGEX "^part:")
+    list(LENGTH labels count)
+    if(NOT count EQUAL 1)
+      message(SEND_ERROR "The test ${test} is in ${count} parts. Call test_in_part() once for each test.")
+    endif()
+  endforeach()
+endfunction()
+cmake_language(DEFER CALL check_parts)
