@@ -67,7 +67,7 @@ struct knarr_identity { /* NULL, here or in a field: the default */
 
 struct knarr_copy { /* the state of a change on a backup */
     char *backup;
-    char *state;          /* acked, pending, paused, failed, quarantined or excluded */
+    char *state;          /* acked, cached, pending, paused, failed, quarantined or excluded */
     char *cause, *reason; /* of the last failure; for `excluded`, the reason is the rule */
 };
 

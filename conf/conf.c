@@ -152,6 +152,26 @@ conf_receivers(const struct conf *conf)
     return set;
 }
 
+uint64_t
+conf_durable_receivers(const struct conf *conf)
+{
+    uint64_t set = 0;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        set |= (uint64_t) !conf->backups[b].is_volatile << b;
+    return set & conf_receivers(conf);
+}
+
+bool
+conf_quorum_needs_memory(const struct conf *conf)
+{
+    const uint64_t durable = (uint64_t) __builtin_popcountll(conf_durable_receivers(conf));
+
+    if (conf->sync_type != SYNC_SYNC || conf_receivers(conf) == 0)
+        return false;
+    return conf->write_ack_count == UINT64_MAX ? durable == 0 : durable < conf->write_ack_count;
+}
+
 void
 conf_take_role(struct conf *conf, enum node_role role, unsigned own)
 {

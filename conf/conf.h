@@ -55,6 +55,7 @@ struct conf_backend {
     enum refill refill; /* memory: when files return after a restart */
     bool receives;      /* has the operation "write", or no list of operations */
     bool serves_reads;
+    bool is_volatile;   /* a backup that loses its files at a restart */
     bool is_standby;    /* another node of the cluster: gets every row, as plain text over CURVE */
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
@@ -216,6 +217,10 @@ void conf_follow(struct conf **);
 /* The index of the backup with this serial number; backup_count: no such backup. */
 unsigned conf_index_of(const struct conf *, uint64_t serial);
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
+/* The receivers that survive a restart. Only these backups acknowledge a change. */
+uint64_t conf_durable_receivers(const struct conf *);
+/* Does "sync" reach its count only with volatile backups? Writes then wait for fewer copies. */
+bool conf_quorum_needs_memory(const struct conf *);
 
 void conf_problems_free(struct conf_problems *);
 

@@ -84,6 +84,7 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->inode = m->inode;
     op->targets = m->targets;
     op->acks = m->acks;
+    op->waits = m->waits;
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
     op->was_ns = m->was_ns;

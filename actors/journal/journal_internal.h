@@ -55,6 +55,7 @@ struct op {
     uint64_t content_id; /* as in COMMIT */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+    bool waits;                       /* for all targets, as in COMMIT */
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
     bool rewrites, is_damaged;        /* as in RECALL */

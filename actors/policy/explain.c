@@ -7,17 +7,6 @@
 
 #include <stdlib.h>
 
-/* The configured count, limited to the backups that get the file. */
-static uint64_t
-required_of(const struct conf *conf, uint64_t targets)
-{
-    const uint64_t eligible = (uint64_t) __builtin_popcountll(targets);
-
-    if (conf->sync_type != SYNC_SYNC)
-        return 0;
-    return conf->write_ack_count < eligible ? conf->write_ack_count : eligible;
-}
-
 static void
 add_fates(const struct conf *conf, const struct subject *subject, uint64_t targets,
     struct bytes *page)
@@ -76,7 +65,7 @@ explain_path(const struct conf *conf, const struct message_evaluate *m, struct b
                            .size = m->size,
                            .read = bytes_view(&readers),
                            .redirect = view_of(redirect ? redirect->text : ""),
-                           .required = required_of(conf, targets),
+                           .required = plan_quorum(conf, targets),
                            .timeout_ms = conf->write_ack_timeout_ms } },
         page);
     add_fates(conf, &subject, targets, page);

@@ -50,6 +50,17 @@ plan_targets(const struct conf *conf, uint64_t receivers, const struct subject *
 }
 
 uint64_t
+plan_quorum(const struct conf *conf, uint64_t targets)
+{
+    const uint64_t eligible =
+        (uint64_t) __builtin_popcountll(targets & conf_durable_receivers(conf));
+
+    if (conf->sync_type != SYNC_SYNC)
+        return 0;
+    return conf->write_ack_count < eligible ? conf->write_ack_count : eligible;
+}
+
+uint64_t
 plan_keepers(const struct conf *conf, const char *path, uint64_t size)
 {
     const struct conf_targets *targets;

@@ -21,8 +21,11 @@ struct subject {
     bool is_directory;
 };
 
-/* The backups among `receivers` that get and acknowledge the change. */
+/* The backups among `receivers` that get the change. */
 uint64_t plan_targets(const struct conf *, uint64_t receivers, const struct subject *);
+
+/* The acknowledgements that the configuration requires for a change with these targets. */
+uint64_t plan_quorum(const struct conf *, uint64_t targets);
 
 /* The rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *plan_rule(const struct conf *, unsigned backup, const char *path, uint64_t size);

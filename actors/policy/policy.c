@@ -27,7 +27,7 @@ targets_of(const struct conf *conf, const struct message_commit *m)
     return subject.kind == RELEASE ? 0 : targets; /* the backups already have that content */
 }
 
-/* --wait waits for every target. The configured count does not apply without a target. */
+/* The number of backups to wait for. --wait waits for every target, also for a cache. */
 static uint64_t
 acks_of(const struct conf *conf, const struct message_commit *m)
 {
@@ -35,7 +35,7 @@ acks_of(const struct conf *conf, const struct message_commit *m)
         return (uint64_t) __builtin_popcountll(m->targets);
     if (m->acks != UINT64_MAX)
         return m->acks;
-    return conf->sync_type == SYNC_SYNC && m->targets != 0 ? conf->write_ack_count : 0;
+    return plan_quorum(conf, m->targets);
 }
 
 /*

@@ -17,7 +17,9 @@
 static bool
 set_wishes(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
 {
-    int backups = __builtin_popcountll(r->router->targets);
+    const uint64_t durable = conf_durable_receivers(r->router->conf);
+    const bool has_cache = durable != conf_receivers(r->router->conf);
+    const int backups = __builtin_popcountll(durable);
     struct report report;
 
     r->acks = acks;
@@ -26,8 +28,9 @@ set_wishes(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
     if (acks == UINT64_MAX || acks <= (uint64_t) backups)
         return true;
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-        "the change asks for %" PRIu64 " acknowledgement%s, and the server has %d backup%s", acks,
-        acks == 1 ? "" : "s", backups, backups == 1 ? "" : "s");
+        "the change asks for %" PRIu64 " acknowledgement%s, and the server has %d backup%s%s", acks,
+        acks == 1 ? "" : "s", backups, backups == 1 ? "" : "s",
+        has_cache ? "; a backup in memory does not count" : "");
     request_answer(r, REFUSED, &report);
     return false;
 }

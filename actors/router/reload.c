@@ -50,7 +50,6 @@ on_next_conf(void *arg, struct envelope *envelope)
 
     (void) envelope;
     self->conf = self->conf->next;
-    self->targets = conf_receivers(self->conf);
     host_allow(self->host, self->args->connections_max);
     copies_renew(self);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);

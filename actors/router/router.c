@@ -251,7 +251,6 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     self->host = host;
     self->args = a;
     self->conf = a->conf;
-    self->targets = conf_receivers(a->conf);
     self->primary_kind = a->primary_kind;
     self->place = a->primary.place;
     copies_open(self);

@@ -182,7 +182,6 @@ struct router {
     struct session *late;
     struct request *requests; /* by number */
     uint64_t next_number;
-    uint64_t targets;
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
     bool has_recalled;          /* since the start, content has come back from a backup */

@@ -185,7 +185,7 @@ check_keeping(struct reader *self, const struct spot *item_spot, const struct co
         complain(self, &spot,
             "the worker keeps the versions: set keep_days in the worker's configuration, in "
             "'backup'");
-    else if (strcmp(backup->kind, "memory") == 0 || strcmp(backup->kind, "null") == 0)
+    else if (backup->is_volatile)
         complain(self, &spot, "a '%s' backup cannot keep versions; 'local' and 's3' can",
             backup->kind);
     else if (!backup->receives)

@@ -199,6 +199,7 @@ parameters_settle(struct reader *self, json_t *json, const struct spot *item_spo
         (strcmp(used, "params") == 0 ||
             (strcmp(kind->name, "local") == 0 && parameters.local_dir && !parameters.workspace));
     backup->kind = memory_print("%s", kind->kind);
+    backup->is_volatile = strcmp(kind->kind, "memory") == 0 || strcmp(kind->kind, "null") == 0;
     backup->max_bytes = parameters.max_bytes;
     backup->refill = parameters.refill;
     if (is_local)

@@ -157,7 +157,7 @@ check_keeps(struct comparing *c, const struct spot *spot, size_t backup)
     const char *kind = c->reader->conf->backups[backup].kind;
     struct shown shown;
 
-    if (kind && (strcmp(kind, "memory") == 0 || strcmp(kind, "null") == 0))
+    if (c->reader->conf->backups[backup].is_volatile)
         complain(c->reader, spot,
             "redirect target %s is of kind '%s', which keeps nothing over a restart",
             show_text(c->reader->conf->backups[backup].name, &shown), kind);

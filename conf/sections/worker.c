@@ -76,8 +76,7 @@ read_worker(struct reader *self, json_t *json)
     else
         read_item(self, backup, &spot, NULL);
     if (conf->backup_count > 0 && conf->backups[0].kind &&
-        (strcmp(conf->backups[0].kind, "remote") == 0 ||
-            strcmp(conf->backups[0].kind, "memory") == 0))
+        (strcmp(conf->backups[0].kind, "remote") == 0 || conf->backups[0].is_volatile))
         complain(self, &(struct spot){ &spot, "backend", 0 },
             "a worker keeps its files in a directory: 'local'");
     if (conf->backup_count > 0 && conf->backups[0].kind && strcmp(conf->backups[0].kind, "s3") == 0)

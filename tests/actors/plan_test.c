@@ -102,7 +102,42 @@ a_redirected_file_is_for_its_targets_only(void)
     policies_free(&redirecting.redirects);
 }
 
+static void
+memory_is_no_part_of_a_quorum(void)
+{
+    static struct conf_backend cache_and_disk[] = { { .receives = true, .is_volatile = true },
+        { .receives = true } };
+    static const struct {
+        const char *why;
+        enum sync_type sync_type;
+        size_t backups;
+        uint64_t count, quorum;
+        bool needs_memory;
+    } rows[] = {
+        { "the disk is enough", SYNC_SYNC, 2, 1, 1, false },
+        { "all means the disk", SYNC_SYNC, 2, UINT64_MAX, 1, false },
+        { "the count includes the cache", SYNC_SYNC, 2, 2, 1, true },
+        { "only a cache", SYNC_SYNC, 1, UINT64_MAX, 0, true },
+        { "no backup", SYNC_SYNC, 0, UINT64_MAX, 0, false },
+        { "async", SYNC_ASYNC, 2, 2, 0, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct conf mixed = { .backups = cache_and_disk,
+            .backup_count = rows[i].backups,
+            .sync_type = rows[i].sync_type,
+            .write_ack_count = rows[i].count };
+        const bool is_right = plan_quorum(&mixed, conf_receivers(&mixed)) == rows[i].quorum &&
+            conf_quorum_needs_memory(&mixed) == rows[i].needs_memory;
+
+        if (!is_right)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(is_right);
+    }
+}
+
 static const struct test tests[] = {
+    { "memory is no part of a quorum", memory_is_no_part_of_a_quorum },
     { "a change goes where policies let it", a_change_goes_where_policies_let_it },
     { "the rule is named", the_rule_is_named },
     { "a redirected file is for its targets only", a_redirected_file_is_for_its_targets_only },

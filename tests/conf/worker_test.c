@@ -48,6 +48,8 @@ what_is_wrong_is_said(void)
             "1: server_key: missing" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"remote\"}}",
             "2: backup.backend: a worker keeps its files in a directory" },
+        { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"null\"}}",
+            "2: backup.backend: a worker keeps its files in a directory" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"memory\"}}",
             "2: backup.backend: a worker keeps its files in a directory" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"s3\", \"s3\": {"

@@ -11,6 +11,9 @@
  * The cursor alone proves nothing, because a later change moves a row behind the cursor. After a
  * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
  * The same holds for a later row of a removed directory: older tombstones below may be pending.
+ *
+ * A cache in memory never acknowledges. `--wait` and `sync wait` also wait for caches, but their
+ * answers count no copy in a cache.
  */
 #include "actors/journal/journal_internal.h"
 
@@ -33,6 +36,7 @@ struct wait {
     struct wait *prev, *next;
     uint64_t request, seq;
     uint64_t targets, excluded, pending, hopeless; /* sets of backups */
+    uint64_t awaited;                              /* the targets that count for `required` */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms;
     uint64_t
@@ -101,6 +105,7 @@ wait_new(struct journal *self, uint64_t request, uint64_t seq, uint64_t targets,
     *wait = (struct wait){ .request = request,
         .seq = seq,
         .targets = targets,
+        .awaited = targets,
         .pending = targets,
         .deadline_ms = targets == 0 ? 0
             : timeout_ms > 0        ? clock_ms() + timeout_ms
@@ -269,7 +274,7 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
         return "excluded";
     }
     if (!(wait->pending >> b & 1))
-        return "acked";
+        return self->conf->backups[b].is_volatile ? "cached" : "acked";
     if (limits_is_paused(self, b)) {
         limits_reason(self, b, report);
         return "paused";
@@ -281,12 +286,23 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
     return report->text[0] && wait->required > 0 ? "failed" : "pending";
 }
 
+/* The number of awaited caches that have the change. */
+static uint64_t
+count_cached(const struct journal *self, const struct wait *wait)
+{
+    const uint64_t caches = conf_receivers(self->conf) & ~conf_durable_receivers(self->conf);
+
+    return count_of(wait->awaited & ~wait->pending & caches);
+}
+
 /* "...; a: acked; b: pending; c: failed: no space" */
 static void
 send_answer(struct journal *self, const struct wait *wait)
 {
-    const uint64_t acked = count_of(wait->targets & ~wait->pending);
-    const bool is_late = acked < wait->required;
+    const uint64_t cached = count_cached(self, wait);
+    const uint64_t acked = count_of(wait->awaited & ~wait->pending) - cached;
+    const uint64_t required = wait->required - cached;
+    const bool is_late = acked < required;
     struct bytes copies = { NULL, 0, 0 };
     char text[REPORT_TEXT_BYTES] = "";
     size_t used = sizeof text;
@@ -297,7 +313,7 @@ send_answer(struct journal *self, const struct wait *wait)
         used = (size_t) snprintf(text, sizeof text,
             "sync write quorum failed: %" PRIu64 "/%" PRIu64 " backups succeeded (required %" PRIu64
             ")",
-            acked, count_of(wait->targets), wait->required);
+            acked, count_of(wait->awaited) - cached, required);
     if (is_late && wait->seq > 0)
         used += (size_t) snprintf(text + used, sizeof text - used,
             "; the primary has the change as seq %" PRIu64, wait->seq);
@@ -324,7 +340,7 @@ send_answer(struct journal *self, const struct wait *wait)
                 .reason = view_of(text),
                 .seq = wait->seq,
                 .is_final = true,
-                .required = wait->required,
+                .required = required,
                 .acked = acked } },
         &body);
 }
@@ -372,11 +388,11 @@ waits_answer(struct journal *self)
         paused |= (uint64_t) limits_is_paused(self, b) << b;
     DL_FOREACH_SAFE(self->waits, wait, next)
     {
-        const uint64_t possible = wait->targets & ~(wait->pending & (wait->hopeless | paused));
+        const uint64_t possible = wait->awaited & ~(wait->pending & (wait->hopeless | paused));
 
         if (wait->unconfirmed > 0 && !confirm(self, wait))
             continue;
-        if (count_of(wait->targets & ~wait->pending) < wait->required &&
+        if (count_of(wait->awaited & ~wait->pending) < wait->required &&
             count_of(possible) >= wait->required && now < wait->deadline_ms) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
@@ -412,7 +428,7 @@ offer_new_row(void *context, const struct catalog_row *row)
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (leader_awaits(self, b) ||
             !feed_offer_now(self, b, row, beginning->op,
-                wait->required > 0 && (wait->targets >> b & 1)))
+                wait->required > 0 && (wait->awaited >> b & 1)))
             beginning->in_step &= ~(UINT64_C(1) << b);
         if (beginning->in_step >> b & 1)
             self->feeds[b].session.offered = row->position;
@@ -445,7 +461,9 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     if (op->kind == RENAME)
         follow_rename(self, op);
     beginning.wait = wait = wait_new(self, op->request, op->seq, op->targets, op->timeout_ms);
-    wait->required = required_of(op->acks, op->targets);
+    if (!op->waits)
+        wait->awaited &= conf_durable_receivers(self->conf);
+    wait->required = required_of(op->acks, wait->awaited);
     wait->after = position;
     wait->size = op->size;
     if (op->inode == 0 && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
@@ -617,6 +635,7 @@ waits_renumber(struct journal *self)
             if ((wait->targets >> b & 1) && plan_rule(self->conf, b, wait->file, wait->size))
                 wait->excluded |= UINT64_C(1) << b;
         wait->targets &= ~wait->excluded;
-        wait->required = required_of(wait->required, wait->targets);
+        wait->awaited = reload_renumber(self, wait->awaited) & wait->targets;
+        wait->required = required_of(wait->required, wait->awaited);
     }
 }

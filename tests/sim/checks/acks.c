@@ -51,20 +51,10 @@ acks_asked(size_t deed)
             asked[i].is_disturbed = asked[deed].is_disturbed = true;
 }
 
-/* A backup may have dropped the file already. Files in memory disappear with their backup. */
-static bool
-may_be_gone(void)
-{
-    const struct settings *settings = &world->settings;
-
-    for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        if (settings_may_lack(settings, i) ||
-            (settings_forget(settings, i) && !settings_has(settings, i)))
-            return true;
-    return false;
-}
-
-/* A worker's power may fail while its report is on the way. Then only its log has the file. */
+/*
+ * Count the copies that survive a restart. A worker's power may fail while its report is on the
+ * way. Then only its log has the file.
+ */
 static unsigned
 count_copies(const struct step *step, uint64_t id)
 {
@@ -74,9 +64,10 @@ count_copies(const struct step *step, uint64_t id)
 
     payload_fill(id, 0, bytes, step->size);
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        count += look_has(i, path, bytes, step->size) ||
-            (world->is_damaged && settings_is_far(&world->settings, i) &&
-                look_has_logged(i, path, (struct view){ bytes, step->size }));
+        if (!settings_forget(&world->settings, i))
+            count += look_has(i, path, bytes, step->size) ||
+                (world->is_damaged && settings_is_far(&world->settings, i) &&
+                    look_has_logged(i, path, (struct view){ bytes, step->size }));
     free(path);
     free(bytes);
     return count;
@@ -89,8 +80,8 @@ acks_told(size_t deed, uint64_t acked)
     unsigned count;
 
     asked[deed].is_under_way = false;
-    if (acked == 0 || world->rotten || may_be_gone() || asked[deed].is_disturbed ||
-        step->kind != OP_PUT || step->is_chmod)
+    if (acked == 0 || world->rotten || asked[deed].is_disturbed || step->kind != OP_PUT ||
+        step->is_chmod)
         return;
     count = count_copies(step, deed + 1);
     if (count < acked)

@@ -381,6 +381,38 @@ def memory_refilled(place):
     until(lambda: place.status("cache")["state"] == "idle", "idle")
 
 
+def counts_of(place, *more):
+    """Writes a file, and returns the receipt's required and actual acknowledgements."""
+    told = json.loads(place.knarr("write", "counted", "--content", "x", "--json", *more))
+    return told["required"], told["acked"]
+
+
+def memory_is_no_ack(place):
+    place.configure([backup("b1", place.path("b1")), {"name": "cache", "backend": "memory"}],
+                    sync_type="sync", write_ack_count=1)
+    place.start()
+    same(counts_of(place, "--wait"), (1, 1))
+    has(place.knarr("write", "a", "--content", "x", "--wait", "--receipt"), "cached")
+    has(place.refused("write", "a", "--content", "x", "--acks", "2"), "memory does not count")
+    place.knarr("sync", "pause", "b1")
+    for more in ((), ("--acks", "1")):
+        has(place.refused("write", "a", "--content", "y", *more), "0 of 1 required")
+    os.mkdir(place.path("source"))
+    place.say("source/file", "x")
+    place.knarr("import", "source", "copy", "--acks", "0")
+    until(lambda: place.status("cache")["pending"] == 0, "the cache has the file")
+    has(place.refused("import", "source", "copy"), "0 of 1 required")  # for the file that was there
+
+
+def count_needs_memory(place):
+    cache = {"name": "cache", "backend": "memory"}
+    for disks in ([], [backup("b1", place.path("b1"))]):
+        place.configure([cache, *disks], sync_type="sync", write_ack_count=1 + len(disks))
+        place.start()
+        same(counts_of(place), (len(disks), len(disks)))
+        same(place.stop(), 0)
+
+
 def memory_lazy(place):
     place.configure([{"name": "cache", "backend": "memory", "memory": {"refill": "lazy"}}])
     place.start()
@@ -490,6 +522,8 @@ stories = [
     ("a backup that hangs costs the others nothing", isolated),
     ("a memory backup is filled again after a restart", memory_refilled),
     ("a lazy memory backup is not", memory_lazy),
+    ("a copy in memory is no acknowledgement", memory_is_no_ack),
+    ("a count that needs memory waits for the other backups", count_needs_memory),
     ("a full memory backup fails nothing", memory_full),
     ("what a directory takes along when it moves has a number", moved_with_a_directory),
     ("every operation arrives", every_operation),
