@@ -12,6 +12,7 @@ that only what hangs will meet: a busy machine may take a hundred times as long 
 an idle one, so no sentence hangs on how many seconds something took.
 """
 
+import ctypes
 import json
 import os
 import re
@@ -30,6 +31,7 @@ SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
 LINK_PROTOCOL = 10  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
+CLONE_NEWNS = 0x20000
 DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")
 LOG_BYTES = 6000  # of its end, told with a failure
 
@@ -50,6 +52,15 @@ class LeftOut(Exception):
 def needs_root():
     if os.geteuid() != 0:
         raise LeftOut("needs root")
+
+
+def needs_private_mounts():
+    """Enter a new mount namespace. Otherwise another test's new namespace may copy a mount, and the file system then
+    outlives `umount`: after a power cut, the next `mount` returns the dead file system."""
+    needs_root()
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        raise LeftOut("needs a mount namespace")
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
 
 
 def needs_no_worker(reason):

@@ -21,7 +21,7 @@ import time
 import knarr
 from one_machine import NAMES, Cluster
 from regions import Regions
-from support import LeftOut, backup, content_of, needs_root, replace, tree, until
+from support import LeftOut, backup, content_of, needs_private_mounts, replace, tree, until
 
 SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
 
@@ -188,7 +188,7 @@ def with_encryption(rig, name, conf):
 def in_cluster(*amendments, disks=False, starts=True):
     """Turns story(rig) into story(place). With KNARR_KEEP_LOGS=DIRECTORY, the logs of the nodes stay."""
     def run(story, place):
-        needs_root()
+        needs_private_mounts()
         if not shutil.which("etcd"):
             raise LeftOut("etcd is not installed")
         with Regions(*NAMES, "out", programs=place.programs) as net, contextlib.closing(Rig(place, net, amendments)) as rig:
