@@ -77,6 +77,7 @@ struct call {
 };
 
 struct operation {
+    const char *names; /* the valid values of the parameter x-id, with blanks between */
     const char *method;
     enum level level;
     const char *resource; /* the parameter that selects the operation, or NULL */
@@ -84,8 +85,8 @@ struct operation {
     int flags;
 };
 
-#define OPERATION(method, level, resource, function, flags) bool function(struct call *);
-#include "gateway/s3/operations.def"
+#define OPERATION(names, method, level, resource, function, flags) bool function(struct call *);
+#include "gateway/s3/dispatch/operations.def"
 
 /* The file for the content of a call, and the conditions of the write. */
 struct destination {

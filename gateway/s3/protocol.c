@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "gateway/http/exchange.h"
+#include "gateway/s3/dispatch/dispatch.h"
 #include "gateway/s3/relay.h"
 #include "gateway/s3/web/form.h"
 #include "gateway/s3/web/rules.h"
@@ -18,12 +19,6 @@ enum {
     DRAINED_BYTES_MAX = 16 << 20,
     WAIT_MS = 30000, /* for backups; less than the patience of clients */
     WAIT_MS_MAX = 3600000,
-};
-
-static const struct operation operations[] = {
-#define OPERATION(method, level, resource, function, flags) \
-    { method, level, resource, function, flags },
-#include "gateway/s3/operations.def"
 };
 
 /* ---- the call ------------------------------------------------------------------------------ */
@@ -143,57 +138,10 @@ split_address(struct call *self)
 
 /* ---- the operation --------------------------------------------------------------------------- */
 
-/* The parameter that selects an operation of S3, or NULL. */
-static const char *
-resource_of(const struct target *target)
-{
-    static const char *const resources[] = { "abac", "accelerate", "acl", "analytics", "attributes",
-        "cors", "delete", "encryption", "intelligent-tiering", "inventory", "legal-hold",
-        "lifecycle", "location", "logging", "metadataConfiguration", "metadataTable", "metrics",
-        "notification", "object-lock", "ownershipControls", "policy", "policyStatus",
-        "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore",
-        "retention", "select", "session", "tagging", "torrent", "uploadId", "uploads", "versioning",
-        "versions", "website" };
-
-    for (size_t p = 0; p < target->count; p++)
-        for (size_t i = 0; i < sizeof resources / sizeof *resources; i++)
-            if (strcmp(target->parameters[p].name, resources[i]) == 0)
-                return resources[i];
-    return NULL;
-}
-
-static bool
-find_operation(struct call *self, bool has_bucket)
-{
-    static const char *const levels[] = { "the service", "a bucket", "an object" };
-    const enum level level = *self->key ? OBJECT : has_bucket ? BUCKET : SERVICE;
-    const char *resource = resource_of(self->head.target), *method = self->head.method;
-
-    for (size_t i = 0; !self->operation && i < sizeof operations / sizeof *operations; i++) {
-        const struct operation *row = &operations[i];
-
-        if (row->level == level && strcmp(row->method, method) == 0 &&
-            strcmp(row->resource ? row->resource : "", resource ? resource : "") == 0 &&
-            (!(row->flags & COPIES) || call_header(self, "x-amz-copy-source")))
-            self->operation = row;
-    }
-    if (!self->operation)
-        return refuse(&self->refusal,
-            resource || strcmp(method, "POST") == 0 ? S3_NOT_IMPLEMENTED : S3_METHOD_NOT_ALLOWED,
-            "knarr has no operation %s%s%s for %s.", method, resource ? " ?" : "",
-            resource ? resource : "", levels[level]);
-    /* In a link of version 2, "partNumber=1%26uploadId=X" has the signature of a part's link. */
-    if (self->operation->flags & WRITES && !resource && head_query(&self->head, "partNumber"))
-        return refuse(&self->refusal, S3_INVALID_ARGUMENT, "partNumber needs an uploadId.");
-    if (*call_query(self, "versionId") && strcmp(call_query(self, "versionId"), "null") != 0)
-        return refuse(&self->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.");
-    return true;
-}
-
 static bool
 has_right(struct call *self, struct view bucket)
 {
-    if ((bucket.at && !root_init(self, &self->bucket, bucket)) || !find_operation(self, bucket.at))
+    if ((bucket.at && !root_init(self, &self->bucket, bucket)) || !dispatch(self, bucket.at))
         return false;
     if (self->operation->flags & WRITES && self->access->is_read_only)
         return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
@@ -203,53 +151,12 @@ has_right(struct call *self, struct view bucket)
     return true;
 }
 
-/* Storing an object without a requested feature would be a lie. */
-static const struct {
-    const char *prefix;
-    const char *harmless[4]; /* values */
-    enum s3_error error;
-} features[] = {
-    { "x-amz-acl", { "private", "public-read", "bucket-owner-full-control" },
-        S3_ACL_NOT_SUPPORTED },
-    { "x-amz-grant-", { NULL }, S3_ACL_NOT_SUPPORTED },
-    { "x-amz-storage-class", { "STANDARD", "REDUCED_REDUNDANCY" }, S3_INVALID_STORAGE_CLASS },
-    { "x-amz-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-copy-source-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-object-lock-", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-bucket-object-lock-enabled", { "false" }, S3_NOT_IMPLEMENTED },
-    { "x-amz-tagging-directive", { "COPY", "REPLACE" }, S3_INVALID_ARGUMENT },
-    { "x-amz-object-ownership", { "ObjectWriter", "BucketOwnerPreferred" }, S3_NOT_IMPLEMENTED },
-    { "x-amz-website-redirect-location", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-if-match-initiated-time", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-rename-source", { NULL }, S3_NOT_IMPLEMENTED },
-    { "x-amz-write-offset-bytes", { NULL }, S3_NOT_IMPLEMENTED },
-};
-
-static bool
-is_supported(struct call *self, const struct parameter *header)
-{
-    for (size_t i = 0; *header->value && i < sizeof features / sizeof *features; i++) {
-        const char *const *harmless = features[i].harmless;
-
-        if (!view_begins(view_of(header->name), features[i].prefix))
-            continue;
-        while (*harmless && strcasecmp(*harmless, header->value) != 0)
-            harmless++;
-        if (!*harmless)
-            return refuse(&self->refusal, features[i].error,
-                "knarr does not support this value of the header %.80s. Leave the header out.",
-                header->name);
-    }
-    return true;
-}
-
 static bool
 read_wish(struct call *self)
 {
     const char *acks = call_header(self, "x-knarr-acks");
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
     struct knarr_wish *wish = &self->wish;
-    struct parameter header = { NULL, NULL };
 
     *wish = (struct knarr_wish){ .acks = KNARR_ACKS_CONFIGURED,
         .wait = acks && strcmp(acks, "all") == 0,
@@ -266,9 +173,6 @@ read_wish(struct call *self)
     if (self->is_waiting && atomic_fetch_add(&self->service->gateway->waits, 1) >= WAITS_MAX)
         return refuse(&self->refusal, S3_SLOW_DOWN, "%d requests wait for backups already.",
             WAITS_MAX);
-    while (head_next(&self->head, &header))
-        if (!is_supported(self, &header))
-            return false;
     return true;
 }
 
@@ -363,7 +267,7 @@ static bool
 authorize(struct call *self, struct view bucket)
 {
     if (signature_is_absent(&self->head)) {
-        find_operation(self, bucket.at);
+        dispatch(self, bucket.at);
         if (!public_admit(self, bucket))
             return false;
     } else if (!signature_parse(&self->signature, &self->head, &self->refusal) ||
@@ -426,8 +330,7 @@ understand(struct call *self)
             &(struct refusal){ S3_NO_ERROR });
     if (strcmp(self->head.method, "OPTIONS") == 0)
         return answer_preflight(self);
-    if (strcmp(self->head.method, "POST") == 0 && bucket.at && !*self->key &&
-        !resource_of(self->head.target)) {
+    if (bucket.at && dispatch_is_form(self)) {
         exchange->route = &with_session;
         exchange->has_key_in_body = true;
         return true;

@@ -4,7 +4,8 @@
 /*
  * service - the S3 API: the state that its requests share.  docs/S3.md describes the behaviour.
  *
- *     protocol.c     address, signature, rights, the row of operations.def, the answer
+ *     protocol.c     address, signature, rights, the answer
+ *     dispatch/      the table of operations, and the row for a request
  *     wire/          signatures, bodies, checksums and XML; no server
  *     web/           readers without a key, CORS, forms and tags
  *     objects.c      finds, stores and removes the file of a key

@@ -243,7 +243,7 @@ def s3_requests(place):
         s3.connection.close()
 
     s3, uploads = s3_api_support.serve(place, {"buckets": {"mapped": R}}), []
-    survive(place, REQUESTS // 2, rows_of("s3/operations.def", r'^OPERATION\("(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
+    survive(place, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
 
 
 stories = [

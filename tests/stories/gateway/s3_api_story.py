@@ -611,6 +611,41 @@ def the_api_has_tls(place):
     same((s3.url[:6], s3.do("GET", "/photos/a").body == content), ("https:", True))
 
 
+def unknown_operations(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/empty")
+    s3.do("PUT", "/photos/a", b"old", {"x-amz-tagging": "a=b"})
+    upload = {"uploadId": s3.begin_upload("/photos/a")}
+    changes = [("PUT", "/photos/a", {}), ("DELETE", "/photos/a", {}), ("PUT", "/new", {}), ("DELETE", "/empty", {}),
+               ("DELETE", "/photos/a", {"tagging": ""}), ("DELETE", "/photos/a", upload), ("POST", "/photos/a", {"uploads": ""}),
+               ("PUT", "/photos/a", {**upload, "partNumber": 1}), ("POST", "/photos", {"delete": ""})]
+    for method, path, query in changes:
+        for more in ({"annotation": "", "annotationName": "n"}, {"future": ""}, {"zone": "1"}, {"Tagging": ""}, {"": "a"},
+                     {"versions": ""}, {"x-id": "PutFuture"}, {"X-Amz-Write-Offset-Bytes": 3}):
+            s3.ask(method, path, query={**query, **more}).fails(501, "NotImplemented")
+            s3.send(method, s3.link(method, path, **query, **more)).fails(501, "NotImplemented")
+        for name, value in ("x-amz-future", "1"), ("x-amz-write-offset-bytes", "3"), ("x-amz-rename-source", ""):
+            has(s3.ask(method, path, headers={name: value}, query=query).fails(501, "NotImplemented"), name)
+    for headers, query in (({"Content-Range": "bytes 1-1/3"}, {}), ({"x-goog-copy-source": "photos/b"}, {}),
+                           ({"x-amz-copy-source": "photos/b", "x-amz-copy-source-range": "bytes=0-0"}, {}),
+                           ({}, {"x-id": "CopyObject"}), ({}, {"x-amz-copy-source": "photos/b"})):
+        s3.ask("PUT", "/photos/a", b"x", headers, query).fails(501, "NotImplemented")
+    for path in "/", "/photos", "/photos/a":
+        for method in "GET", "HEAD", "POST":
+            same(s3.ask(method, path, query={"future": ""}).status, 501, (method, path))
+        s3.ask("GET", path, query={"x-id": "GetFuture"}).fails(501, "NotImplemented")
+        s3.send("GET", s3.link("GET", path, annotation="")).fails(501, "NotImplemented")
+    same(s3.do("GET", "/").texts("Buckets/Bucket/Name"), ["empty", "photos"])
+    same(s3.do("GET", "/photos", query={"uploads": "", "prefix": ""}).texts("Upload/UploadId"), [upload["uploadId"]])
+    same(s3.do("GET", "/photos/a", query={"tagging": ""}).text("TagSet/Tag/Value"), "b")
+
+    same(s3.do("GET", "/photos/a", query={"v": 3, "x-id": "GetObject"}).body, b"old")
+    same(s3.send("GET", s3.link("GET", "/photos/a", nocache="")).body, b"old")
+    of_sdks = {"x-id": "PutObject", "Content-Type": "text/plain", "x-amz-sdk-checksum-algorithm": "CRC32", "x-user": "ann"}
+    same(s3.send("PUT", s3.link("PUT", "/photos/a", **of_sdks), b"new").status, 200)
+    s3.do("DELETE", "/photos/a", headers={"x-amz-user-agent": "js"}, query={"x-id": "DeleteObject", "versionId": "null"})
+
+
 stories = [
     ("objects are plain files on the primary and on the backup", objects_are_plain_files),
     ("reads have ranges and conditions", reads_have_ranges_and_conditions),
@@ -636,6 +671,7 @@ stories = [
     ("a bucket stands for a directory of OpenViking", a_bucket_stands_for_a_directory),
     ("bad requests get their errors and store nothing", bad_requests_store_nothing),
     ("the API has TLS", the_api_has_tls),
+    ("an unknown operation gets 501 and changes nothing", unknown_operations),
 ]
 
 if __name__ == "__main__":

@@ -330,9 +330,9 @@ def tags_follow_the_object(place):
     s3.complete("/photos/a", upload, [(1, md5(b"x"))])
     same((tags_of(s3, "/photos/a"), s3.do("HEAD", "/photos/a").headers["x-amz-tagging-count"]), (tags, "2"))
     same(s3.send("GET", "/photos/a").body, b"x")
-    for target, directive, expected in ("b", "none", tags), ("a", "metadata", tags), ("b", "tagging", {"c": "d"}):
-        s3.do("PUT", "/photos/" + target, headers={
-            "x-amz-copy-source": "/photos/a", "x-amz-%s-directive" % directive: "REPLACE", "x-amz-tagging": "c=d"})
+    for target, directive, expected in ("b", None, tags), ("a", "metadata", tags), ("b", "tagging", {"c": "d"}):
+        more = {"x-amz-%s-directive" % directive: "REPLACE"} if directive else {}
+        s3.do("PUT", "/photos/" + target, headers={"x-amz-copy-source": "/photos/a", "x-amz-tagging": "c=d", **more})
         same(tags_of(s3, "/photos/" + target), expected)
     for wrong in dict.fromkeys(range(11)), {"k" * 129: ""}, {"k": "v" * 257}, {"": "v"}, {"k": "&#10;"}:
         s3.ask("PUT", "/photos/a", tag_set(wrong), query=TAGGING).fails(400, "InvalidTag")

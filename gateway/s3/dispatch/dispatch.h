@@ -1,0 +1,20 @@
+#ifndef GATEWAY_S3_DISPATCH_DISPATCH_H
+#define GATEWAY_S3_DISPATCH_DISPATCH_H
+
+/*
+ * dispatch - finds the row of operations.def for a request, and refuses unknown operations.
+ *
+ * S3 gains operations, and often only a parameter or a header tells a new operation from PutObject
+ * or DeleteObject. So a change may have only known parameters and known x-amz- headers. A read
+ * destroys nothing, and may have other parameters: web pages add such parameters to bypass caches.
+ */
+
+#include "gateway/s3/call.h"
+
+/* Sets the call's operation. False: a refusal. */
+bool dispatch(struct call *, bool has_bucket);
+
+/* True if a request to a bucket is PostObject. The signature is then in the body. */
+bool dispatch_is_form(const struct call *);
+
+#endif
