@@ -5,6 +5,7 @@
 #include "gateway/reader.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/staging.h"
+#include "gateway/text.h"
 #include "gateway/users/access.h"
 
 #include <stdio.h>
@@ -67,6 +68,21 @@ copy_file(struct work *self, const char *from, const char *to, uint64_t size,
 
 /* ---- a directory --------------------------------------------------------------------------- */
 
+static bool
+is_below(const char *uri, const char *directory)
+{
+    const size_t length = strlen(directory);
+
+    return strncmp(uri, directory, length) == 0 &&
+        (uri[length] == '/' || !uri[length] || text_ends_with_slash(directory)); /* "viking://" */
+}
+
+bool
+copy_overlaps(const char *from, const char *to)
+{
+    return is_below(from, to) || is_below(to, from);
+}
+
 char *
 copy_target(const char *directory, const char *below)
 {
@@ -99,7 +115,9 @@ copy_entry(void *context, const struct knarr_entry *entry)
 {
     struct work *self = context;
     const struct knarr_wish wish = { .acks = 0, .mode = entry->mode };
-    char *to = copy_target(self->into, entry->uri + strlen(self->from));
+    /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
+    const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
+    char *to = copy_target(self->into, below);
 
     knarr_result_clear(self->result);
     if (entry->is_directory)

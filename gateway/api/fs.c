@@ -339,15 +339,6 @@ note(struct transfer *self, struct knarr_result *result, const char *uri)
     return !self->has_failed;
 }
 
-static bool
-is_below(const char *uri, const char *directory)
-{
-    const size_t length = strlen(directory);
-
-    return strncmp(uri, directory, length) == 0 &&
-        (uri[length] == '/' || !uri[length] || text_ends_with_slash(directory)); /* "viking://" */
-}
-
 static knarr_found merge_entry;
 
 static bool
@@ -421,7 +412,7 @@ transfer_init(struct transfer *self, const char **from, const char **to, bool *i
     self->to = request_canonical(self->request, *to);
     if (!look(self, self->from, is_directory))
         return false;
-    if (is_below(self->to, self->from) || is_below(self->from, self->to))
+    if (copy_overlaps(self->from, self->to))
         return refuse(self, "the target is inside of the source, or the reverse");
     if (strcmp(self->to, "viking://user") == 0 || text_ends_with_slash(self->to))
         return refuse(self, "the target is a directory of the server");

@@ -285,14 +285,6 @@ transfer(struct request *request, const char *from, enum presence source, const 
     return result->outcome;
 }
 
-static bool
-is_below(const char *uri, const char *directory)
-{
-    const size_t length = strlen(directory);
-
-    return strncmp(uri, directory, length) == 0 && (uri[length] == '/' || uri[length] == '\0');
-}
-
 /* Both URIs are from webdav_uri(). */
 static void
 copy_or_move(struct request *request, const char *from, const char *to)
@@ -309,7 +301,7 @@ copy_or_move(struct request *request, const char *from, const char *to)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", from);
     else if (target != IS_ABSENT && overwrite && strcasecmp(overwrite, "F") == 0)
         answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s exists", to);
-    else if (is_below(from, to) || is_below(to, from))
+    else if (copy_overlaps(from, to))
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "%s and %s are in each other, or the same", from, to);
     else if (!strchr(to + strlen("viking://"), '/'))

@@ -5,6 +5,8 @@ import datetime
 import os
 
 from fsspec import AbstractFileSystem
+from fsspec.implementations.local import make_path_posix
+from fsspec.utils import stringify_path
 
 from .client import S3_SCHEME, SCHEME, Client
 
@@ -13,6 +15,12 @@ def info_of(entry):
     name = entry.uri[len(SCHEME):] if entry.uri.startswith(SCHEME) else entry.uri
     return {"name": name.rstrip("/"), "type": "directory" if entry.is_directory else "file",
             "size": entry.size, "mode": entry.mode, "mtime": entry.mtime_ns / 1e9}
+
+
+def check_below(source, path, target):
+    """Refuse a path outside the target.  fsspec makes such paths from listed names with "..", or without a common directory."""
+    if not (os.path.normpath(path) + "/").startswith(os.path.normpath(target).rstrip("/") + "/"):
+        raise ValueError("%s is not copied: %s is outside of the target %s" % (source, path, target))
 
 
 class KnarrFileSystem(AbstractFileSystem):
@@ -58,7 +66,25 @@ class KnarrFileSystem(AbstractFileSystem):
             raise NotImplementedError("knarr has no transactions over several files")
         return self.client.open(self._uri(path), mode, **self.wish)
 
-    def get_file(self, rpath, lpath, **_):
+    def _transfer(self, transfer, source, target, *arguments, **options):
+        """Run fsspec's get() or copy() with a limit for the targets.  The root has no name, so each scope goes alone."""
+        pairs = [(source, target)]
+        if isinstance(target, str):
+            options["below"] = target
+            if isinstance(source, str) and self._uri(source) == SCHEME:
+                pairs = [(scope + "/", target.rstrip("/") + "/" + scope) for scope in self.ls(source, detail=False)]
+        for pair in pairs:
+            transfer(*pair, *arguments, **options)
+
+    def get(self, rpath, lpath, *arguments, **options):
+        self._transfer(super().get, rpath, stringify_path(lpath), *arguments, **options)
+
+    def copy(self, path1, path2, *arguments, **options):
+        self._transfer(super().copy, path1, path2, *arguments, **options)
+
+    def get_file(self, rpath, lpath, below=None, **_):
+        if below:
+            check_below(rpath, make_path_posix(lpath), make_path_posix(below))
         if not hasattr(lpath, "write"):
             is_directory = self.info(rpath)["type"] == "directory"
             os.makedirs(lpath if is_directory else os.path.dirname(lpath) or ".", exist_ok=True)
@@ -66,7 +92,9 @@ class KnarrFileSystem(AbstractFileSystem):
                 return
         self.client.get(self._uri(rpath), lpath)
 
-    def cp_file(self, path1, path2, **_):
+    def cp_file(self, path1, path2, below=None, **_):
+        if below:
+            check_below(path1, self._uri(path2), self._uri(below))
         if self.info(path1)["type"] == "directory":
             self.makedirs(path2, exist_ok=True)
             return

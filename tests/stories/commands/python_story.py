@@ -220,6 +220,26 @@ def protocol_example(place):
     has(run("ls", "viking://resources"), "viking://resources/a")
 
 
+def below_the_target(place):
+    started(place)
+    place.write("viking://resources/d/a", "a")
+    fs = KnarrFileSystem(place.endpoint())
+    os.mkdir(place.path("out"))
+    fs.get("viking://", place.path("out/copy"), recursive=True)
+    same(os.listdir(place.path("out")), ["copy"])
+    same(content_of(place.path("out/copy/resources/d/a")), b"a")
+    fs.copy("viking://", "s3://copy", recursive=True)
+    same([entry.uri for entry in fs.client.ls("s3://")], ["s3://copy"])
+    same(place.knarr("cat", "s3://copy/resources/d/a"), "a")
+
+    place.write("viking://resources/planted", "p")
+    file = fs.client.stat("planted")
+    for uri in "viking://resources/d/../planted", "viking://user/planted":
+        with mock.patch.object(fs.client, "ls", return_value=[file._replace(uri=uri)]):
+            has(str(failure(ValueError, fs.get, "resources/d", place.path("out/d"), recursive=True)), "is outside")
+    same(set(os.listdir(place.path("out"))) - {"d"}, {"copy"})
+
+
 main([
     ("the example of the protocol puts, gets and lists", protocol_example),
     ("names with # and ? work as typed", signs_in_names),
@@ -230,4 +250,5 @@ main([
     ("a malformed request gets the name of its wrong field", malformed),
     ("the client uses keys", with_keys),
     ("fsspec lists, copies and removes", with_fsspec),
+    ("fsspec writes only below the target, also for the root and for a hostile listing", below_the_target),
 ])

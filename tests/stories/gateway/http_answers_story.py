@@ -7,7 +7,7 @@ import subprocess
 
 import paths  # noqa: F401
 from http_support import ask, on_primary, read, serve, write
-from support import content_of, has, main, same
+from support import content_of, has, main, same, tree
 
 R = "viking://resources/"
 
@@ -113,6 +113,33 @@ def other_directory(place):
         same((done.returncode, "is relative" in done.stderr), (1, is_told), done.stderr)
 
 
+def roots(place):
+    def over_http(source, target):
+        post(place, "fs/cp", from_uri=source, to_uri=target, recursive=True).result()
+
+    def as_merge(source, target):
+        place.knarr("mkdir", target)
+        over_http(source, target)
+
+    serve(place)
+    place.write(R + "a", "a")
+    place.write("s3://photos/b", "b")
+    before = tree(place.path("data/viking"))
+    for source, target, copied in ("viking://", "s3://copy", "/resources/a"), ("s3://", R + "copy", "/photos/b"):
+        for copy in over_http, as_merge:
+            copy(source, target)
+            same(place.knarr("cat", target + copied), copied[-1])
+            place.knarr("rm", "-r", target)
+            same(tree(place.path("data/viking")), before)
+        same(post(place, "fs/mv", from_uri=source, to_uri=target).status // 100, 4)
+    has(place.refused("cp", "-r", "viking://", "s3://photos"), "into itself")
+    place.knarr("cp", "-r", "s3://", R + "copy")
+    same(place.knarr("cat", R + "copy/photos/b"), "b")
+    place.knarr("rm", "-r", R + "copy")
+    same(ask(place, "COPY", "/webdav/", headers={"Destination": "/webdav/resources/copy"}).status // 100, 4)
+    same(tree(place.path("data/viking")), before)
+
+
 stories = [
     ("cp and mv replace a file, merge directories, and lose no other file", merges),
     ("glob takes every spelling of a pattern, and marks directories", globs),
@@ -120,6 +147,7 @@ stories = [
     ("a file keeps its tags, and tags select files", tags),
     ("statuses, tasks and first directories are OpenViking's, and other routes get 501", statuses),
     ("a client in another directory learns that the workspace is relative", other_directory),
+    ("a copy of viking:// or s3:// writes only below its target", roots),
 ]
 
 if __name__ == "__main__":
