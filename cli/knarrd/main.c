@@ -198,6 +198,10 @@ rescue(struct run *run, const char *workspace)
     if (outcome == DONE)
         outcome = serve_rescue(run->conf, &wish, &run->report);
     progress_end(&restored.progress);
+    if (outcome == DONE && workspace && geteuid() == 0)
+        fputs("The restored files belong to root. If the server has another user, give that user "
+              "the workspace and the backups with chown -R.\n",
+            stderr);
     if (outcome == DONE && !restored.is_ok)
         outcome = report_set(&run->report, REFUSED, CAUSE_NOT_FOUND, "%s",
             workspace ? "the server can start, but files may be missing or old"

@@ -1,7 +1,9 @@
 #include "cli/knarrd/owner.h"
 
-#include "actors/server/places/identity.h"
 #include "base/disk.h"
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "conf/places.h"
 
 #include <czmq.h>
 #include <errno.h>
@@ -10,7 +12,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
-enum { ANSWER_MS = 10000 };
+#define SERVICE_USER "knarr"
 
 /* False: the directory is missing, or belongs to root. */
 static bool
@@ -42,19 +44,46 @@ become(const struct stat *owner)
         setresuid(owner->st_uid, owner->st_uid, owner->st_uid) == 0;
 }
 
-/* The place of a backup may hang, so the first look has a time limit. */
+/* Finds the user of a server without a workspace. False: root. */
 static bool
-find_in_backups(const struct conf *conf, struct stat *owner)
+find_by_configuration(const struct conf *conf, struct stat *owner)
 {
-    struct report untold;
-    struct place place;
+    const struct passwd *user = getpwnam(SERVICE_USER);
+    struct stat service;
 
-    for (size_t b = 0; b < conf->backup_count; b++)
-        if (strcmp(conf->backups[b].kind, "local") == 0 &&
-            place_look_at(conf, &conf->backups[b], NULL, ANSWER_MS, &place, &untold) == DONE &&
-            place.marker.id[0])
-            return find_owner(conf->backups[b].place, owner);
-    return false;
+    if (stat(conf->file, owner) != 0)
+        return false;
+    if (user && stat(SERVICE_CONF, &service) == 0 && service.st_dev == owner->st_dev &&
+        service.st_ino == owner->st_ino) {
+        owner->st_uid = user->pw_uid;
+        owner->st_gid = user->pw_gid;
+    }
+    return owner->st_uid != 0;
+}
+
+/* Finds the server's user for a restore. False: root. */
+static bool
+find_for_restore(const struct conf *conf, struct stat *owner)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
+    bool is_found;
+
+    if (find_owner(conf->workspace, owner))
+        is_found = true;
+    else if (access(state, F_OK) == 0)
+        is_found = find_owner(state, owner);
+    else
+        is_found = find_by_configuration(conf, owner);
+    free(state);
+    return is_found;
+}
+
+uid_t
+owner_after_restore(const struct conf *conf)
+{
+    struct stat owner;
+
+    return geteuid() == 0 && find_for_restore(conf, &owner) ? owner.st_uid : geteuid();
 }
 
 enum outcome
@@ -63,8 +92,9 @@ owner_become(const struct conf *conf, bool may_be_new, struct report *report)
     enum outcome outcome = DONE;
     struct stat owner;
 
-    if (geteuid() != 0 ||
-        !(find_owner(conf->workspace, &owner) || (may_be_new && find_in_backups(conf, &owner))))
+    if (geteuid() != 0)
+        return DONE;
+    if (may_be_new ? !find_for_restore(conf, &owner) : !find_owner(conf->workspace, &owner))
         return DONE;
     if (may_be_new) {
         disk->mkdirat(AT_FDCWD, conf->workspace, 0755);

@@ -6,6 +6,7 @@
 #include "actors/server/places/workspace.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarrd/owner.h"
 #include "conf/invitation.h"
 
 #include <czmq.h>
@@ -36,12 +37,12 @@ load_worker(struct conf **worker, const char *name, const char *file, struct rep
 
 /* A worker locks its directory only while a server is connected. */
 static enum outcome
-check_unused(const struct conf_backend *backup, struct stat *found, struct report *report)
+check_unused(const struct conf_backend *backup, struct report *report)
 {
     const int fd = disk->openat(AT_FDCWD, backup->place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     enum outcome outcome = DONE;
 
-    if (fd < 0 || disk->stat(fd, found) != 0)
+    if (fd < 0)
         outcome =
             report_errno_at(report, errno, backup->place, "cannot open %.200s", backup->place);
     else if (disk->lock(fd, LOCK_EX) != 0 && errno == EWOULDBLOCK)
@@ -66,7 +67,7 @@ has_key(const char *directory)
 
 /* A server needs its key even without a worker. But other workers know only the old key. */
 static enum outcome
-replace_lost_key(const struct conf *conf, uid_t owner, struct report *report)
+replace_lost_key(const struct conf *conf, struct report *report)
 {
     enum outcome outcome;
     zcert_t *pair;
@@ -82,7 +83,7 @@ replace_lost_key(const struct conf *conf, uid_t owner, struct report *report)
     umask(022); /* the server's user must pass through new directories */
     zsys_dir_create("%s", conf->worker_curve_dir);
     outcome = invitation_save_key(path, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
-        geteuid() == 0 ? owner : OWNER_UNCHANGED, report);
+        geteuid() == 0 ? owner_after_restore(conf) : OWNER_UNCHANGED, report);
     zcert_destroy(&pair);
     free(path);
     return outcome;
@@ -143,7 +144,6 @@ promote_prepare(struct conf **conf, const char *name, const char *worker_file,
     struct report *report)
 {
     const struct conf_backend *backup = place_find_backup(*conf, name, report);
-    struct stat directory = { .st_uid = 0 };
     struct conf *worker = NULL;
     enum outcome outcome;
 
@@ -161,9 +161,9 @@ promote_prepare(struct conf **conf, const char *name, const char *worker_file,
         return DONE;
     outcome = load_worker(&worker, name, worker_file, report);
     if (outcome == DONE)
-        outcome = check_unused(worker->backups, &directory, report);
+        outcome = check_unused(worker->backups, report);
     if (outcome == DONE)
         outcome = rewrite(conf, (size_t) (backup - (*conf)->backups), worker->backups, report);
     conf_free(&worker);
-    return outcome == DONE ? replace_lost_key(*conf, directory.st_uid, report) : outcome;
+    return outcome == DONE ? replace_lost_key(*conf, report) : outcome;
 }

@@ -127,10 +127,11 @@ def catalog_lost(place):
 
 def by_root(place):
     """The server runs as another user, who owns the files afterwards."""
-    needs_no_worker("the server does not know the owner of the directory")
+    needs_no_worker("the workers run as root")
     needs_root()
     two(place)
     fill(place)
+    os.chown(place.conf, 65534, 65534)
     for catalog in False, True:
         for directory in "data", "b", "c":
             subprocess.run(["chown", "-R", "65534:65534", place.path(directory)], check=True)
@@ -140,6 +141,32 @@ def by_root(place):
         place.knarr("restore", "b")
         found = subprocess.run(["find", place.path("data"), "!", "-user", "65534"], capture_output=True, check=True)
         same(found.stdout, b"")
+
+
+def user_on_a_new_disk(place):
+    """Another user owns the backups. The service's files are in a private /etc."""
+    def owners_after_restore(conf):
+        shutil.rmtree(place.path("data"))
+        for command in ["chown", "-R", "4001"], ["chmod", "-R", "a+rwX"]:
+            subprocess.run([*command, place.path("b"), place.path("c")], check=True)
+        done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind etc /etc && exec knarr --config "$0" restore', conf],
+                              cwd=place.directory, env=place.environment(), capture_output=True, text=True)
+        same(done.returncode, 0, done.stderr)
+        owners = set(subprocess.check_output(["find", place.path("data"), "-printf", "%U "], text=True).split())
+        same("belong to root" in done.stderr, owners == {"0"})
+        return owners
+
+    needs_no_worker("the workers run as root")
+    needs_root()
+    two(place)
+    fill(place)
+    os.makedirs(place.path("etc/openviking"))
+    shutil.copy(place.conf, place.path("etc/openviking"))
+    replace(place.path("etc/passwd"), "knarr:x:4002:4002::/:/bin/false\n")
+    same(owners_after_restore("/etc/openviking/ov.conf"), {"4002"})
+    same(owners_after_restore(place.conf), {"0"})
+    os.chown(place.conf, 4003, 4003)
+    same(owners_after_restore(place.conf), {"4003"})
 
 
 def not_empty(place):
@@ -677,6 +704,7 @@ stories = [
     ("a new disk gets all files of a backup, with their modes and times", new_disk),
     ("without the catalog, newer files of the primary stay", catalog_lost),
     ("root restores files for the user of the server", by_root),
+    ("on a new disk, root restores for the user of the service, not for the owner of a backup", user_on_a_new_disk),
     ("right files stay, and other bytes are set aside", not_empty),
     ("with a running server, files that are missing come back", while_serving),
     ("also before a comparison has noticed them, but no removed or held file", unnoticed),

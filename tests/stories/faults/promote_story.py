@@ -171,6 +171,8 @@ def as_root(old):
     shutil.rmtree(old.path("data"))
     subprocess.run(["chown", "-R", "65534:65534", old.path("eu")], check=True)
     old.configure([EU], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": old.path("etc/workers")})
+    os.mkdir(old.path("data"))
+    os.chown(old.path("data"), 65534, 65534)
     os.chown(old.conf, 0, 65534)
     os.chmod(old.conf, 0o640)
     promote(old, "eu", conf)
