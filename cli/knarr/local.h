@@ -9,6 +9,13 @@
 
 #include <sys/stat.h>
 
+/* An entry of a local tree, for base/system/nofollow.h. */
+struct tree_file {
+    int top_fd;
+    const char *below; /* the path from the top */
+    const char *path;  /* the whole path, only for messages */
+};
+
 /* "FILE cannot be ACT: No such file or directory" */
 enum knarr_outcome local_failed(struct knarr_result *, const char *file, const char *act,
     int error);

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
@@ -59,14 +60,14 @@ sum_new(void)
     return sum;
 }
 
-bool
-source_open(struct source *self, const char *name)
+static bool
+source_init(struct source *self, const char *name, int take_fd)
 {
     struct stat about = { .st_mode = 0 };
     bool is_stdin = strcmp(name, "-") == 0;
 
     *self = (struct source){ .name = name, .size = KNARR_SIZE_UNKNOWN };
-    self->fd = is_stdin ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
+    self->fd = take_fd;
     if (self->fd < 0)
         return false;
     if (fstat(self->fd, &about) == 0 && S_ISDIR(about.st_mode)) {
@@ -86,6 +87,19 @@ source_open(struct source *self, const char *name)
         self->mode = about.st_mode & 0777;
     }
     return true;
+}
+
+bool
+source_open(struct source *self, const char *name)
+{
+    return source_init(self, name,
+        strcmp(name, "-") == 0 ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC));
+}
+
+bool
+source_open_in_tree(struct source *self, struct tree_file file)
+{
+    return source_init(self, file.path, nofollow_open_file(file.top_fd, file.below));
 }
 
 void

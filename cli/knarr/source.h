@@ -13,6 +13,7 @@
  */
 
 #include "base/content_hash.h"
+#include "cli/knarr/local.h"
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
@@ -39,6 +40,8 @@ struct source {
 
 /* "-" is standard input.  False: see errno; a directory is EISDIR. */
 bool source_open(struct source *, const char *name);
+/* Opens only a regular file, and follows no link. */
+bool source_open_in_tree(struct source *, struct tree_file);
 void source_close(struct source *);
 
 /*

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"
+#include "base/system/nofollow.h"
 #include "gateway/gateway.h"
-#include "gateway/server/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -37,7 +37,7 @@ open_path(const struct request *request, const char *path, int flags)
     };
 
     if (request->knarr)
-        return sandbox_open(root, path + 1, flags);
+        return nofollow_open(root, path + 1, flags);
     return (int) syscall(SYS_openat2, root, path + 1, &how, sizeof how);
 }
 

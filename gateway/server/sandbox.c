@@ -1,6 +1,5 @@
 #include "gateway/server/sandbox.h"
 
-#include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -250,30 +249,4 @@ sandbox_enter(const struct sandbox *self)
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     has_landlock = has_worked("landlock", restrict_files(self));
     return has_worked("seccomp", restrict_calls(self)) && has_landlock;
-}
-
-static int
-open_name_by_name(int directory, const char *path, int flags)
-{
-    char *names = memory_print("%s", path), *rest = names;
-    int fd = directory;
-
-    while (rest && fd >= 0) {
-        const char *name = strsep(&rest, "/");
-        const int parent = fd;
-
-        fd = openat(parent, name, (rest ? O_PATH : flags) | O_NOFOLLOW | O_CLOEXEC, 0600);
-        if (parent != directory)
-            close(parent);
-    }
-    free(names);
-    return fd;
-}
-
-int
-sandbox_open(int directory, const char *path, int flags)
-{
-    const int fd = disk->openat(directory, path, flags, 0600);
-
-    return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, path, flags) : fd;
 }

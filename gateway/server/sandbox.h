@@ -23,7 +23,4 @@ struct sandbox {
 /* False: Landlock or seccomp is missing. */
 bool sandbox_enter(const struct sandbox *);
 
-/* Opens a path without "..", and follows no link.  Also works if the sandbox forbids openat2(). */
-int sandbox_open(int directory, const char *path, int flags);
-
 #endif

@@ -11,10 +11,10 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "base/system/nofollow.h"
 #include "conf/gateway/key_list.h"
 #include "gateway/gateway.h"
 #include "gateway/server/presence.h"
-#include "gateway/server/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -142,7 +142,7 @@ write_note(struct request *request, struct staging *self, struct knarr_result *r
     add_text(&note, self->source);
     add_text(&note, self->replaced);
     add_text(&note, self->is_partial ? "partial" : "");
-    self->fd = sandbox_open(directory, self->note, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC);
+    self->fd = nofollow_open(directory, self->note, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC);
     is_written = self->fd >= 0 && disk->lock(self->fd, LOCK_EX) == 0 &&
         disk_write_all(self->fd, note.at, note.length, 0) == 0 && disk->datasync(self->fd) == 0 &&
         disk->sync(directory) == 0;
@@ -300,7 +300,7 @@ settle_note(struct gateway *gateway, const char *const texts[NOTE_TEXTS])
 static void
 recover_note(struct recovery *self, const char *name, const char *uri)
 {
-    const int fd = sandbox_open(self->directory, name, O_RDONLY | O_CREAT | O_CLOEXEC);
+    const int fd = nofollow_open(self->directory, name, O_RDONLY | O_CREAT | O_CLOEXEC);
     struct knarr_file note = { .uri = uri, .length = NOTE_BYTES_MAX };
     const char *texts[NOTE_TEXTS];
     ssize_t got;

@@ -142,7 +142,7 @@ put_alone(struct folder *self, const char *path, const char *uri, bool has_grown
     struct knarr_result result;
     struct source source;
 
-    if (!source_open(&source, path)) {
+    if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path))) {
         copy_note_errno(&self->plan, path, "read");
         count_file(self, false);
         return;
@@ -176,11 +176,11 @@ put_batch(struct folder *self)
 
 /* False: the file is too large for a batch, or cannot be read. */
 static bool
-read_small(struct item *item, const char *path, struct knarr_file *file)
+read_small(struct folder *self, struct item *item, const char *path, struct knarr_file *file)
 {
     struct source source;
 
-    if (!source_open(&source, path))
+    if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path)))
         return false;
     item->stamp = source.stamp;
     file->mode = source.mode;
@@ -195,7 +195,7 @@ put_link(struct folder *self, const struct item *item, const char *path, const c
 {
     struct knarr_result result;
 
-    symlink_put(self->plan.knarr, path, uri, self->wish, &result);
+    symlink_put(self->plan.knarr, copy_tree_file(&self->plan, path), uri, self->wish, &result);
     progress_add(&self->plan.progress, item->size);
     end_put(self, uri, 0, &result);
 }
@@ -207,7 +207,7 @@ put_file(struct folder *self, struct item *item, const char *path, const char *u
 
     if (item->is_link)
         put_link(self, item, path, uri);
-    else if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(item, path, &file))
+    else if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(self, item, path, &file))
         batch_add(self, item, path, file);
     else
         put_alone(self, path, uri, item->has_grown);

@@ -4,6 +4,7 @@
 #include "base/mtime.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
@@ -16,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static char *
 join(const char *base, const char *below)
@@ -30,6 +32,14 @@ char *
 copy_path(const struct copy_plan *self, const struct item *item)
 {
     return join(self->directory, item->path);
+}
+
+struct tree_file
+copy_tree_file(const struct copy_plan *self, const char *path)
+{
+    const char *below = path + strlen(self->directory);
+
+    return (struct tree_file){ self->top_fd, below + (*below == '/'), path };
 }
 
 char *
@@ -65,7 +75,7 @@ copy_note(struct copy_plan *self, struct knarr_result *result)
 void
 copy_note_errno(struct copy_plan *self, const char *path, const char *act)
 {
-    const char *reason = strerror(errno);
+    const char *reason = errno == ELOOP ? "a symbolic link is in the way" : strerror(errno);
 
     progress_end(&self->progress);
     self->code = call_failed("%s cannot be %s: %s", path, act, reason);
@@ -169,7 +179,8 @@ static bool
 list_local(struct copy_plan *self, const struct item *directory, struct items *into)
 {
     char *path = copy_path(self, directory);
-    DIR *stream = opendir(path);
+    const int fd = nofollow_open(self->top_fd, directory->path, O_RDONLY | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
     bool is_whole = false;
 
     while (stream) {
@@ -187,6 +198,8 @@ list_local(struct copy_plan *self, const struct item *directory, struct items *i
         copy_note_errno(self, path, "read");
     if (stream)
         closedir(stream);
+    else if (fd >= 0)
+        close(fd);
     free(path);
     return is_whole;
 }
@@ -350,10 +363,11 @@ is_same_content(struct copy_plan *self, const struct item *item, const struct it
     const struct item *local = self->is_upload ? item : there,
                       *remote = self->is_upload ? there : item;
     char *path = copy_path(self, item);
-    const bool is_same = item->is_link ? symlink_has_hash(path, remote->hash)
+    const struct tree_file file = copy_tree_file(self, path);
+    const bool is_same = item->is_link ? symlink_has_hash(file, remote->hash)
         : self->is_glancing
         ? proofs_have(&self->proofs, local->stamp, remote->hash)
-        : proofs_check(&self->proofs, path, local->stamp, local->size, remote->hash);
+        : proofs_check(&self->proofs, file, local->stamp, local->size, remote->hash);
 
     free(path);
     return is_same;
@@ -449,20 +463,18 @@ compare_tops(struct copy_plan *self)
     struct item local = { .path = NULL }, remote = { .path = nothing }, top;
     struct knarr_result result;
     struct stat found;
-    const bool has_local = stat(self->directory, &found) == 0;
+    const bool has_local = self->top_fd >= 0 && fstat(self->top_fd, &found) == 0;
     bool has_remote;
 
     if (has_local)
         local = item_of_stat(&found);
-    else if (self->is_upload || errno != ENOENT)
+    else if (self->top_fd >= 0)
         copy_note_errno(self, self->directory, "read");
     has_remote = look_remote(self, &remote, &result) == KNARR_DONE;
     if (self->is_upload && strcmp(result.cause, "not_found") == 0)
         result.outcome = KNARR_DONE;
     copy_note(self, &result);
-    if (has_local && !local.is_directory)
-        self->code = call_failed("%s is not a directory", self->directory);
-    else if (has_remote && !remote.is_directory)
+    if (has_remote && !remote.is_directory)
         self->code = call_failed("%s is not a directory", self->uri);
     else if (self->is_upload && contains_target(self))
         self->code = call_failed("%s is in a directory of knarr, and would get its own copy; use "
@@ -478,11 +490,25 @@ compare_tops(struct copy_plan *self)
     items_add(&self->items, top);
 }
 
+/* Follows links, because the user has typed this path. The top of a download may be missing. */
+static void
+open_top(struct copy_plan *self)
+{
+    self->top_fd = open(self->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (self->top_fd >= 0)
+        return;
+    if (errno == ENOTDIR)
+        self->code = call_failed("%s is not a directory", self->directory);
+    else if (self->is_upload || errno != ENOENT)
+        copy_note_errno(self, self->directory, "read");
+}
+
 void
 copy_plan_make(struct copy_plan *self)
 {
     progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     proofs_init(&self->proofs, self->directory);
+    open_top(self);
     compare_tops(self);
     for (size_t i = 0; i < self->items.count && !self->is_over; i++)
         if (self->items.at[i].is_directory)
@@ -491,8 +517,17 @@ copy_plan_make(struct copy_plan *self)
 }
 
 void
+copy_plan_close_top(struct copy_plan *self)
+{
+    if (self->top_fd >= 0)
+        close(self->top_fd);
+    self->top_fd = -1;
+}
+
+void
 copy_plan_fini(struct copy_plan *self)
 {
+    copy_plan_close_top(self);
     items_fini(&self->items);
     proofs_fini(&self->proofs);
 }
@@ -527,7 +562,7 @@ copy_look_here(struct copy_plan *self, struct item *item)
 {
     char *path = copy_path(self, item), *below = item->path;
     struct stat found;
-    const bool exists = lstat(path, &found) == 0;
+    const bool exists = nofollow_stat(self->top_fd, below, &found);
 
     if (exists)
         *item = item_of_stat(&found);

@@ -54,6 +54,7 @@ struct copy_plan {
     const atomic_bool *is_cancelled; /* ends an upload; or NULL */
     char *const *excludes;           /* ends with NULL; or NULL */
 
+    int top_fd; /* of `directory`, for all local reads; or -1. A watcher sets the field itself */
     struct items items;
     struct proofs proofs;
     uint64_t files, files_there, bytes_missing; /* without excluded files */
@@ -66,6 +67,7 @@ struct copy_plan {
 
 /* Prints every problem, and sets `code`. */
 void copy_plan_make(struct copy_plan *);
+void copy_plan_close_top(struct copy_plan *);
 void copy_plan_fini(struct copy_plan *);
 
 /* ---- for a watcher, which uploads with many small plans ---- */
@@ -90,6 +92,8 @@ bool copy_glance(struct copy_plan *, const struct item *directory, copy_differs 
 /* The local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct item *);
 char *copy_uri(const struct copy_plan *, const struct item *);
+/* The entry at a result of copy_path(), for reading. Borrows `path`. */
+struct tree_file copy_tree_file(const struct copy_plan *, const char *path);
 
 /* Prints the error of a request, if there is an error, and clears the result.  True: no error. */
 bool copy_note(struct copy_plan *, struct knarr_result *);

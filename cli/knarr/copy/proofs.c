@@ -114,14 +114,15 @@ proofs_have(struct proofs *self, uint64_t stamp, const char *hash)
 }
 
 bool
-proofs_check(struct proofs *self, const char *path, uint64_t stamp, uint64_t size, const char *hash)
+proofs_check(struct proofs *self, struct tree_file file, uint64_t stamp, uint64_t size,
+    const char *hash)
 {
     bool is_equal = false;
     struct source source;
 
     if (proofs_have(self, stamp, hash))
         return true;
-    if (source_open(&source, path)) {
+    if (source_open_in_tree(&source, file)) {
         self->has_read = true;
         is_equal = source_starts_with(&source, size, hash);
         stamp = source.stamp == stamp ? stamp : 0;

@@ -10,6 +10,7 @@
  */
 
 #include "base/bytes.h"
+#include "cli/knarr/local.h"
 
 #include <stdint.h>
 
@@ -31,7 +32,7 @@ void proofs_fini(struct proofs *);
 void proofs_add(struct proofs *, uint64_t stamp, const char *hash);
 bool proofs_have(struct proofs *, uint64_t stamp, const char *hash);
 /* True if the local file has the hash. Reads the file if there is no proof. */
-bool proofs_check(struct proofs *, const char *path, uint64_t stamp, uint64_t size,
+bool proofs_check(struct proofs *, struct tree_file, uint64_t stamp, uint64_t size,
     const char *hash);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/content_hash.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
@@ -46,13 +47,28 @@ symlink_ask(struct knarr *knarr, const struct knarr_entry *entry, struct knarr_r
     return is_link;
 }
 
+/* Like readlink(), together with lstat(). */
+static ssize_t
+read_link(struct tree_file link, char target[PATH_MAX], struct stat *found)
+{
+    const int fd = nofollow_open(link.top_fd, link.below, O_PATH | O_NOFOLLOW);
+    ssize_t length;
+
+    if (fd < 0)
+        return -1;
+    length = fstat(fd, found) == 0 ? readlinkat(fd, "", target, PATH_MAX) : -1;
+    close(fd);
+    return length;
+}
+
 bool
-symlink_has_hash(const char *path, const char *hash)
+symlink_has_hash(struct tree_file link, const char *hash)
 {
     struct content_hash *sum = content_hash_new();
     uint8_t bytes[CONTENT_HASH_BYTES];
     char target[PATH_MAX], text[2 * sizeof bytes + 1];
-    const ssize_t length = readlink(path, target, sizeof target);
+    struct stat found;
+    const ssize_t length = read_link(link, target, &found);
 
     content_hash_add(sum, target, length > 0 ? (size_t) length : 0);
     content_hash_result(sum, bytes);
@@ -62,17 +78,17 @@ symlink_has_hash(const char *path, const char *hash)
 }
 
 enum knarr_outcome
-symlink_put(struct knarr *knarr, const char *path, const char *uri, const struct knarr_wish *given,
-    struct knarr_result *result)
+symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
+    const struct knarr_wish *given, struct knarr_result *result)
 {
     struct knarr_wish wish = *given;
     char target[PATH_MAX];
     struct stat found;
-    const ssize_t length = lstat(path, &found) == 0 ? readlink(path, target, sizeof target) : -1;
+    const ssize_t length = read_link(link, target, &found);
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (length < 0)
-        return local_failed(result, path, "read", errno);
+        return local_failed(result, link.path, "read", errno);
     wish.mode = STORED_MODE;
     wish.mtime_ns = local_mtime_ns(&found);
     wish.attributes = MARK ": true\n";

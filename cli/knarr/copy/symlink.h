@@ -8,6 +8,7 @@
  * treats the link like any other file, and a place never has a link that a program could follow.
  */
 
+#include "cli/knarr/local.h"
 #include "client/knarr.h"
 
 /* The entry must come with its attributes. */
@@ -16,10 +17,10 @@ bool symlink_is_marked(const struct knarr_entry *);
 bool symlink_ask(struct knarr *, const struct knarr_entry *, struct knarr_result *);
 
 /* True if the target of the local link has the hash, which is in hexadecimal. */
-bool symlink_has_hash(const char *path, const char *hash);
+bool symlink_has_hash(struct tree_file, const char *hash);
 
 /* An error of the local link becomes the result's reason. */
-enum knarr_outcome symlink_put(struct knarr *, const char *path, const char *uri,
+enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
     const struct knarr_wish *, struct knarr_result *);
 /* Replaces a file or a link at `path` in one step, but never a directory. */
 enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, const char *path,

@@ -9,9 +9,11 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/watch/watcher.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -51,17 +53,31 @@ events_open(struct watcher *self)
         self->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 }
 
+/* Like inotify_add_watch(), which takes no descriptor and would follow links in the parents. */
+static int
+add_watch(struct watcher *self, const char *path)
+{
+    const int fd = nofollow_open(self->plan.top_fd, path, O_PATH | O_DIRECTORY);
+    char name[32];
+    int watch;
+
+    if (fd < 0)
+        return -1;
+    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+    watch = inotify_add_watch(self->inotify, name,
+        IN_CREATE | IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE | IN_DELETE | IN_EXCL_UNLINK);
+    close(fd);
+    return watch;
+}
+
 void
 events_mark(struct watcher *self, const struct item *directory)
 {
-    char *path = copy_path(&self->plan, directory);
-    const int watch = inotify_add_watch(self->inotify, path,
-        IN_CREATE | IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE | IN_DELETE | IN_ONLYDIR |
-            IN_DONT_FOLLOW | IN_EXCL_UNLINK);
+    const int watch = add_watch(self, directory->path);
     struct mark *mark;
 
-    self->is_blind |= watch < 0 && errno != ENOENT && errno != ENOTDIR && errno != EACCES;
-    free(path);
+    self->is_blind |=
+        watch < 0 && errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EACCES;
     if (watch < 0)
         return;
     HASH_FIND_INT(self->marks, &watch, mark);

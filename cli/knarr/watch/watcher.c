@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
@@ -51,17 +52,23 @@ identity_of(const struct watcher *self)
 {
     struct stat found;
 
-    return stat(self->named, &found) == 0
+    return fstat(self->plan.top_fd, &found) == 0
         ? (found.st_ino * 1000003 + found.st_dev) * 1009 + self->mounts
         : 0;
 }
 
-/* Begins again if the top is another directory now, or has other mounts. False: no usable top. */
+/*
+ * Opens the top, and begins again if the top is another directory now, or has other mounts.
+ * False: no usable top.
+ */
 static bool
 follow_top(struct watcher *self)
 {
     struct copy_plan *plan = &self->plan;
+    int error;
 
+    plan->top_fd = nofollow_open_top(self->named);
+    error = plan->top_fd < 0 ? errno : 0;
     if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
         count_mounts(self);
     if (self->identity != 0 && self->identity == identity_of(self))
@@ -70,7 +77,12 @@ follow_top(struct watcher *self)
     events_close(self);
     self->identity = self->compare_ms = 0;
     self->is_comparing = self->has_compared = false;
-    if (realpath(self->named, self->top)) {
+    errno = error;
+    if (error == ELOOP) {
+        plan->code = call_failed("%s leads through a symbolic link of another user (remove the "
+                                 "link, or name the real directory)",
+            self->named);
+    } else if (!error && realpath(self->named, self->top)) {
         count_mounts(self);
         copy_plan_tops(plan);
         folder_send(plan, &watch_wish);
@@ -285,11 +297,15 @@ run(struct watcher *self)
     signal(SIGTERM, on_stop);
     call_divert(&self->error);
     while (!is_stopping) {
+        bool has_work;
+
         if (clock_ms() >= self->report_ms) {
             report(self);
             take_due_jobs(self);
         }
-        if (self->plan.is_over || !step(self))
+        has_work = !self->plan.is_over && step(self);
+        copy_plan_close_top(&self->plan); /* an open directory would prevent an unmount */
+        if (!has_work)
             rest(self);
     }
     call_divert(NULL);
@@ -332,6 +348,7 @@ watch_run(struct call *call, const char *uri)
     self.is_held = known.is_held;
     self.plan = (struct copy_plan){ .knarr = call->knarr,
         .directory = self.top,
+        .top_fd = -1,
         .uri = uri,
         .is_upload = true,
         .excludes = folder_excludes() };

@@ -4,12 +4,14 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/watch/watcher.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
 enum { AGAIN_MS = 1000, DOUBLINGS_MAX = 8 };
@@ -69,14 +71,17 @@ bool
 watch_reaches(const struct watcher *self, const char *path)
 {
     const char *slash = strrchr(path, '/');
-    char *parent, real[PATH_MAX];
+    struct stat found;
+    char *parent;
     bool reaches;
 
     if (!slash)
         return true;
-    parent = memory_print("%s/%.*s/", self->top[1] ? self->top : "", (int) (slash - path), path);
-    reaches = realpath(parent, real) ? view_is((struct view){ parent, strlen(parent) - 1 }, real)
-                                     : errno != ENOENT && errno != ENOTDIR;
+    parent = memory_copy(path, (size_t) (slash - path));
+    if (nofollow_stat(self->plan.top_fd, parent, &found))
+        reaches = S_ISDIR(found.st_mode);
+    else
+        reaches = errno != ENOENT && errno != ENOTDIR;
     free(parent);
     return reaches;
 }
@@ -152,6 +157,7 @@ lane_begin(struct watcher *self, struct lane *lane, const char *path, enum rank 
         .wakeup = self->wakeup,
         .path = memory_print("%s", path),
         .plan = { .directory = self->top,
+            .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
             .uri = self->plan.uri,
             .is_upload = true,
             .is_cancelled = &lane->is_cancelled } };

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/names/path.h"
+#include "base/system/nofollow.h"
 #include "client/folder.h"
 
 #include <errno.h>
@@ -202,12 +203,27 @@ save_piece(struct snapshot *self, struct view piece, json_t *pieces)
     return result_is_done(&result, self->report);
 }
 
+/* Opens a file of the workspace. Only its top, such as "vectordb", may be a link. */
+static int
+open_file(const char *path)
+{
+    const char *slash = strchr(path, '/');
+    char *name = memory_copy(path, slash ? (size_t) (slash - path) : 0);
+    const int top = nofollow_open_top(name);
+    const int fd = top >= 0 ? nofollow_open_file(top, slash ? slash + 1 : path) : -1;
+
+    if (top >= 0)
+        close(top);
+    free(name);
+    return fd;
+}
+
 /* LevelDB only appends to its files, so their first bytes are still the content of the stamp. */
 static bool
 save_content(struct snapshot *self, const char *path, const json_t *stamp, json_t *pieces)
 {
     const off_t size = json_integer_value(json_array_get(stamp, SIZE));
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = open_file(path);
     bool is_well = fd >= 0 || fail(self->report, "open", path);
     char *piece = memory_new(PIECE_BYTES);
     struct stat about;

@@ -340,6 +340,24 @@ def few_watches(place):
     until(lambda: os.path.exists(on(place, "b1", "d0/new")), "the next comparison", 120)
 
 
+def swapped_top(place):
+    needs_root()
+    make(place, {"home/docs/a": b"a", "private/docs/secret": b"s"}, ".")
+    os.symlink("home/docs", place.path("source"))
+    serve(place, knarr=folder(place))
+    arrives(place, "a", b"a")
+    for name, target in ("home/docs", "private/docs"), ("home", "private"):
+        os.symlink(place.path(target), place.path("link"))
+        os.lchown(place.path("link"), 65534, 65534)
+        os.rename(place.path(name), place.path("real"))
+        os.rename(place.path("link"), place.path(name))
+        finding(place, "symbolic link of another user")
+        os.remove(place.path(name))
+        os.rename(place.path("real"), place.path(name))
+        well(place)
+    same(tree(on(place, "primary")), {b"a": b"a"})
+
+
 stories = [
     ("new, changed and renamed files arrive", changes),
     ("a large file delays no other file, and no rename", large_file),
@@ -348,6 +366,7 @@ stories = [
     ("knarr's own places in the folder are left out, also a new place", own_places),
     ("the folders of ov.conf follow reloads and restarts", configured),
     ("an empty source removes nothing, and the finding outlives the watcher", empty_at_start),
+    ("the watcher follows no other user's link in the folder's own path", swapped_top),
 ]
 
 slow_stories = [

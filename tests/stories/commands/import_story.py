@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """import, put -r and get -r: a directory goes to the server and comes back. Progress on a terminal."""
 
+import fcntl
 import json
 import mmap
 import os
@@ -15,7 +16,7 @@ import time
 
 import paths  # noqa: F401
 from repair_story import rot
-from support import LeftOut, PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, same, tree, until
+from support import LeftOut, PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
 
 URI = "viking://resources/copy"
 MIB = 1 << 20
@@ -460,6 +461,37 @@ def progress_of_verify(place):
     on_a_terminal(place, ["verify", "--content"], rb"\r\d+ files", lambda: place.say("control", ""))
 
 
+def swapped_names(place):
+    def swap():
+        for name in "small", "large", "d", "pipe":
+            os.rename(place.path("source", name), place.path("old " + name))
+        for name in "small", "large", "d":
+            os.symlink(place.path("private", name), place.path("source", name))
+        os.mkfifo(place.path("source/pipe"))
+
+    for top in "source", "private":
+        make(place, {"small": top.encode(), "large": top.encode() * MIB, "d/e/small": top.encode()}, top)
+        os.symlink(top, place.path(top, "d/link"))
+    make(place, {"first": b"o" * 64 * MIB, "pipe": b"p", "unchanged": b"u"})
+    serve(place)
+    code, errors = during_the_read(place, ("import", "source", URI), swap)
+    same(sorted(files_in(on(place, "primary"))), ["first", "unchanged"])
+    same(code, 1)
+    has(errors, "source/small cannot be read: a symbolic link", "source/large", "source/d/e/small", "source/d/link", "source/pipe")
+
+
+def leased_file(place):
+    make(place, {"a": b"a"})
+    serve(place)
+    with open(place.path("source/a")) as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        client = place.begin("import", "source", URI)
+        until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "import asks for the file")
+    same(client.wait(PATIENCE_SECONDS), 0)
+    same(content_of(on(place, "primary", "a")), b"a")
+
+
 stories = [
     ("files and directories keep their times and modes, there and back", times_and_modes),
     ("a second copy moves only the differences", only_differences),
@@ -481,6 +513,8 @@ stories = [
     ("sync wait shows its progress, on a terminal only", progress_of_waits),
     ("import shows files, bytes, rate and remaining time", progress_of_import),
     ("verify shows its progress", progress_of_verify),
+    ("import reads nothing through a name that has become a link or a pipe", swapped_names),
+    ("import waits for the holder of a lease", leased_file),
 ]
 
 if __name__ == "__main__":

@@ -1,0 +1,134 @@
+#include "base/system/nofollow.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum {
+    LINKS_MAX = 40,
+    LEASE_POLL_MS = 20,
+    LEASE_TIMEOUT_MS = 60000, /* by default, the kernel ends a lease after 45 s */
+};
+
+static int
+open_name_by_name(int directory, const char *path, int flags)
+{
+    char *names = memory_print("%s", path), *rest = names;
+    int fd = directory;
+
+    while (rest && fd >= 0) {
+        const char *name = strsep(&rest, "/");
+        const int parent = fd;
+
+        fd = openat(parent, name, (rest ? O_PATH : flags) | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (parent != directory)
+            close(parent);
+    }
+    free(names);
+    return fd;
+}
+
+int
+nofollow_open(int directory, const char *path, int flags)
+{
+    const char *name = *path ? path : ".";
+    const int fd = disk->openat(directory, name, flags, 0600);
+
+    return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, name, flags) : fd;
+}
+
+/* With O_NONBLOCK, the kernel does not wait for the holder of a lease either, such as Samba. */
+int
+nofollow_open_file(int directory, const char *path)
+{
+    const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY;
+    int fd = nofollow_open(directory, path, flags);
+    struct stat found;
+
+    for (int ms = 0; fd < 0 && errno == EWOULDBLOCK && ms < LEASE_TIMEOUT_MS; ms += LEASE_POLL_MS) {
+        poll(NULL, 0, LEASE_POLL_MS);
+        fd = nofollow_open(directory, path, flags);
+    }
+    if (fd < 0)
+        return -1;
+    if (fstat(fd, &found) == 0) {
+        if (S_ISREG(found.st_mode))
+            return fd;
+        errno = S_ISDIR(found.st_mode) ? EISDIR : ENOTSUP;
+    }
+    close(fd);
+    return -1;
+}
+
+bool
+nofollow_stat(int directory, const char *path, struct stat *found)
+{
+    const int fd = nofollow_open(directory, path, O_PATH | O_NOFOLLOW);
+    const bool exists = fd >= 0 && fstat(fd, found) == 0;
+
+    if (fd >= 0)
+        close(fd);
+    else if (errno == ELOOP)
+        errno = ENOTDIR;
+    return exists;
+}
+
+/* ---- the top --------------------------------------------------------------------------------- */
+
+/* Reads the owner and the target from the same descriptor, because the link can be replaced. */
+static bool
+read_trusted_link(int directory, const char *name, char target[PATH_MAX])
+{
+    const int fd = openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    ssize_t length = -1;
+    struct stat found;
+
+    if (fd < 0)
+        return false;
+    if (fstat(fd, &found) != 0 || !S_ISLNK(found.st_mode))
+        errno = ENOTDIR;
+    else if (found.st_uid != 0 && found.st_uid != geteuid())
+        errno = ELOOP;
+    else
+        length = readlinkat(fd, "", target, PATH_MAX - 1);
+    close(fd);
+    if (length > 0)
+        target[length] = '\0';
+    return length > 0;
+}
+
+static int
+open_trusted(int directory, const char *path, int *links)
+{
+    const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    char *names = memory_print("%s", path), *rest = names, target[PATH_MAX];
+    int fd = openat(directory, *path == '/' ? "/" : ".", flags);
+
+    while (rest && fd >= 0) {
+        const char *name = strsep(&rest, "/");
+        const int parent = fd;
+
+        if (!*name)
+            continue;
+        fd = openat(parent, name, flags);
+        if (fd < 0 && errno == ENOTDIR && ++*links <= LINKS_MAX &&
+            read_trusted_link(parent, name, target))
+            fd = open_trusted(parent, target, links);
+        close(parent);
+    }
+    free(names);
+    return fd;
+}
+
+int
+nofollow_open_top(const char *path)
+{
+    return open_trusted(AT_FDCWD, path, &(int){ 0 });
+}

@@ -1,0 +1,30 @@
+#ifndef BASE_SYSTEM_NOFOLLOW_H
+#define BASE_SYSTEM_NOFOLLOW_H
+
+/*
+ * nofollow - opens the files of a tree that other users can change.
+ *
+ * Any name in such a tree can become a symbolic link between a listing and the read. So these
+ * functions start at the descriptor of the tree's top, and follow no link in any part of the path.
+ * A path is relative and has no "..". A failure is -1 or false, with errno.
+ */
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+/* Also works without openat2(), as in a sandbox or on an old kernel. "" is the directory. */
+int nofollow_open(int directory, const char *path, int flags);
+
+/* Opens a regular file for reading. Never waits for the writer of a pipe. */
+int nofollow_open_file(int directory, const char *path);
+
+/* Like lstat(). A link in place of a parent is ENOTDIR. */
+bool nofollow_stat(int directory, const char *path, struct stat *);
+
+/*
+ * Opens the top of a tree with O_PATH, from any path. Follows only the links that belong to root or
+ * to this process's user. Another user's link is ELOOP.
+ */
+int nofollow_open_top(const char *path);
+
+#endif
