@@ -12,6 +12,8 @@
 
 #include "actors/backup/backup.h"
 #include "actors/reader/reader.h"
+#include "actors/runtime/sender.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
@@ -525,10 +527,30 @@ on_findings(void *arg, struct envelope *envelope)
             NULL);
 }
 
+/* Logs a request to free versions, and refuses a client: the versions undo the damage by clients. */
+static bool
+may_free_versions(struct request *r, const struct envelope *envelope, const char *backup)
+{
+    const bool is_allowed = sender_is_owner(envelope);
+    struct report report;
+
+    LOG(WARN, is_allowed ? "prune_allowed" : "prune_refused", "backup=%s peer=%s",
+        log_quote(backup), log_quote(sender_address(envelope)));
+    if (is_allowed)
+        return true;
+    report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+        "only root and the server's user may free the versions of '%s'. Run the command with sudo "
+        "on the server's machine. A tcp:// endpoint also needs \"curve_dir\"",
+        backup);
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
 /* The backup answers with COMMITTED. */
 static void
-prune_versions(struct request *r, const struct message_prune *m)
+prune_versions(struct request *r, const struct envelope *envelope)
 {
+    const struct message_prune *m = &envelope_message(envelope)->prune;
     const struct conf_backend *backup = r->router->conf->backups;
     char mailbox[MAILBOX_NAME_BYTES];
     struct report report;
@@ -538,6 +560,8 @@ prune_versions(struct request *r, const struct message_prune *m)
     while (!view_is(m->backup, backup->name))
         backup++;
     if (!backup->bucket && !backup_has_worker(backup)) {
+        if (!m->is_dry && !may_free_versions(r, envelope, backup->name))
+            return;
         host_post(r->router->host, backup_mailbox(backup, mailbox),
             &(struct message){ .tag = ACCESS,
                 .access = { .ticket = r->number,
@@ -560,7 +584,7 @@ on_prune(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && m->before_ns > 0)
-        prune_versions(r, m);
+        prune_versions(r, envelope);
     else if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){

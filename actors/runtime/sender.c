@@ -14,13 +14,30 @@ may_be_child(pid_t process)
         (kill(process, 0) != 0 && errno == ESRCH);
 }
 
+const char *
+sender_address(const struct envelope *envelope)
+{
+    return envelope_property(envelope, "Peer-Address");
+}
+
+bool
+sender_is_owner(const struct envelope *envelope)
+{
+    const char *key = envelope_property(envelope, "User-Id");
+    unsigned user;
+
+    if (sscanf(sender_address(envelope), "localhost:%u:", &user) == 1)
+        return user == 0 || user == geteuid();
+    return *key && streq(key, curve_gateway_key()->server);
+}
+
 bool
 sender_may_be_gateway(const struct envelope *envelope)
 {
     const char *key = envelope_property(envelope, "User-Id");
     int process = 0; /* also for a peer in another namespace */
 
-    sscanf(envelope_property(envelope, "Peer-Address"), "localhost:%*u:%*u:%d", &process);
+    sscanf(sender_address(envelope), "localhost:%*u:%*u:%d", &process);
     return (*key && streq(key, curve_gateway_key()->public)) ||
         (process > 0 && may_be_child(process));
 }

@@ -12,4 +12,10 @@
 
 bool sender_may_be_gateway(const struct envelope *);
 
+/* True for root and the server's user. Over TCP, the server's own key stands for these users. */
+bool sender_is_owner(const struct envelope *);
+
+/* For the log: an IP address, or "localhost:UID:GID:PID" at a Unix socket. */
+const char *sender_address(const struct envelope *);
+
 #endif

@@ -283,5 +283,8 @@ local_versions(struct backend *self, struct fiber *fiber, struct old_versions *o
     for (size_t i = 0; i < days.count && outcome == DONE; i++)
         outcome = visit_day(self, fiber, &days.at[i], old, report);
     free(days.at);
+    if (old->removes)
+        LOG(WARN, "versions_freed", "backup=%s before_ns=%" PRIu64 " bytes=%" PRIu64 " complete=%s",
+            log_quote(self->name), old->before_ns, old->bytes, outcome == DONE ? "yes" : "no");
     return outcome;
 }

@@ -11,7 +11,9 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/names/moment.h"
+#include "base/names/past.h"
 #include "base/system/notify.h"
 #include "cli/knarr-worker/join.h"
 #include "conf/conf.h"
@@ -22,6 +24,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <syslog.h>
+#include <unistd.h>
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
@@ -78,6 +83,26 @@ serve(const struct conf *conf)
     return EXIT_FAILED;
 }
 
+/* Allows root and the owner of the versions. Uses syslog, because stderr is the user's terminal. */
+static bool
+may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
+{
+    char *versions = memory_print("%s" VERSIONS, backup->place);
+    const uid_t user = geteuid();
+    struct stat found;
+    const bool is_refused = user != 0 && stat(versions, &found) == 0 && found.st_uid != user;
+
+    free(versions);
+    syslog(LOG_WARNING, "%s backup=%s user=%u before_ns=%" PRIu64,
+        is_refused ? "prune_refused" : "prune_allowed", log_quote(backup->name), user, before_ns);
+    if (is_refused)
+        fprintf(stderr,
+            "knarr-worker: only root and the worker's user may free the versions of '%s'. "
+            "Run the command with sudo\n",
+            backup->name);
+    return !is_refused;
+}
+
 /* Only the operator of this machine frees versions, because the server may be hostile. */
 static int
 prune(const struct conf_backend *backup, const char *time, bool removes)
@@ -96,6 +121,8 @@ prune(const struct conf_backend *backup, const char *time, bool removes)
             time);
         return EXIT_USAGE;
     }
+    if (removes && !may_free_versions(backup, old.before_ns))
+        return EXIT_FAILED;
     is_done = kind->open(&backend, &args, &report) == DONE &&
         kind->versions(backend, NULL, &old, &report) == DONE;
     kind->close(&backend);

@@ -15,6 +15,7 @@ from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
 from remote_story import FAR, Server, Worker
 from repair_story import rot
+from services import free_ports
 from support import (AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, replace, same, tree, until,
                      without_checksums)
 
@@ -453,6 +454,50 @@ def pruned(place):
         until(lambda: place.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
+def who_frees(place):
+    def prune(user, *more):
+        return place.run("prune", "b", "--versions-before", "0s", *more, user=user, group=65534, extra_groups=[])
+
+    def start(**settings):
+        place.configure([keeping(place)], knarr=settings)
+        place.start()
+        for content in "12":
+            place.write("a", content, "--wait")
+        moment(place)
+
+    def refuses(done):
+        has(done.stderr.decode(), "only root and the")
+        same((done.returncode, len(versions(place, "a")) > 1), (1, True))
+
+    def frees(done):
+        same((done.returncode, len(versions(place, "a"))), (0, 1), done.stderr)
+        same(place.stop(), 0)
+
+    needs_root()
+    needs_no_worker("the server frees no versions there")
+    place.nobody()
+    place.before = ["sh", "-c", 'umask 007; exec "$@"', "sh"]  # as the service
+    replace(place.path("worker.conf"), json.dumps({"server": "ipc://" + place.path("none"), "backup": keeping(place)}))
+    for user in 0, 65534:
+        start()
+        has(prune(4001).stdout.decode(), "would remove")
+        refuses(prune(4001, "--yes"))
+        refuses(place.run("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker", user=4001, group=65534))
+        frees(prune(user, "--yes"))
+        has(place.said().replace('"', ""), "prune_refused backup=b peer=localhost:4001:", "prune_allowed backup=b peer=localhost:%d:" % user)
+    same(place.said().count("versions_freed"), 2)
+
+    endpoint = "tcp://127.0.0.1:%d" % free_ports(1)[0]
+    start(endpoint=endpoint)
+    refuses(prune(4001, "--yes"))
+    same(place.stop(), 0)
+    for name in "server", "laptop":
+        place.run("keygen", "keys/" + name, check=True, **place.as_user)
+    start(endpoint=endpoint, curve_dir=place.path("keys"))
+    refuses(prune(0, "--yes", "--key", "keys/laptop", "--server-key", "keys/server"))
+    frees(prune(0, "--yes"))
+
+
 stories = [
     ("files come back from a disk, and no other command minds the versions", on_a_disk),
     ("versions of encrypted files are encrypted, and come back", encrypted),
@@ -473,6 +518,7 @@ stories = [
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
+    ("only root and the server's user free versions, and the log names the user", who_frees),
 ]
 
 if __name__ == "__main__":
