@@ -13,6 +13,7 @@ an idle one, so no sentence hangs on how many seconds something took.
 """
 
 import ctypes
+import functools
 import json
 import os
 import re
@@ -54,6 +55,7 @@ def needs_root():
         raise LeftOut("needs root")
 
 
+@functools.cache  # only once: running threads, such as those of ZeroMQ, would stay in the old namespace
 def needs_private_mounts():
     """Enter a new mount namespace. Otherwise another test's new namespace may copy a mount, and the file system then
     outlives `umount`: after a power cut, the next `mount` returns the dead file system."""
