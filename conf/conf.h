@@ -41,6 +41,7 @@ enum sync_type { SYNC_ASYNC, SYNC_SYNC };
 enum durability { DURABILITY_POWER, DURABILITY_PROCESS };
 enum notify_service { NOTIFY_AUTO, NOTIFY_NTFY, NOTIFY_HEALTHCHECKS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
+enum { KEEP_DAYS = 30 }; /* at a worker, and for the backups that commands add */
 
 struct conf_backend {
     struct bucket *bucket; /* only for s3 */

@@ -118,7 +118,7 @@ networks:
 
 volumes:
   a:
-  b: { driver_opts: { type: tmpfs, device: tmpfs, o: "size=256m,uid=1934,gid=1934,mode=750" } }
+  b: { driver_opts: { type: tmpfs, device: tmpfs, o: "size=256m,uid=1934,gid=1934,mode=750" } } # too small for versions
   c:
   clock:
   history:

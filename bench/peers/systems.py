@@ -149,7 +149,7 @@ class KnarrWorker(Knarr):
         run('knarr', 'worker', 'allow', 'copy', home + '/key',
             env={**os.environ, 'OPENVIKING_CONFIG_FILE': home + '/ov.conf'})
         write(home + '/worker.conf', json.dumps({'server': endpoint, 'key': home + '/key',
-              'server_key': home + '/workers/server', 'backup': self.backup()}))
+              'server_key': home + '/workers/server', 'backup': {**self.backup(), 'keep_days': 0}}))
         self.spawn('server', 'knarrd', '--config', home + '/ov.conf')
         self.make_bucket()
         self.spawn('replica', 'knarr-worker', '--config', home + '/worker.conf')

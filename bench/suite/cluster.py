@@ -65,7 +65,7 @@ def with_two_workers(bench):
         for name in 'bc':
             with open(f'{place}/{name}.conf', 'w') as out:
                 json.dump({'server': endpoint, 'key': f'{keys}/{name}', 'server_key': f'{keys}/server', 'log_level': 'error',
-                           'backup': {'name': name, 'backend': 'local', 'local': {'local_dir': f'{place}/{name}'}}}, out)
+                           'backup': {'name': name, 'keep_days': 0, 'backend': 'local', 'local': {'local_dir': f'{place}/{name}'}}}, out)
             worker = subprocess.Popen([f'{programs}/knarr-worker', '--config', out.name], stdout=subprocess.DEVNULL)
             stack.callback(stack.enter_context(worker).kill)
         yield stack.enter_context(Server(

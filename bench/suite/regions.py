@@ -63,7 +63,7 @@ class Far:
         with open(self.path('worker.conf'), 'w') as file:
             json.dump({'server': f'tcp://{self.net.address("home")}:{PORT}', 'key': self.path('key'),
                        'server_key': self.path('keys/server'),
-                       'backup': {'name': 'far', 'backend': 'local', 'local': {'local_dir': self.path('far')}}}, file)
+                       'backup': {'name': 'far', 'keep_days': 0, 'backend': 'local', 'local': {'local_dir': self.path('far')}}}, file)
         return self.net.run('far', [os.path.join(self.programs.build, 'bin', 'knarr-worker'), '--config',
                                     self.path('worker.conf')], stdout=subprocess.DEVNULL)
 
@@ -177,7 +177,7 @@ def worker_beside(bench, place, name, backup):
     """On this machine, over its loopback."""
     with open(os.path.join(place, name), 'w') as file:
         json.dump({'server': f'tcp://127.0.0.1:{PORT}', 'key': os.path.join(place, 'key'),
-                   'server_key': os.path.join(place, 'keys/server'), 'backup': {'name': 'far', **backup}}, file)
+                   'server_key': os.path.join(place, 'keys/server'), 'backup': {'name': 'far', 'keep_days': 0, **backup}}, file)
     return subprocess.Popen([os.path.join(bench.programs.build, 'bin', 'knarr-worker'), '--config', file.name],
                             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "conf/conf.h"
 #include "conf/places.h"
 #include "transport/link.h"
 
@@ -54,9 +55,10 @@ compose(struct joining *self)
     self->key = memory_print("%s/%s.key", directory, name);
     self->secret = memory_print("%s_secret", self->key);
     self->server_key = memory_print("%s/%s.server", directory, name);
-    json = json_pack("{s:s+, s:s, s:s, s:{s:s, s:s, s:{s:s}}}", "server", "tcp://",
+    json = json_pack("{s:s+, s:s, s:s, s:{s:s, s:s, s:i, s:{s:s}}}", "server", "tcp://",
         self->invitation->address, "key", self->key, "server_key", self->server_key, "backup",
-        "name", name, "backend", "local", "local", "local_dir", self->place);
+        "name", name, "backend", "local", "keep_days", KEEP_DAYS, "local", "local_dir",
+        self->place);
     if (json && !strchr(directory, '$') && !strchr(self->place, '$'))
         text = json_dumps(json, JSON_INDENT(2));
     json_decref(json);

@@ -75,6 +75,9 @@ read_worker(struct reader *self, json_t *json)
         complain(self, &spot, "missing: the backup that this worker has");
     else
         read_item(self, backup, &spot, NULL);
+    /* An intruder at the server cannot remove a worker's versions, so versions are the default. */
+    if (conf->backup_count > 0 && !json_is_number(json_object_get(backup, "keep_days")))
+        conf->backups[0].keep_days = KEEP_DAYS;
     if (conf->backup_count > 0 && conf->backups[0].kind &&
         (strcmp(conf->backups[0].kind, "remote") == 0 || conf->backups[0].is_volatile))
         complain(self, &(struct spot){ &spot, "backend", 0 },

@@ -30,6 +30,11 @@ it_says_who_the_server_is_and_what_the_worker_has(void)
     check(parsed.conf->worker.key[0] == '/' && strcmp(parsed.conf->worker.server_key, "/b") == 0);
     check(parsed.conf->backup_count == 1 && strcmp(parsed.conf->backups[0].name, "far") == 0);
     check(parsed.conf->backups[0].place[0] == '/');
+    check(parsed.conf->backups[0].keep_days == 30);
+    parsed_free(&parsed);
+    parsed =
+        load_text("{" SERVER ", \"backup\": {\"name\": \"far\", \"keep_days\": 0, " PLACE "}}");
+    check(parsed.conf->backups[0].keep_days == 0);
     parsed_free(&parsed);
     leave_directory();
 }

@@ -111,7 +111,7 @@ class Workers:
         """Returns the items for the server."""
         taken = [item for item in items if "local" in item or item.get("flaky", {}).get("place", "").startswith("local:")]
         self.wanted = [json.dumps({"server": "ipc://" + self.place.path("data/.knarr/workers.sock"), "backup": {
-            key: item[key] for key in ("name", *self.OWN) if key in item}}) for item in taken]
+            "keep_days": 0, **{key: item[key] for key in ("name", *self.OWN) if key in item}}}) for item in taken]
         return [{**{key: item[key] for key in item if key not in self.OWN}, "backend": "remote"} if item in taken else item
                 for item in items]
 

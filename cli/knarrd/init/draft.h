@@ -8,8 +8,6 @@
 #include "base/outcome.h"
 #include "conf/conf.h"
 
-enum { KEEP_DAYS = 30 };
-
 /* All texts are on the heap, or NULL. */
 struct draft {
     char *directory; /* the workspace; may be relative or begin with "~" */
