@@ -209,8 +209,10 @@ rescue(struct run *run, const char *workspace)
     status = finish(outcome, &run->report);
     if (outcome != DONE && run->report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
         fputs("Run the command with sudo, or as the user of the server.\n", stderr);
-    if (wish.has_hung)
+    if (wish.has_hung) {
+        fflush(NULL);
         _exit(status);
+    }
     return status;
 }
 

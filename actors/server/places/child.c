@@ -36,10 +36,13 @@ keep_only(int output)
 static _Noreturn void
 child_main(int output, bool (*work)(void *), void *context)
 {
+    static char buffer[BUFSIZ]; /* with its old buffer, a used stream may hold whole lines back */
+
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     keep_only(output);
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, buffer, _IOLBF, sizeof buffer);
     printf("%c\n", work(context) ? CHILD_SAID_YES : CHILD_SAID_NO);
+    fflush(stdout);
     _exit(EXIT_SUCCESS);
 }
 
