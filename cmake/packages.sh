@@ -22,10 +22,13 @@ packages_swift="swift-proxy swift-account swift-container swift-object memcached
 packages_clients="curl rclone cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"
 packages_browser="chromium chromium-driver python3-selenium"
 
+# cpack finds the dependencies of the .deb with these tools.
+packages_deb="dpkg-dev file"
+
 # The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
 packages_test="
     $packages_stories $packages_disks $packages_ceph
-    clang-format git binutils dpkg-dev file mandoc restic etcd-server
+    clang-format git binutils $packages_deb mandoc restic etcd-server
     python3-fsspec python3-pip python3-setuptools python3-wheel
 "
 
@@ -34,7 +37,7 @@ packages_tsan="g++ dpkg-dev libsodium-dev"
 
 # packaging/release: the static programs, and the Python client's wheel.
 packages_release="
-    g++ make autoconf automake libtool bison git openssl dpkg-dev file xz-utils libsodium-dev nettle-dev libtasn1-6-dev libtasn1-bin
+    g++ make autoconf automake libtool bison git openssl $packages_deb xz-utils libsodium-dev nettle-dev libtasn1-6-dev libtasn1-bin
     python3-pip python3-setuptools python3-wheel
 "
 

@@ -47,6 +47,11 @@ flags=$(PKG_CONFIG_PATH="$libraries/pkgconfig" pkg-config --cflags --libs knarr)
 "$compiler" -o "$place/stranger" "$place/stranger.c" $flags
 LD_LIBRARY_PATH="$libraries" "$place/stranger"
 
+# quickstart installs the tools for the package's dependencies, and cpack stops without these tools.
+sources=$(dirname "$0")/../..
+grep -q '^packages_install .*\$packages_deb' "$sources/quickstart"
+env PATH=/nowhere "$(command -v cmake)" -P "$sources/packaging/finish.cmake" 2>&1 | grep -q dpkg-shlibdeps
+
 (cd "$build" && cpack -G DEB -B "$place/deb") >"$place/log"
 package=$(echo "$place"/deb/knarr_*.deb)
 dpkg-deb --field "$package" Depends | grep -q libczmq4
