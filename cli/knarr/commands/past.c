@@ -1,5 +1,6 @@
 #include "cli/knarr/commands/past.h"
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
@@ -22,6 +23,7 @@ enum flaw { IS_FAR = 1, IS_PARTIAL = 2, IS_BEHIND = 4, IS_DOWN = 8 };
 struct keeper {
     char name[132], lack[128];
     unsigned flaws;
+    bool has_excludes;
     struct knarr_result result; /* of the last lookup; after a failure, no further lookup follows */
     struct knarr_entry entry;
 };
@@ -30,6 +32,7 @@ static struct {
     uint64_t at_ns;
     struct keeper keepers[BACKUPS_MAX], *chosen;
     size_t count;
+    struct bytes others; /* the backups to try, as options */
     bool is_incomplete;
 } past;
 
@@ -68,6 +71,13 @@ look(struct knarr *knarr, struct keeper *keeper, const char *path)
 
 /* ---- the choice of a backup ------------------------------------------------------------------ */
 
+static void
+add_other(const char *backup)
+{
+    bytes_add_text(&past.others, past.others.length > 0 ? ", --from " : "--from ");
+    bytes_add_text(&past.others, backup);
+}
+
 static bool
 add_keeper(void *context, const struct knarr_lag *lag)
 {
@@ -77,10 +87,13 @@ add_keeper(void *context, const struct knarr_lag *lag)
     size_t at = past.count;
 
     (void) context;
-    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 ||
-        strcmp(lag->kind, "standby") == 0 ||
-        (options.from && strcmp(options.from, lag->backup) != 0))
+    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 || strcmp(lag->kind, "standby") == 0)
         return true;
+    if (options.from && strcmp(options.from, lag->backup) != 0) {
+        add_other(lag->backup);
+        return true;
+    }
+    keeper.has_excludes = lag->has_excludes;
     snprintf(keeper.name, sizeof keeper.name, "%s", lag->backup);
     snprintf(keeper.lack, sizeof keeper.lack, "%s",
         lag->has_excludes ? "excludes some files" : lag->gap);
@@ -195,6 +208,28 @@ print_findings(struct knarr *knarr, const char *uri)
     free(top);
 }
 
+/* Names the other backups, except a backup that has answered that it keeps no versions. */
+static void
+print_others(void)
+{
+    static char last[sizeof past.chosen->name];
+    const char *asked = past.chosen ? past.chosen->name : options.from;
+
+    for (size_t i = 0; i < past.count && past.chosen; i++) {
+        const struct keeper *other = &past.keepers[i];
+
+        if (other != past.chosen && strcmp(other->result.cause, cause_name(CAUSE_UNSUPPORTED)) != 0)
+            add_other(other->name);
+    }
+    if (past.others.length == 0 || !options.at)
+        return;
+    if (strcmp(last, asked) == 0)
+        return; /* a command may connect several times */
+    snprintf(last, sizeof last, "%s", asked);
+    call_failed("asked '%s'. Other backups may have other files of that time: try %.*s", asked,
+        VIEW(bytes_view(&past.others)));
+}
+
 static bool
 begin(struct call *call, const char *uri)
 {
@@ -202,14 +237,23 @@ begin(struct call *call, const char *uri)
 
     free(path_of(uri, &result)); /* a wrong URI is no failure of a backup */
     past.count = 0;
+    bytes_free(&past.others);
     if (call_end(&result) != EXIT_DONE || !find_keepers(call, uri)) {
         print_failures(true);
+        print_others();
         call->status = EXIT_FAILED;
         return false;
     }
-    if ((past.chosen->flaws & IS_PARTIAL) && (past.chosen->entry.is_directory || !options.at))
+    print_others();
+    if (past.chosen->has_excludes && options.at) {
+        call_failed("'%s' excludes some files, so this answer may be incomplete",
+            past.chosen->name);
+        past.is_incomplete = true;
+    } else if ((past.chosen->flaws & IS_PARTIAL) &&
+        (past.chosen->entry.is_directory || !options.at)) {
         call_failed("'%s' %s, and has no versions of these files", past.chosen->name,
             past.chosen->lack);
+    }
     if (past.chosen->entry.is_directory)
         print_findings(call->knarr, uri);
     if (past.chosen->flaws & IS_BEHIND) {

@@ -15,9 +15,12 @@
 
 extern const struct poptOption past_options[], versions_options[];
 
-/* Chooses the backup for a URI, and prints what the backup may lack. NULL: all accounts. */
+/*
+ * Chooses the backup for a URI, and prints what the backup may lack, and the other backups to try.
+ * NULL: all accounts.
+ */
 bool past_connect(struct call *, const char *uri);
-/* EXIT_FAILED instead of EXIT_DONE if a chosen backup is behind the time, or has lost a file. */
+/* EXIT_FAILED instead of EXIT_DONE if a chosen backup is behind, has excludes, or has lost a file. */
 enum exit_code past_verdict(enum exit_code);
 
 /* A directory exists if it has a file below. `depth` is 1, or 0 for all levels. */

@@ -7,7 +7,8 @@
  *     other content        named, and stays       replaced, if the backup has the
  *                                                 primary's version to keep
  *
- * No file is removed, and an interrupted restore can start again.
+ * No file is removed, and an interrupted restore can start again. Access keys and bucket settings
+ * return only with their account and URI, because an earlier state may undo a revocation.
  */
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -16,6 +17,7 @@
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
+#include "conf/gateway/key_list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +27,8 @@ struct restoring {
     struct call *writer, reader;
     const char *word; /* the last argument: a URI, or the name of a backup */
     bool overwrites, is_dry;
-    bool is_over; /* the server or the backup does not answer any more */
+    bool is_over;        /* the server or the backup does not answer any more */
+    bool skipped_access; /* the account with the keys and the bucket settings */
     uint64_t restored, unchanged, left, failed;
     struct progress progress;
 };
@@ -154,7 +157,9 @@ restore_scopes(void *context, const struct knarr_entry *then)
     struct restoring *all = context;
     char uri[URI_BYTES_MAX + 1];
 
-    if (then->is_directory && !strchr(path + 1, '/'))
+    if (strcmp(path, "/" GATEWAY_ACCOUNT) == 0)
+        all->skipped_access = true;
+    else if (then->is_directory && !strchr(path + 1, '/'))
         knarr_list_copy(all->reader.knarr, past_backup(), then->uri, false, restore_scopes, all,
             &result);
     else if (then->is_directory && call_connect_for(all->writer, path, uri))
@@ -181,6 +186,8 @@ restore_all(struct restoring *all, const char *uri)
     is_done(all, &result);
     progress_end(&all->progress);
     free(root);
+    if (all->skipped_access)
+        puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
     text_time(past_moment(), time);
     if (all->restored + all->unchanged + all->left == 0)
         return all->failed > 0 ? EXIT_FAILED
@@ -219,10 +226,13 @@ read_arguments(struct restoring *all, const struct call *call)
             all->overwrites = true;
         } else if (strcmp(word, "--dry-run") == 0) {
             all->is_dry = true;
-        } else if (word[0] == '-' || options.from) {
+        } else if (strcmp(word, "--from") == 0 && !options.from && i + 1 < call->count) {
+            options.from = call->arguments[++i];
+        } else if (word[0] == '-' || (options.from && all->word)) {
             return call_usage(call, "unexpected argument '%s' with --at", word);
         } else {
-            options.from = all->word;
+            if (all->word)
+                options.from = all->word;
             all->word = word;
         }
     }

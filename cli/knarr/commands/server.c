@@ -312,7 +312,7 @@ const struct command server_commands[] = {
         json_option, 0, 1, run_adopt },
     { "restore",
         "[NAME] [URI] [--whole | --unlisted] [--json] | [NAME] [URI] --at TIME [--overwrite] "
-        "[--dry-run]",
+        "[--dry-run] [--from BACKUP]",
         "Bring lost files back from all backups; or the files of an earlier time.", no_options, 0,
         -1, run_restore },
     { "promote", "NAME [WORKER.conf] [--whole] [--json]",

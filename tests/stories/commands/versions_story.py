@@ -313,7 +313,11 @@ def best_backup(place):
     place.write("b", "1", "--wait")
     before = now()
     same(place.knarr("ls", ".", "--at", before).split(), ["a.zip", "b"])
-    has(place.run("ls", ".", "--at", before, "--from", "b").stderr.decode(), "'b' excludes some files")
+    for words in (("ls", "."), ("cat", "b"), ("get", "-r", ".", "out"), ("restore",), ("restore", ".")):
+        done = place.run(*words, "--at", before)
+        same((done.returncode, done.stderr.count(b"try --from b\n")), (0, 1), done.stderr)
+        has(place.refused(*words, "--at", before, "--from", "b"), "'b' excludes some files", "--from c")
+    has(place.refused("ls", ".", "--at", before, "--from", "a"), "keeps no versions", "try --from b, --from c")
     place.knarr("sync", "pause", "c")
     for content in "23":
         place.write("b", content)

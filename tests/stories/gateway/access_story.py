@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import datetime
 import json
 import os
 import shutil
@@ -13,7 +14,7 @@ import paths  # noqa: F401
 import http_support
 from http_support import ask
 from s3_api_support import ALL, Client, after, configure, md5, md5_header
-from support import PATIENCE_SECONDS, content_of, has, main, needs_root, replace, same, until
+from support import PATIENCE_SECONDS, backup, content_of, has, main, needs_root, replace, same, until
 
 ROOT = "5f0c9a1e7b3d48266c1fe0a4"
 FILE = "/webdav/resources/a"
@@ -247,6 +248,30 @@ def restart_and_restore(place):
         same([status(place, key) for key in reversed(keys)], [401, 401, 200])
 
 
+def restore_of_a_time(place):
+    s3 = serve(place, items=[backup("b1", place.path("b1"), keep_days=7)])
+    key = http_key(place, "ann")
+    policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}]}
+    s3.do("PUT", "/photos", json.dumps(policy).encode(), query={"policy": ""})
+    place.in_sync()
+    then = ("--at", datetime.datetime.now(datetime.timezone.utc).isoformat(), "--overwrite")
+    place.knarr("access", "revoke", "ann")
+    s3.do("DELETE", "/photos", query={"policy": ""})
+    place.write("a", "scrambled")
+    place.in_sync()
+
+    has(place.knarr("restore", *then), "restored 1 file ", "keys and bucket settings stay")
+    page = ask(place, "POST", "/api/v1/fs/restore", {"uri": "viking://resources/keys", "backup": "b1", "since_ns": "1"},
+               headers={"X-API-Key": derived_key(place, "eve", "--admin", *OWN)})
+    same((page.status, status(place, key), place.knarr("read", "a")), (403, 401, "private"))
+    s3.ask("GET", "/photos", query={"policy": ""}).fails(404, "NoSuchBucketPolicy")
+
+    for name in "keys", "s3://settings/photos":
+        place.knarr(*OWN, "restore", name, *then)
+    until(lambda: status(place, key) == 200, "the named list is back")
+    until(lambda: s3.ask("GET", "/photos", query={"policy": ""}).status == 200, "the named policy is back")
+
+
 def a_forged_list(place):
     s3 = serve(place)
     key, client = http_key(place, "ann"), s3_key(place, s3, "app", "--read-only")
@@ -322,6 +347,7 @@ stories = [
     ("an add-only key wins no race against another writer", add_only_in_a_race),
     ("commands at the same time lose no key", commands_at_once),
     ("keys and revocations survive a restart and a restore, with encryption", restart_and_restore),
+    ("restore --at brings keys and bucket settings back only by name", restore_of_a_time),
     ("the list has no secret, and a forged list gives no key", a_forged_list),
     ("no gateway serves the account of the list", no_gateway_serves_the_list),
     ("a member of the group manages keys, and writes no file", group_member),
