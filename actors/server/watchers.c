@@ -49,7 +49,7 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
     char server[32];
     char *const first[] = { "knarr", "--config", conf->file, "import", "--watch", server,
         folder->path, folder->uri };
-    char *const last[] = { folder->deletes ? "--delete" : NULL, NULL };
+    char *const last[] = { folder->deletes ? NULL : "--no-delete", NULL };
     struct bytes words = { NULL, 0, 0 };
 
     snprintf(server, sizeof server, "--parent=%d", (int) getpid());

@@ -19,7 +19,7 @@ read_excludes(struct reader *self, json_t *json, const struct spot *spot, void *
 static const struct key folder_keys[] = {
     { ROW_TEXT("path", conf_folder, path, "") },
     { ROW_TEXT("uri", conf_folder, uri, "") },
-    { ROW_FLAG("delete", conf_folder, deletes, false) },
+    { ROW_FLAG("delete", conf_folder, deletes, true) },
     { ROW_READ("exclude", read_excludes) },
 };
 static const struct object folder_object = OBJECT("a folder", folder_keys);

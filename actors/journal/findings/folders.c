@@ -15,6 +15,7 @@
 #include <utlist.h>
 
 #define PREFIX "folder:"
+#define WELL_PREFIX "folder-was-well:"
 
 enum { FOLDERS_MAX = 1024 };
 enum folder_standing { FORGOTTEN, EXPECTED, HOLDING };
@@ -68,12 +69,31 @@ is_configured(const struct journal *self, const struct watched_folder *folder)
     return has_snapshots(self, folder);
 }
 
+/* Records the first report without a trouble. True if the catalog had no such record before. */
+static bool
+note_first(struct journal *self, const struct watched_folder *folder,
+    const struct message_folder *m)
+{
+    char *key = memory_print(WELL_PREFIX "%s", path_of(folder));
+    const bool is_first = catalog_number(self->catalog, key) == 0;
+    const bool is_well = m->action == FOLDER_RUNS && m->trouble.length == 0;
+
+    /* The first report after a start is about the files of the previous server. */
+    if (is_first && is_well && folder->alive_until_ms > 0) {
+        catalog_note_number(self->catalog, key, 1);
+        journal_touch(self);
+    }
+    free(key);
+    return is_first;
+}
+
 static struct message_known_folder
 take_news(struct journal *self, struct watched_folder *folder, const struct message_folder *m)
 {
     const uint64_t was = catalog_number(self->catalog, folder->key);
     const struct message_known_folder known = { clock_ms() < folder->alive_until_ms,
-        folder->alive_until_ms == 0, was == HOLDING, folder->is_confirmed };
+        folder->alive_until_ms == 0, was == HOLDING, folder->is_confirmed,
+        note_first(self, folder, m) };
     enum folder_standing standing =
         m->action >= FOLDER_ENDS || is_configured(self, folder) ? FORGOTTEN : EXPECTED;
 

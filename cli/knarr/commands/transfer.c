@@ -106,8 +106,8 @@ run_import(struct call *call)
 
     if (options.watch)
         return run_watch(call);
-    if (options.deletes)
-        return call_usage(call, "--delete needs --watch");
+    if (options.no_delete)
+        return call_usage(call, "--no-delete needs --watch");
     if (stat(directory, &about) != 0)
         return call_failed("%s cannot be read: %s", directory, strerror(errno));
     if (!S_ISDIR(about.st_mode))
@@ -213,8 +213,8 @@ static const struct poptOption put_options[] = {
 
 static const struct poptOption import_options[] = {
     { "watch", 0, POPT_ARG_NONE, &options.watch, 0, "keep running, and send each change", NULL },
-    { "delete", 0, POPT_ARG_NONE, &options.deletes, 0,
-        "with --watch: remove the files that the directory lacks", NULL },
+    { "no-delete", 0, POPT_ARG_NONE, &options.no_delete, 0,
+        "with --watch: keep the files that the directory lacks", NULL },
     /* The process number of the server that runs this watcher. */
     { "parent", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.parent, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },

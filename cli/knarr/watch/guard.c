@@ -1,12 +1,15 @@
 /*
  * guard - decides whether the server follows the removals in a folder.
  *
- *     lost ──a pause in the removals──▶ little: doomed ──with --delete──▶ removed
+ *     lost ──a pause in the removals──▶ little: doomed ─────────────────▶ removed
  *                                  └──▶ much: held ──knarr sync confirm──▶ doomed
  *                                               └────the files return────▶ well
  *
  * The pause lets the guard see the whole of a slow rm -rf. Earlier removals count too, so longer
- * pauses cannot empty the copy piece by piece.
+ * pauses cannot empty the copy piece by piece. With --no-delete, no path is doomed.
+ *
+ * The first comparison of a new folder, or after a restore of the primary, holds every removal. The
+ * server may then have the only copy of a file that this directory never had.
  */
 
 #include "base/clock.h"
@@ -149,15 +152,17 @@ guard_judge(struct watcher *self)
         (now_ms - self->last_loss_ms >= PAUSE_MS || now_ms - self->first_loss_ms >= WAIT_MOST_MS)) {
         weigh(self);
     }
+    self->is_first &= self->is_held;
 }
 
 void
 guard_release(struct watcher *self)
 {
     for (; self->lost; job_drop(&self->lost, self->lost))
-        if (options.deletes)
+        if (!options.no_delete)
             job_add(&self->doomed, self->lost->path)->was_directory = self->lost->was_directory;
     self->is_held = false;
+    self->is_first &= self->is_comparing;
     self->shrunk = 0;
 }
 

@@ -158,14 +158,24 @@ tell(struct knarr *knarr, const char *uri, enum folder_action action, const char
     return call_end(&result) == EXIT_DONE;
 }
 
+/* Names the open loss; or NULL. */
+static const char *
+describe_loss(const struct watcher *self)
+{
+    if (self->mounts < self->most_mounts)
+        return "has lost a mounted disk";
+    if (self->is_hollow)
+        return "is empty";
+    if (self->is_held && self->is_first)
+        return "lacks files that the server has";
+    return self->is_held ? "has lost many files, or all files of a directory" : NULL;
+}
+
 /* "" if the folder is well. The caller frees the text. */
 static char *
 describe(const struct watcher *self)
 {
-    const char *loss = self->mounts < self->most_mounts ? "has lost a mounted disk"
-        : self->is_hollow                               ? "is empty"
-        : self->is_held ? "has lost many files, or all files of a directory"
-                        : NULL;
+    const char *loss = describe_loss(self);
     const struct job *first = NULL;
     size_t failed = 0;
 
@@ -207,8 +217,10 @@ report(struct watcher *self)
     free(self->told);
     self->told = memory_print("%s", news);
     free(trouble);
-    if (known.is_new) /* the server may come from a restore */
+    if (known.is_new) { /* the server may come from a restore */
         self->compare_ms = 0;
+        self->is_first |= known.is_first && !options.no_delete;
+    }
     if (known.is_confirmed && self->identity != 0) {
         if (self->is_held)
             guard_release(self);
@@ -229,7 +241,8 @@ watch_confirm(struct call *call)
         return EXIT_FAILED;
     puts(!known.is_alive    ? "No watcher runs. The folder is forgotten, unless ov.conf names the "
                               "folder. The files stay."
-            : known.is_held ? "Confirmed. With --delete, the watcher now removes the lost files."
+            : known.is_held ? "Confirmed. The watcher now removes the lost files, "
+                              "unless it has --no-delete."
                             : "Confirmed. No removal was held back.");
     return EXIT_DONE;
 }
@@ -338,7 +351,7 @@ watch_run(struct call *call, const char *uri)
     struct message_known_folder known;
 
     if (options.wait || options.acks || options.json || options.receipt || folder_is_dry_run())
-        return call_usage(call, "--watch takes only --delete and --exclude");
+        return call_usage(call, "--watch takes only --no-delete and --exclude");
     if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
         return EXIT_FAILED;
     if (!call_connect(call))
@@ -346,6 +359,7 @@ watch_run(struct call *call, const char *uri)
     if (!tell(call->knarr, uri, FOLDER_BEGINS, "the watcher starts", &known))
         return EXIT_FAILED;
     self.is_held = known.is_held;
+    self.is_first = known.is_first && !options.no_delete;
     self.plan = (struct copy_plan){ .knarr = call->knarr,
         .directory = self.top,
         .top_fd = -1,

@@ -81,6 +81,7 @@ struct watcher {
     uint64_t first_loss_ms, last_loss_ms;
     uint64_t shrunk; /* recent removals, less the new files since */
     bool is_held, is_hollow;
+    bool is_first; /* the folder and its copy have not been equal yet */
 };
 
 enum exit_code watch_run(struct call *, const char *uri);

@@ -242,6 +242,7 @@ examine(struct watcher *self, struct job *job, enum rank rank)
     self->shrunk -= self->shrunk > 0 && item.is_new && !item.is_directory;
     if (item.is_blocked && !item.replaces_link) {
         guard_note(self, job->path, !item.is_directory);
+        self->is_held |= self->is_first && rank == PATIENT;
     } else if (item.is_directory && (job->is_deep || job_find(self->later, job->path))) {
         job_add(&self->listings[rank], job->path);
         return false;
@@ -284,7 +285,7 @@ struct listing {
     bool has_news; /* of a loss */
 };
 
-/* Without --delete, extra files on the server are normal. */
+/* With --no-delete, extra files on the server are normal. */
 static void
 take_difference(void *context, const struct item *item, bool is_extra)
 {
@@ -293,7 +294,7 @@ take_difference(void *context, const struct item *item, bool is_extra)
 
     if (!is_extra) {
         job_add(&self->paths[listing->rank], item->path)->is_deep = true;
-    } else if (options.deletes || self->is_held) {
+    } else if (!options.no_delete || self->is_held) {
         listing->has_news |=
             !job_find(self->lost, item->path) && !job_find(self->doomed, item->path);
         guard_note(self, item->path, item->is_directory);
@@ -313,9 +314,10 @@ list_directory(struct watcher *self, enum rank rank)
 
         events_mark(self, &item);
         is_hollow = copy_glance(&self->plan, &item, take_difference, &listing);
-        self->is_held |= is_hollow && listing.has_news && rank == PATIENT && self->is_comparing;
+        if (listing.has_news && rank == PATIENT && self->is_comparing)
+            self->is_held |= is_hollow || self->is_first;
         if (!*item.path)
-            self->is_hollow = is_hollow && !options.deletes;
+            self->is_hollow = is_hollow && options.no_delete;
     }
     if (self->plan.is_over)
         return;

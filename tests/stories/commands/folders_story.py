@@ -70,7 +70,7 @@ def children(place):
 
 
 def changes(place):
-    watcher = watching(place, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, "--exclude", "*.tmp")
+    watcher = watching(place, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, "--exclude", "*.tmp", "--no-delete")
     inode = os.stat(on(place, "primary", "d/e/large")).st_ino
     make(place, {"a": b"b", "C#?%41": b"c", "text.tmp": b"2", **{"n/%d/x/y/z" % n: b"z" for n in range(10)}})
     rename(place, "text.tmp", "text")
@@ -96,7 +96,7 @@ def changes(place):
     same(watcher.wait(), 0)
     well(place)
     has(place.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
-    has(place.refused("import", "source", URI, "--delete", code=2), "--delete needs --watch")
+    has(place.refused("import", "source", URI, "--no-delete", code=2), "--no-delete needs --watch")
     has(place.refused("sync", "confirm", URI), "no watched folder")
 
 
@@ -176,7 +176,7 @@ def empty_at_start(place):
     place.knarr("import", "source", URI, "--wait")
     os.rename(place.path("source"), place.path("away"))
     os.mkdir(place.path("source"))
-    for more, words in (((), "is empty"), (("--delete",), "has lost many files")):
+    for more, words in ((("--no-delete",), "is empty"), ((), "lacks files that the server has")):
         watcher = watch(place, *more)
         finding(place, words, "knarr sync confirm " + URI)
         watcher.terminate()
@@ -189,8 +189,34 @@ def empty_at_start(place):
     same(tree(on(place, "b1")), tree(place.path("away")))
 
 
+def first_comparison(place):
+    make(place, MANY)
+    serve(place)
+    place.write(URI + "/earlier", "the only copy")
+    place.configure(knarr=folder(place))
+    place.knarr("reload")
+    finding(place, "lacks files that the server has, such as earlier")
+    same(place.knarr("read", URI + "/earlier"), "the only copy")
+    place.knarr("sync", "confirm", URI)
+    mirrored(place)
+    well(place)
+
+    place.stop()
+    os.remove(place.path("source/d0/f0"))
+    place.start()
+    mirrored(place)
+    place.in_sync()
+
+    place.stop()
+    shutil.rmtree(place.path("data"))
+    os.remove(place.path("source/d1/f1"))
+    place.knarr("restore")
+    place.start()
+    finding(place, "lacks files that the server has, such as d1/f1")
+
+
 def removals(place):
-    watching(place, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b"}, "--delete")
+    watching(place, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b"})
     for name in ("d0/f0", "file"):
         os.remove(place.path("source", name))
     for name in ("directory", "tree"):
@@ -202,8 +228,9 @@ def removals(place):
 
 def slow_removal(place):
     make(place, MANY)
-    serve(place, knarr=folder(place, delete=True))
+    serve(place, knarr=folder(place))
     mirrored(place)
+    well(place)
     for name in list(MANY)[:16]:
         os.remove(place.path("source", name))
         time.sleep(0.6)
@@ -221,7 +248,7 @@ def slow_removal(place):
 
 
 def piece_by_piece(place):
-    watching(place, MANY, "--delete")
+    watching(place, MANY)
     shutil.rmtree(place.path("source/d0"))
     mirrored(place)
     os.remove(place.path("source/d1/f1"))
@@ -231,7 +258,10 @@ def piece_by_piece(place):
 
 
 def without_delete(place):
-    watching(place, MANY)
+    make(place, MANY)
+    serve(place, knarr=folder(place, delete=False))
+    mirrored(place)
+    well(place)
     for name in ("d0", "d1"):
         shutil.rmtree(place.path("source", name))
     finding(place, "has lost many files")
@@ -250,7 +280,7 @@ def emptied(place):
 
 def mounts(place):
     needs_root()
-    serve(place, knarr=folder(place, delete=True))
+    serve(place, knarr=folder(place))
     finding(place, "source cannot be read")
     make(place, {**MANY, "disk/stray": b"s"})
     make(place, {"stray": b"s", "only": b"o"}, "disk")
@@ -294,7 +324,7 @@ def unreadable(place):
     needs_root()
     make(place, MANY)
     place.nobody()
-    serve(place, knarr=folder(place, delete=True))
+    serve(place, knarr=folder(place))
     mirrored(place)
     os.kill(int(children(place)[0]), signal.SIGKILL)
     os.chmod(place.path("source/d0"), 0o700)
@@ -309,7 +339,7 @@ def unreadable(place):
 
 
 def random_work(place):
-    watching(place, {"stays/%d" % number: b"s" for number in range(400)}, "--delete")
+    watching(place, {"stays/%d" % number: b"s" for number in range(400)})
     dice = random.Random(1)
 
     def name():
@@ -367,13 +397,14 @@ stories = [
     ("the folders of ov.conf follow reloads and restarts", configured),
     ("an empty source removes nothing, and the finding outlives the watcher", empty_at_start),
     ("the watcher follows no other user's link in the folder's own path", swapped_top),
+    ("removals follow by default, but not in a new folder or after a restore", first_comparison),
 ]
 
 slow_stories = [
-    ("with --delete, removals and changes of kind follow", removals),
+    ("removals and changes of kind follow", removals),
     ("a slow removal of much is held, across a restart, until it is confirmed", slow_removal),
     ("small removals add up, and the finding ends when the files return", piece_by_piece),
-    ("without --delete, a loss is a finding, and a confirmation removes nothing", without_delete),
+    ("with delete off, a loss is a finding, and a confirmation removes nothing", without_delete),
     ("a folder that becomes empty is a finding, also beside many other files", emptied),
     ("a folder and a mount may come later, and an unmount removes nothing", mounts),
     ("an overflow, a killed server and an open file lose nothing; a killed watcher is a finding", lost_events),
