@@ -4,7 +4,7 @@
 /*
  * serve - runs the server, from the configuration to the end.
  *
- *     lock ──▶ places ──▶ stores ──▶ reader ──▶ journal ──SERVING──▶ router ──▶ ready
+ *     lock ─▶ places ─▶ reader ─▶ backups ─▶ journal ─SERVING─▶ encryption ─▶ policy ─▶ router
  *
  * Actors start in this order and stop in reverse order, so a receiver always outlives its senders.
  */
