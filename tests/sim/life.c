@@ -24,10 +24,11 @@
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 enum {
-    HANGS_S = 120,   /* in real time: detects a loop without a turn */
+    HANGS_S = 120,   /* of CPU time: detects a loop without a turn */
     MAIL_MAX = 1000, /* messages that wait in one mailbox */
 };
 
@@ -135,7 +136,7 @@ life_run(void)
     struct conf *conf;
     enum outcome outcome;
 
-    alarm(HANGS_S);
+    setitimer(ITIMER_PROF, &(struct itimerval){ .it_value.tv_sec = HANGS_S }, NULL);
     stdout = stderr; /* the server's output is part of the trace */
     disk = leak_disk();
     sim_disk_at_change = at_change;

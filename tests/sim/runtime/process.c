@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -141,7 +142,7 @@ _exit(int status)
 static void
 catch_signals(void)
 {
-    static const int numbers[] = { SIGABRT, SIGALRM, SIGBUS, SIGFPE, SIGILL, SIGSEGV };
+    static const int numbers[] = { SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPROF, SIGSEGV };
     const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_ONSTACK };
     const stack_t stack = { .ss_sp = shared_new(SIGNAL_STACK_BYTES),
         .ss_size = SIGNAL_STACK_BYTES };
@@ -158,7 +159,7 @@ drop_rest(int first_fd, const sigset_t *mask)
     const struct timespec now = { 0 };
     sigset_t all;
 
-    alarm(0);
+    setitimer(ITIMER_PROF, &(struct itimerval){ 0 }, NULL);
     sigfillset(&all);
     while (sigtimedwait(&all, NULL, &now) > 0)
         continue;
