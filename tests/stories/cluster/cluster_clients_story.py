@@ -233,8 +233,10 @@ def newcomer(place):
     with Regions("home", "unused", programs=place.programs) as net, net.inside("home"), open(place.path("said"), "w") as out:
         script = net.run("home", [one_machine.__file__, place.path("trial"), "--programs", place.programs], stdout=out)
         until(lambda: follow().count("standby  complete") == 2, "the cluster is whole")
+        script.send_signal(signal.SIGSTOP)  # or the script may restart the node before slow commands end
         os.kill(int(re.search(r"Node a .* kill -9 (\d+)", said())[1]), signal.SIGKILL)
         until(lambda: "missing" in follow(), "the commands work without the node")
+        script.send_signal(signal.SIGCONT)
         until(lambda: follow().count("standby  complete") == 2, "the node is back")
         script.terminate()
 
