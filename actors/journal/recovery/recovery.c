@@ -33,6 +33,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <utlist.h>
@@ -431,6 +432,8 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
     const int log = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     enum outcome outcome = DONE;
 
+    if (log < 0 && errno != ENOENT)
+        outcome = report_errno(report, errno, "cannot open %s", path);
     self->conf = conf;
     self->catalog = catalog;
     self->primary.args.encrypted.keys = conf->keys;

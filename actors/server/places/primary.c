@@ -81,8 +81,9 @@ read_catalog(struct beginning *self, struct report *report)
     primary_drop_unused_life(catalog, &self->place.marker);
     known->last_seq = catalog_checkpoint_seq(catalog);
     known->least_seq = catalog_number(catalog, PRIMARY_SEQ);
+    outcome = catalog_is_broken(catalog, report) ? REFUSED : DONE;
     catalog_close(&catalog);
-    return DONE;
+    return outcome;
 }
 
 static enum outcome
@@ -92,8 +93,10 @@ read_journal(struct beginning *self, int workspace, struct report *report)
     struct wal_found found = { 0 };
     enum outcome outcome;
 
-    if (directory < 0)
+    if (directory < 0 && errno == ENOENT)
         return DONE;
+    if (directory < 0)
+        return report_errno(report, errno, "cannot open %s/journal", self->workspace->directory);
     outcome = wal_check(directory, &found, report);
     disk->close(directory);
     if (found.last_seq > self->known.last_seq)
@@ -101,7 +104,10 @@ read_journal(struct beginning *self, int workspace, struct report *report)
     return outcome;
 }
 
-/* Creates no files, because the disk may not be mounted. */
+/*
+ * Read the state of the workspace. Creates no files, because the disk may not be mounted.
+ * Unreadable state is a failure: if it counted as missing, the start could set the journal aside.
+ */
 static enum outcome
 know(struct beginning *self, struct report *report)
 {
@@ -115,6 +121,9 @@ know(struct beginning *self, struct report *report)
     self->known = (struct known_primary){ .is_known = false };
     if (disk->statat(workspace, "catalog.db", &found) == 0)
         outcome = read_catalog(self, report);
+    else if (errno != ENOENT)
+        outcome =
+            report_errno(report, errno, "cannot read %s/catalog.db", self->workspace->directory);
     if (outcome == DONE)
         outcome = read_journal(self, workspace, report);
     disk->close(workspace);

@@ -177,17 +177,19 @@ workspace_take_reserve(const struct workspace *workspace)
     }
 }
 
-void
+int
 workspace_read_text(const char *directory, const char *name, char *text, size_t room)
 {
     char *path = memory_print("%s/%s", directory, name);
     const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got = fd < 0 ? 0 : disk_read_all(fd, text, room - 1, 0);
+    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, text, room - 1, 0);
+    const int error = got < 0 ? errno : 0;
 
     text[got > 0 ? got : 0] = '\0';
     if (fd >= 0)
         disk->close(fd);
     free(path);
+    return error;
 }
 
 enum outcome
@@ -216,8 +218,10 @@ enum outcome
 workspace_check_restored(const char *directory, struct report *report)
 {
     char command[NAME_BYTES_MAX + 1];
+    const int error = workspace_read_text(directory, RESTORING, command, sizeof command);
 
-    workspace_read_text(directory, RESTORING, command, sizeof command);
+    if (error != 0 && error != ENOENT)
+        return report_errno(report, error, "cannot read %s/" RESTORING, directory);
     if (!command[0])
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,

@@ -36,8 +36,8 @@ enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *
 void workspace_free_reserve(const struct workspace *);
 void workspace_take_reserve(const struct workspace *);
 
-/* The start of a small file, such as the pid in `lock`, as a text; "" after any failure. */
-void workspace_read_text(const char *directory, const char *name, char *text, size_t room);
+/* The start of a small file, such as the pid in `lock`, as a text. Returns 0, or errno with "". */
+int workspace_read_text(const char *directory, const char *name, char *text, size_t room);
 
 #define RESTORING "restoring" /* a file with the command, until the restore has ended */
 enum outcome workspace_note_restoring(const struct workspace *,

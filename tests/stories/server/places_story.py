@@ -154,6 +154,17 @@ def old_journal(place):
     same(tree(place.path("b/default/resources")), {b"a": b"newer"})
 
 
+def unreadable_state(place):
+    with_one_write(place, backup("b", place.path("b")))
+    for call, name, when in ("open", "journal", "1"), ("stat", "catalog.db", "1+"), ("open", "restoring", "1"):
+        place.server_environment = {"KNARR_FAULT": "call=%s path=.knarr/%s when=%s do=EIO" % (call, name, when)}
+        stops(place, ".knarr/%s: Input/output error" % name)
+    place.server_environment = {}
+    place.start()
+    same(place.knarr("read", ROOT + "a"), "one")
+    assert "set_aside" not in place.said() and "catalog_lost" not in place.said(), place.said()
+
+
 def old_files(place):
     """The files come from an older copy than .knarr."""
     with_one_write(place, backup("b", place.path("b")))
@@ -699,6 +710,7 @@ stories = [
     ("a workspace without its .knarr goes on", catalog_is_lost),
     ("the files of a backup are no primary", primary_is_a_backup),
     ("a .knarr that is older than the files is set aside", old_journal),
+    ("a .knarr with a read error counts neither as old nor as lost", unreadable_state),
     ("files that are older than the journal stop the start", old_files),
     ("a .knarr from earlier in the same run is set aside", old_journal_of_the_same_run),
     ("files from earlier in the same run stop the start", old_files_of_the_same_run),
