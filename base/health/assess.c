@@ -1,0 +1,343 @@
+#include "base/health/assess.h"
+
+#include "base/bytes.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { TEXT_BYTES = 2048 };
+
+const char *
+backup_state_name(enum backup_state state)
+{
+    static const char *const names[BACKUP_STATES] = { "idle", "filling", "syncing", "behind",
+        "stalled", "down", "paused", "away" };
+
+    return names[state];
+}
+
+/* ---- sentences ----------------------------------------------------------------------------- */
+
+/* Adds an item, with the remedy of its code. `example` may be NULL. */
+__attribute__((format(printf, 5, 6))) static void
+add(struct health *health, enum health_code code, const char *subject, const char *example,
+    const char *format, ...)
+{
+    const struct health_kind *kind = &health_kinds[code];
+    char text[TEXT_BYTES], *remedy = health_remedy(code, subject);
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    health_add(health,
+        &(struct health_item){ kind->is_problem, kind->code, subject, text, example ? example : "",
+            remedy });
+    free(remedy);
+}
+
+static const char *
+plural(uint64_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+/* Adds an item with the backup's state and backlog. */
+static void
+add_state(struct health *health, enum health_code code, const struct backup_facts *backup)
+{
+    const bool has_reason = backup->reason && *backup->reason && backup->state != STATE_PAUSED;
+    char backlog[64] = "";
+
+    if (backup->pending > 0)
+        snprintf(backlog, sizeof backlog, ", %" PRIu64 " pending for %" PRIu64 " s",
+            backup->pending, backup->lag_ms / 1000);
+    add(health, code, backup->name, NULL, "%s is %s%s%s%s", backup->name,
+        backup_state_name(backup->state), backlog, has_reason ? ": " : "",
+        has_reason ? backup->reason : "");
+}
+
+/* Adds an item for files that wait for this backup, and have no other backup. */
+static void
+add_unprotected(struct health *health, enum health_code code, const struct backup_facts *backup,
+    struct file_facts files)
+{
+    add(health, code, backup->name, files.example,
+        "%s is %s, and lacks %" PRIu64 " %sfile%s that no other backup has", backup->name,
+        backup_state_name(backup->state), files.count,
+        code == HEALTH_MOVED_WITHOUT_BACKUP ? "renamed " : "", plural(files.count));
+}
+
+/* ---- the server and the primary ------------------------------------------------------------ */
+
+static void
+assess_server(const struct health_facts *facts, struct health *health)
+{
+    if (facts->no_answer)
+        add(health, HEALTH_NO_ANSWER, "", NULL, "the server gives no status: %s", facts->no_answer);
+    if (facts->start_refusal)
+        add(health, HEALTH_START_REFUSED, "", NULL, "%s", facts->start_refusal);
+    if (facts->no_leader)
+        add(health, HEALTH_NO_LEADER, "", NULL, "the cluster has no leader: %s", facts->no_leader);
+    if (facts->is_leader_alone)
+        add(health, HEALTH_LEADER_ALONE, "", NULL,
+            "writes are refused: only the leader is complete");
+    for (size_t i = 0; i < facts->silent_etcd_count; i++)
+        add(health, HEALTH_ETCD_MEMBER_DOWN, facts->silent_etcd[i], NULL,
+            "the member %s of etcd does not answer", facts->silent_etcd[i]);
+}
+
+static void
+assess_primary(const struct health_facts *facts, struct health *health)
+{
+    if (facts->is_full)
+        add(health, HEALTH_PRIMARY_FULL, "primary", NULL,
+            "the primary is full: writes are refused for lack of space");
+    else if (facts->write_error)
+        add(health, HEALTH_PRIMARY_UNWRITABLE, "primary", NULL, "the primary refuses writes: %s",
+            facts->write_error);
+    if (facts->has_unlisted_directories)
+        add(health, HEALTH_UNLISTED_DIRECTORIES, "primary", NULL,
+            "the backups lack directories that the server may not list");
+    if (facts->has_unknown_redirects)
+        add(health, HEALTH_REDIRECTS_UNKNOWN, "primary", NULL,
+            "redirected files may be missing: a target did not answer at the start");
+    if (facts->unreachable.example)
+        add(health, HEALTH_REDIRECTS_UNREACHABLE, "primary", facts->unreachable.example,
+            "%s is not in use, and has the only copy of redirected files",
+            facts->unreachable.backups);
+}
+
+/* ---- each backup --------------------------------------------------------------------------- */
+
+/* True if the lag is a problem. A disk that has just come back may lag by its days away. */
+static bool
+exceeds_lag(const struct health_facts *facts, const struct backup_facts *backup)
+{
+    const uint64_t allowed_ms = facts->max_lag_ms > 0 ? facts->max_lag_ms : DEFAULT_MAX_LAG_MS;
+
+    return backup->lag_ms > MAX(allowed_ms, backup->away_ms);
+}
+
+/* Unless the operator has chosen a lag, no file may wait for the end of a pause. */
+static void
+assess_paused(const struct health_facts *facts, const struct backup_facts *backup,
+    struct health *health)
+{
+    const bool may_wait = facts->max_lag_ms > 0 && !backup->is_incomplete;
+
+    if (backup->unprotected.count > 0 && !may_wait)
+        add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->unprotected);
+    else if (backup->moved.count > 0)
+        add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->moved);
+    else if (exceeds_lag(facts, backup))
+        add_state(health, HEALTH_PAUSE_UNSAFE, backup);
+    else
+        add_state(health, HEALTH_BACKUP_PAUSED, backup);
+}
+
+/* away_days excuse new changes, but not the loss of a copy that a file already had. */
+static void
+assess_away(const struct backup_facts *backup, struct health *health)
+{
+    if (backup->moved.count > 0)
+        add_unprotected(health, HEALTH_MOVED_WITHOUT_BACKUP, backup, backup->moved);
+    add(health, HEALTH_BACKUP_AWAY, backup->name, NULL, "%s is %s", backup->name, backup->absence);
+}
+
+/* The first copy has no time limit, so the lag says nothing. */
+static void
+assess_filling(const struct backup_facts *backup, struct health *health)
+{
+    if (backup->unprotected.count > 0)
+        add_unprotected(health, HEALTH_FIRST_COPY_PENDING, backup, backup->unprotected);
+    else
+        add(health, HEALTH_BACKUP_FILLING, backup->name, NULL, "%s is not filled yet",
+            backup->name);
+}
+
+static void
+assess_copying(const struct health_facts *facts, const struct backup_facts *backup,
+    struct health *health)
+{
+    if (exceeds_lag(facts, backup))
+        add_state(health, HEALTH_BACKUP_LAGGING, backup);
+    else if (backup->moved.count > 0 && backup->state == STATE_BEHIND && facts->max_lag_ms == 0)
+        add_unprotected(health, HEALTH_MOVED_WITHOUT_BACKUP, backup, backup->moved);
+}
+
+/* Assesses whether a backup gets its files in time. */
+static void
+assess_progress(const struct health_facts *facts, const struct backup_facts *backup,
+    struct health *health)
+{
+    switch (backup->state) {
+    case STATE_PAUSED: assess_paused(facts, backup, health); break;
+    case STATE_AWAY: assess_away(backup, health); break;
+    case STATE_FILLING: assess_filling(backup, health); break;
+    case STATE_SYNCING:
+    case STATE_BEHIND: assess_copying(facts, backup, health); break;
+    default: break; /* idle, or a failure */
+    }
+}
+
+/* Adds only the worst failure. A stalled backup without pending changes has findings instead. */
+static void
+assess_failures(const struct backup_facts *backup, struct health *health)
+{
+    const bool is_down = backup->state == STATE_DOWN;
+    const bool is_stuck = backup->state == STATE_STALLED && backup->pending > 0;
+
+    if (backup->is_promoted)
+        add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,
+            "writes are refused: %s was promoted to replace this server", backup->name);
+    else if (backup->purpose == PURPOSE_STANDBY && (backup->is_incomplete || is_down))
+        add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL, "the node '%s' is %s", backup->name,
+            is_down ? "missing" : "incomplete");
+    else if (is_down)
+        add_state(health, HEALTH_BACKUP_DOWN, backup);
+    else if (backup->failing > 0 || is_stuck)
+        add_state(health, HEALTH_COPIES_FAILING, backup);
+}
+
+static void
+assess_backup(const struct health_facts *facts, const struct backup_facts *backup,
+    struct health *health)
+{
+    assess_failures(backup, health);
+    if (backup->purpose != PURPOSE_BACKUP)
+        return;
+    health->backups++;
+    health->pending += backup->pending;
+    assess_progress(facts, backup, health);
+    if (backup->left_out)
+        add(health, HEALTH_OLDER_FILES_LEFT_OUT, backup->name, backup->left_out,
+            "%s lacks older files (\"history\": false) that no other backup has", backup->name);
+    if (backup->shares_disk)
+        add(health, HEALTH_SAME_DISK, backup->name, NULL, "%s is on the primary's disk",
+            backup->name);
+}
+
+/* ---- all backups together ------------------------------------------------------------------ */
+
+/* Adds the problem, and says why the configured entries do not count. */
+static void
+add_no_backup(const struct health_facts *facts, struct health *health)
+{
+    static const char *const reasons[] = {
+        [PURPOSE_CACHE] = " is only in memory",
+        [PURPOSE_READ_ONLY] = " receives no writes",
+        [PURPOSE_STANDBY] = " is a standby",
+    };
+    struct bytes others = { NULL, 0, 0 };
+
+    for (size_t b = 0; b < facts->backup_count; b++) {
+        bytes_add_text(&others, b == 0 ? ": " : ", ");
+        bytes_add_text(&others, facts->backups[b].name);
+        bytes_add_text(&others, reasons[facts->backups[b].purpose]);
+    }
+    add(health, HEALTH_NO_BACKUP, "", NULL, "there is no backup%s", bytes_text(&others));
+    bytes_free(&others);
+}
+
+static bool
+can_acknowledge(const struct backup_facts *backup)
+{
+    const bool is_closed =
+        backup->state == STATE_DOWN || backup->state == STATE_PAUSED || backup->state == STATE_AWAY;
+
+    return backup->purpose == PURPOSE_BACKUP && !is_closed;
+}
+
+static void
+assess_backups(const struct health_facts *facts, struct health *health)
+{
+    uint64_t available = 0;
+
+    for (size_t b = 0; b < facts->backup_count; b++) {
+        assess_backup(facts, &facts->backups[b], health);
+        available += can_acknowledge(&facts->backups[b]);
+    }
+    if (available < facts->required_acks)
+        add(health, HEALTH_QUORUM_UNREACHABLE, "", NULL,
+            "sync writes fail: %" PRIu64 " of %" PRIu64 " required backups can acknowledge",
+            available, facts->required_acks);
+    if (facts->is_quorum_reduced)
+        add(health, HEALTH_QUORUM_REDUCED, "", NULL,
+            "sync writes wait for fewer backups than configured, because memory does not count");
+    if (facts->knows_all_backups && health->backups == 0)
+        add_no_backup(facts, health);
+    else if (facts->excluded)
+        add(health, HEALTH_EXCLUDED_EVERYWHERE, "", facts->excluded,
+            "there is no backup of files that every backup excludes");
+}
+
+/* ---- findings and folders ------------------------------------------------------------------ */
+
+/* The words after "b1: 2 files". */
+static const char *const finding_phrases[HEALTH_CODES] = {
+    [HEALTH_FILES_MISSING] = "missing",
+    [HEALTH_FILES_DAMAGED] = "damaged",
+    [HEALTH_FILES_DIFFERENT] = "with another size, time or mode",
+    [HEALTH_FILES_CHANGED] = "changed by another program",
+    [HEALTH_FILES_ADDED] = "added by another program",
+    [HEALTH_FILES_BLOCKED] = "with a foreign file, link or directory in the way",
+    [HEALTH_FILES_UNREADABLE] = "that the server cannot read",
+    [HEALTH_KEY_MISSING] = "that no root key opens",
+    [HEALTH_VERSIONS_DAMAGED] = "damaged among the kept versions",
+    [HEALTH_FILES_LOST] = "that the primary has lost",
+    [HEALTH_FILES_UNKNOWN] = "that the primary never had",
+    [HEALTH_FILES_SET_ASIDE] = "set aside by a repair",
+};
+
+static void
+assess_location(const struct location_facts *location, struct health *health)
+{
+    const char *name = location->name;
+
+    for (enum health_code code = 0; code < HEALTH_CODES; code++) {
+        const uint64_t count = location->findings[code];
+        const bool has_directories = code == HEALTH_FILES_MISSING && count > 1;
+
+        if (count > 0 && finding_phrases[code])
+            add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
+                has_directories ? " or directories" : "", finding_phrases[code]);
+    }
+    if (location->findings[HEALTH_NO_WHOLE_POINT] > 0)
+        add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no room for a whole point", name);
+    if (location->is_scan_overdue)
+        add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
+}
+
+static void
+assess_folder(const struct folder_facts *folder, struct health *health)
+{
+    const char *uri = folder->uri;
+
+    if (folder->is_silent && folder->owner == FOLDER_OF_OPENVIKING)
+        add(health, HEALTH_SNAPSHOTS_STOPPED, uri, NULL,
+            "the process that saves OpenViking's index has ended");
+    else if (folder->is_silent)
+        add(health,
+            folder->owner == FOLDER_OF_SERVER ? HEALTH_WATCHER_FAILED : HEALTH_WATCHER_MISSING, uri,
+            NULL, "folder %.400s: the watcher has ended or hangs", uri);
+    else if (*folder->trouble)
+        add(health, folder->code, uri, NULL, "folder %.400s: %s", uri, folder->trouble);
+}
+
+struct health
+health_assess(const struct health_facts *facts)
+{
+    struct health health = { .count = 0 };
+
+    assess_server(facts, &health);
+    assess_primary(facts, &health);
+    assess_backups(facts, &health);
+    for (size_t i = 0; i < facts->location_count; i++)
+        assess_location(&facts->locations[i], &health);
+    for (size_t i = 0; i < facts->folder_count; i++)
+        assess_folder(&facts->folders[i], &health);
+    return health;
+}

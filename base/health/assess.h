@@ -1,0 +1,110 @@
+#ifndef BASE_HEALTH_ASSESS_H
+#define BASE_HEALTH_ASSESS_H
+
+/*
+ * assess - turns facts into problems and notes.
+ *
+ * OK means: the primary takes writes; every backup, folder, node and member of etcd is well; and a
+ * backup has every file, within the allowed lag or away_days.
+ *
+ * The function is pure. The journal collects the facts of a running server (actors/journal/health/).
+ * A start, doctor and a client without a server pass only a few facts. A fact that is
+ * zero or NULL causes no item.
+ */
+
+#include "base/health/health.h"
+
+enum { DEFAULT_MAX_LAG_MS = 300000 };
+
+/* docs/operations/status.md explains the states. */
+enum backup_state {
+    STATE_IDLE,
+    STATE_FILLING,
+    STATE_SYNCING,
+    STATE_BEHIND,
+    STATE_STALLED,
+    STATE_DOWN,
+    STATE_PAUSED,
+    STATE_AWAY,
+    BACKUP_STATES
+};
+
+const char *backup_state_name(enum backup_state);
+
+/* The purpose of an entry in the list of backups. Only PURPOSE_BACKUP protects files. */
+enum backup_purpose { PURPOSE_BACKUP, PURPOSE_CACHE, PURPOSE_READ_ONLY, PURPOSE_STANDBY };
+
+struct file_facts {
+    uint64_t count;
+    const char *example; /* a URI */
+};
+
+struct backup_facts {
+    const char *name;
+    enum backup_purpose purpose;
+    enum backup_state state;
+    const char *reason;  /* of the state */
+    const char *absence; /* for STATE_AWAY: "away since DATE, due back by DATE" */
+    uint64_t pending, lag_ms;
+    uint64_t failing; /* pending paths that have failed often, or were refused */
+    uint64_t away_ms; /* away_days */
+    /* Pending files that no other backup has, or is about to get. */
+    struct file_facts unprotected;
+    /* The same, for files that had a backup before a rename. */
+    struct file_facts moved;
+    const char *left_out; /* the URI of a file that has no backup because of "history": false */
+    bool is_promoted;     /* the backup has become the primary of a new server */
+    bool is_incomplete;   /* a backup that is not filled yet; a standby that cannot lead */
+    bool shares_disk;     /* with the primary */
+};
+
+/* The results of scans and reads at the primary or at a backup. */
+struct location_facts {
+    const char *name;
+    uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
+    bool is_scan_overdue;
+};
+
+struct folder_facts {
+    const char *uri;
+    enum { FOLDER_OF_SERVER, FOLDER_OF_USER, FOLDER_OF_OPENVIKING } owner;
+    bool is_silent;        /* the watcher does not report */
+    const char *trouble;   /* the last report; "": the folder is well */
+    enum health_code code; /* of that report */
+};
+
+struct health_facts {
+    /* The reason why no server can be asked. */
+    const char *no_answer, *no_leader, *start_refusal;
+
+    bool is_full;
+    const char *write_error;
+    bool has_unlisted_directories, has_unknown_redirects;
+    struct {
+        const char *example, *backups; /* the URI of a file, and the backups with its content */
+    } unreachable;
+
+    bool knows_all_backups; /* false: `backups` may be a part of the configured backups */
+    const struct backup_facts *backups;
+    size_t backup_count;
+    const char *excluded;   /* the URI of a file that every backup excludes */
+    uint64_t required_acks; /* from backups, for each write */
+    bool is_quorum_reduced; /* write_ack_count needs a backup in memory */
+    /* The lag that the operator has chosen. 0: DEFAULT_MAX_LAG_MS, but no time for a file without
+     * a backup because of a pause or a rename. */
+    uint64_t max_lag_ms;
+
+    const struct location_facts *locations;
+    size_t location_count;
+    const struct folder_facts *folders;
+    size_t folder_count;
+
+    bool is_leader_alone;
+    const char *const *silent_etcd; /* URLs */
+    size_t silent_etcd_count;
+};
+
+/* The caller ends the result with health_fini(). */
+struct health health_assess(const struct health_facts *);
+
+#endif

@@ -1,0 +1,174 @@
+#include "base/health/health.h"
+
+#include "base/bytes.h"
+#include "base/names/utf8.h"
+
+#include <inttypes.h>
+
+/* ---- the table ----------------------------------------------------------------------------- */
+
+const struct health_kind health_kinds[HEALTH_CODES] = {
+#define PROBLEM(NAME, code, SCOPE, meaning, remedy) { true, code, SCOPE_##SCOPE, meaning, remedy },
+#define NOTE(NAME, code, SCOPE, meaning, remedy) { false, code, SCOPE_##SCOPE, meaning, remedy },
+#include "base/health/codes.def"
+};
+
+enum health_code
+health_code_find(struct view code)
+{
+    enum health_code found = 0;
+
+    while (found < HEALTH_CODES && !view_is(code, health_kinds[found].code))
+        found++;
+    return found;
+}
+
+char *
+health_remedy(enum health_code code, const char *subject)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (const char *at = health_kinds[code].remedy; *at; at++)
+        bytes_add(&text, *at == '@' ? view_of(subject) : (struct view){ at, 1 });
+    return bytes_text(&text);
+}
+
+/* ---- the list ------------------------------------------------------------------------------ */
+
+/* Copies a text, with '?' for each control character or invalid byte. File names may have both. */
+static char *
+copy_printable(const char *text)
+{
+    char *copy = view_dup(view_of(text));
+
+    for (char *at = copy; *at;) {
+        const size_t length = utf8_length(at);
+
+        if (length == 0 || (unsigned char) *at < ' ' || *at == '\x7f')
+            *at++ = '?';
+        else
+            at += length;
+    }
+    return copy;
+}
+
+static bool
+comes_before(const struct health_item *one, const struct health_item *other)
+{
+    if (one->is_problem != other->is_problem)
+        return one->is_problem;
+    return health_code_find(view_of(one->code)) < health_code_find(view_of(other->code));
+}
+
+void
+health_add(struct health *self, const struct health_item *item)
+{
+    size_t at = self->count++;
+
+    self->items = memory_resize(self->items, self->count * sizeof *self->items);
+    for (; at > 0 && comes_before(item, &self->items[at - 1]); at--)
+        self->items[at] = self->items[at - 1];
+    self->items[at] = (struct health_item){
+        .is_problem = item->is_problem,
+        .code = copy_printable(item->code),
+        .subject = copy_printable(item->subject),
+        .text = copy_printable(item->text),
+        .example = copy_printable(item->example),
+        .remedy = copy_printable(item->remedy),
+    };
+}
+
+void
+health_fini(struct health *self)
+{
+    for (size_t i = 0; i < self->count; i++) {
+        free((char *) self->items[i].code);
+        free((char *) self->items[i].subject);
+        free((char *) self->items[i].text);
+        free((char *) self->items[i].example);
+        free((char *) self->items[i].remedy);
+    }
+    free(self->items);
+    *self = (struct health){ .count = 0 };
+}
+
+bool
+health_is_ok(const struct health *self)
+{
+    return self->count == 0 || !self->items[0].is_problem;
+}
+
+bool
+health_has(const struct health *self, enum health_code code)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (strcmp(self->items[i].code, health_kinds[code].code) == 0)
+            return true;
+    return false;
+}
+
+bool
+health_is_well(const struct health *self, const char *subject)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->items[i].is_problem && strcmp(self->items[i].subject, subject) == 0)
+            return false;
+    return true;
+}
+
+/* ---- texts --------------------------------------------------------------------------------- */
+
+const char *
+health_word(const struct health *self)
+{
+    if (health_is_ok(self))
+        return "OK";
+    return health_has(self, HEALTH_NO_ANSWER) ? "NO ANSWER" : "NOT WELL";
+}
+
+char *
+health_sentence(const struct health_item *item)
+{
+    return memory_print("%s%s%s", item->text, *item->example ? ", such as " : "", item->example);
+}
+
+/* Appends a problem with its remedy, or a note, to a line. */
+static void
+append_item(struct bytes *line, const struct health_item *item)
+{
+    const char *separator = line->length > 0 ? "; " : "";
+    char *sentence = health_sentence(item);
+    char *part = item->is_problem ? memory_print("%s%s (%s)", separator, sentence, item->remedy)
+                                  : memory_print("%snote: %s", separator, sentence);
+
+    bytes_add_text(line, part);
+    free(part);
+    free(sentence);
+}
+
+char *
+health_problems_text(const struct health *self)
+{
+    struct bytes line = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < self->count && self->items[i].is_problem; i++)
+        append_item(&line, &self->items[i]);
+    return bytes_text(&line);
+}
+
+char *
+health_summary(const struct health *self)
+{
+    struct bytes line = { NULL, 0, 0 };
+
+    if (health_is_ok(self)) {
+        char *counts = memory_print("%" PRIu64 " backup%s, %" PRIu64 " pending", self->backups,
+            self->backups == 1 ? "" : "s", self->pending);
+
+        bytes_add_text(&line, counts);
+        free(counts);
+    }
+    for (size_t i = 0; i < self->count; i++)
+        append_item(&line, &self->items[i]);
+    return bytes_text(&line);
+}

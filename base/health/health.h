@@ -1,0 +1,84 @@
+#ifndef BASE_HEALTH_HEALTH_H
+#define BASE_HEALTH_HEALTH_H
+
+/*
+ * health - the verdict about an installation: a list of problems and notes.
+ *
+ *     facts ──health_assess()──▶ struct health ──▶ status, --check, doctor, the page,
+ *             (assess.h)                           metrics, alert rules, notifications
+ *
+ * The verdict is OK if the list has no problem. A program that shows the verdict decides nothing
+ * itself. codes.def has every code, with its meaning and its remedy.
+ */
+
+#include "base/view.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum health_code {
+#define PROBLEM(NAME, ...) HEALTH_##NAME,
+#define NOTE PROBLEM
+#include "base/health/codes.def"
+    HEALTH_CODES
+};
+
+/* The kind of an item's subject. */
+enum health_scope {
+    SCOPE_SERVER,   /* no subject */
+    SCOPE_BACKUPS,  /* no subject: all backups together */
+    SCOPE_CLUSTER,  /* a node, the URL of a member of etcd, or no subject */
+    SCOPE_PRIMARY,  /* "primary" */
+    SCOPE_BACKUP,   /* the name of a backup */
+    SCOPE_LOCATION, /* either of the last two */
+    SCOPE_FOLDER,   /* the URI of a watched folder */
+};
+
+/* A row of codes.def. */
+struct health_kind {
+    bool is_problem;
+    const char *code;
+    enum health_scope scope;
+    const char *meaning, *remedy;
+};
+
+extern const struct health_kind health_kinds[HEALTH_CODES];
+
+/* HEALTH_CODES: the code is unknown, for example from a newer server. */
+enum health_code health_code_find(struct view code);
+/* The remedy with the subject in place of each '@'. The caller frees the text. */
+char *health_remedy(enum health_code, const char *subject);
+
+/* A problem or a note. In a list, each text is a single line of valid UTF-8. */
+struct health_item {
+    bool is_problem;
+    const char *code, *subject;
+    const char *text;    /* a sentence that names the subject, without a full stop */
+    const char *example; /* the URI of an affected file, of any account; or "" */
+    const char *remedy;
+};
+
+/* A zeroed struct is an empty list. */
+struct health {
+    struct health_item *items; /* in the order of codes.def, so problems come first */
+    size_t count;
+    uint64_t backups, pending; /* backups, without memory and standbys; their pending changes */
+};
+
+void health_add(struct health *, const struct health_item *); /* copies the texts */
+void health_fini(struct health *);
+
+bool health_is_ok(const struct health *);
+bool health_has(const struct health *, enum health_code);
+bool health_is_well(const struct health *, const char *subject); /* no problem has this subject */
+
+/* "OK", "NOT WELL" or "NO ANSWER". */
+const char *health_word(const struct health *);
+
+/* The caller frees the following texts. */
+char *health_sentence(const struct health_item *); /* the text, with the example */
+char *health_problems_text(const struct health *); /* "SENTENCE (REMEDY); ..."; "" if OK */
+/* The whole verdict as a line, to follow the word: the problems or the counts, then the notes. */
+char *health_summary(const struct health *);
+
+#endif
