@@ -286,10 +286,10 @@ struct knarr_lag {
     uint64_t set_aside; /* files that a repair has replaced, and keeps until a prune */
     uint64_t left_out;  /* files older than the backup, excluded by "history": false */
     uint64_t whole_ms;  /* age of the last whole point; 0: the present state; UINT64_MAX: none */
-    const char *gap;    /* why the backup is no complete copy, such as "is only in memory"; or "" */
+    const char *gap;    /* why the backup lacks older files, such as "is not filled yet"; or "" */
+    bool is_paused;     /* also in the states "down" and "away" */
     uint64_t faults;    /* open findings, without the files that are set aside */
-    const char *findings; /* these faults and an overdue scan in words; "": the place is well */
-    uint64_t scanned_s;   /* the end of the last full scan, since the epoch; or 0 */
+    uint64_t scanned_s; /* the end of the last full scan, since the epoch; or 0 */
     uint64_t keep_days, versions_bytes; /* 0 days: no versions are kept, or not counted yet */
     bool has_excludes;                  /* rules keep some files from the backup */
     const char *address;                /* of the last connection of its worker; or "" */
@@ -299,7 +299,6 @@ struct knarr_lag {
 struct knarr_tally {
     uint64_t cache, backup, primary, redirect, misses;
     uint64_t set_aside, faults, scanned_s; /* no reads: as in knarr_lag, for the primary */
-    const char *findings;
 };
 
 struct knarr_target {
@@ -314,6 +313,7 @@ struct knarr_finding {
     const char *kind, *path, *uri;
     uint64_t size, since_ns;
     bool is_fault;
+    const char *code; /* as in knarr_health_item */
 };
 
 /* List the open findings of a backup, or of "primary". */
@@ -331,6 +331,22 @@ enum knarr_outcome knarr_status(struct knarr *, const char *uri,
     bool (*tally)(void *context, const struct knarr_tally *),
     bool (*lag)(void *context, const struct knarr_lag *),
     bool (*target)(void *context, const struct knarr_target *), void *context,
+    struct knarr_result *);
+
+/* A problem or a note. docs/operations/problems.md explains each code. */
+struct knarr_health_item {
+    bool is_problem;
+    const char *code, *subject, *text; /* all texts are valid until the callback returns */
+    const char *example;               /* the URI of an affected file; or "" */
+    const char *remedy;
+};
+
+/*
+ * List the problems, the most urgent first, and then the notes. All is well if the outcome is
+ * KNARR_DONE and no item is a problem. `max_lag_ms` 0: the lag that the server's settings allow.
+ */
+enum knarr_outcome knarr_health(struct knarr *, uint64_t max_lag_ms,
+    bool (*found)(void *context, const struct knarr_health_item *), void *context,
     struct knarr_result *);
 
 /* A number for monitoring. docs/PROTOCOL.md lists the names under COUNTER. */

@@ -15,6 +15,8 @@ enum { NODES_MAX = 7, NODE_NAME_BYTES = 64, NODE_PORT = 1936, COMMAND_PORT_OFFSE
 
 enum node_role { AS_SINGLE, AS_STANDBY, AS_LEADER };
 
+enum { ETCD_WATCHED_MAX = 64 }; /* members of etcd whose failure the verdict shows */
+
 struct conf_node {
     char *name, *host;
     unsigned port;

@@ -435,11 +435,10 @@ open_all(struct catalog *self, struct report *report)
     return outcome;
 }
 
-static enum outcome
-open_in(struct catalog **catalog, const char *directory, bool is_index, struct report *report)
+static struct catalog *
+catalog_new(const char *directory, bool is_index)
 {
     struct catalog *self = memory_new(sizeof *self);
-    enum outcome outcome;
 
     self->file = directory ? memory_print("%s%s", directory, *directory ? "/catalog.db" : "")
                            : memory_print(IN_MEMORY);
@@ -447,7 +446,15 @@ open_in(struct catalog **catalog, const char *directory, bool is_index, struct r
     mutex_init(&self->sharing.lock);
     mutex_init(&self->sharing.turnstile);
     self->sharing.changed = condition_new();
-    outcome = open_all(self, report);
+    return self;
+}
+
+static enum outcome
+open_in(struct catalog **catalog, const char *directory, bool is_index, struct report *report)
+{
+    struct catalog *self = catalog_new(directory, is_index);
+    const enum outcome outcome = open_all(self, report);
+
     if (outcome != DONE)
         catalog_close(&self);
     *catalog = self;
@@ -458,6 +465,29 @@ enum outcome
 catalog_open(struct catalog **catalog, const char *directory, struct report *report)
 {
     return open_in(catalog, directory, false, report);
+}
+
+enum outcome
+catalog_open_read_only(struct catalog **catalog, const char *directory, struct report *report)
+{
+    struct catalog *self = catalog_new(directory, false);
+    struct catalog_stamp stamp = { .is_empty = true };
+    int error = catalog_open_quietly(self->file, &self->db);
+    enum outcome outcome;
+
+    self->is_read_only = true;
+    if (error == SQLITE_OK)
+        error = catalog_stamp_read(self->db, &stamp);
+    outcome = error == SQLITE_OK ? catalog_stamp_judge(&stamp, self->file, report)
+                                 : describe(self, error, report);
+    if (outcome == DONE && !stamp.is_empty)
+        outcome = prepare(self, report);
+    if (outcome == DONE && !stamp.is_empty)
+        self->checkpoint_seq = catalog_number(self, CHECKPOINT);
+    else
+        catalog_close(&self);
+    *catalog = self;
+    return outcome;
 }
 
 enum outcome
@@ -483,7 +513,7 @@ catalog_close(struct catalog **catalog)
         return;
     for (size_t i = 0; i < STATEMENT_COUNT; i++)
         sqlite3_finalize(self->statements[i]);
-    if (self->db && !self->is_index)
+    if (self->db && !self->is_index && !self->is_read_only)
         empty_log(self);
     sqlite3_close(self->db);
     catalog_free_sums(self);

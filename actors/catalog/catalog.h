@@ -122,6 +122,8 @@ struct catalog_redirected {
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
 enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
+/* Open an existing catalog for its numbers, and change no byte. An empty file gives DONE and NULL. */
+enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
 /* A catalog as a cache, whose commits are not synced. NULL is in memory, "" a temporary file. */
 enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
 bool catalog_is_broken(const struct catalog *, struct report *);

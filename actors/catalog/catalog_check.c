@@ -40,8 +40,8 @@ size_of(const char *file)
     return disk->statat(AT_FDCWD, file, &found) == 0 ? found.st_size : -1;
 }
 
-static int
-open_quietly(const char *file, sqlite3 **db)
+int
+catalog_open_quietly(const char *file, sqlite3 **db)
 {
     char *companion = memory_print("%s-wal", file);
     const bool is_clean = size_of(companion) <= 0;
@@ -125,7 +125,7 @@ catalog_check_format(const char *directory, struct report *report)
     sqlite3 *db = NULL;
     enum outcome outcome = DONE;
 
-    if (size_of(file) > 0 && open_quietly(file, &db) == SQLITE_OK &&
+    if (size_of(file) > 0 && catalog_open_quietly(file, &db) == SQLITE_OK &&
         catalog_stamp_read(db, &stamp) == SQLITE_OK)
         outcome = catalog_stamp_judge(&stamp, file, report);
     sqlite3_close(db);
@@ -185,7 +185,7 @@ catalog_check(const char *directory, bool *is_there,
 
     *is_there = size_of(file) > 0;
     if (*is_there && outcome == DONE) {
-        outcome = open_quietly(file, &db) == SQLITE_OK ? DONE : failed(file, db, report);
+        outcome = catalog_open_quietly(file, &db) == SQLITE_OK ? DONE : failed(file, db, report);
         if (outcome == DONE)
             outcome = check_pages(file, db, report);
         if (outcome == DONE)

@@ -207,6 +207,7 @@ struct catalog_stamp {
     int application, format;
 };
 
+int catalog_open_quietly(const char *file, sqlite3 **); /* changes no byte; see catalog_check.c */
 int catalog_stamp_read(sqlite3 *, struct catalog_stamp *); /* returns SQLite's result code */
 enum outcome catalog_stamp_judge(const struct catalog_stamp *, const char *file, struct report *);
 
@@ -221,7 +222,7 @@ struct catalog {
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
     struct catalog_totals totals;
-    bool is_index;
+    bool is_index, is_read_only;
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
     char *keepers;                  /* returned by the last lookup in `redirected` */
     struct attributes attributes;   /* of the last row that was read */

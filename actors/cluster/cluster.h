@@ -105,4 +105,8 @@ struct election_args {
 
 extern const struct actor_kind election_actor;
 
+/* ---- etcd_monitor.c: the argument is the struct conf ---- */
+
+extern const struct actor_kind etcd_monitor_actor;
+
 #endif

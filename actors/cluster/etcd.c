@@ -94,6 +94,22 @@ etcd_call(struct etcd *self, const char *method, json_t *take_request, struct re
     return answer;
 }
 
+bool
+etcd_member_answers(struct etcd *self, size_t member)
+{
+    char *key = memory_print("/knarr/%s/leader", self->conf->name);
+    struct report untold;
+    json_t *answer;
+    bool answers;
+
+    self->member = member;
+    answer = etcd_call(self, "kv/range", json_pack("{so}", "key", etcd_pack_text(key)), &untold);
+    answers = answer != NULL;
+    json_decref(answer);
+    free(key);
+    return answers;
+}
+
 /* ---- fields -------------------------------------------------------------------------------- */
 
 json_t *

@@ -20,6 +20,9 @@ void etcd_free(struct etcd **);
  */
 json_t *etcd_call(struct etcd *, const char *method, json_t *take_request, struct report *);
 
+/* True if the member with this index answers a read. A read needs a majority of the members. */
+bool etcd_member_answers(struct etcd *, size_t member);
+
 json_t *etcd_pack_text(const char *);
 json_t *etcd_pack_number(uint64_t);
 char *etcd_text(const json_t *object, const char *field); /* the caller frees the text */

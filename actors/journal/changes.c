@@ -21,8 +21,6 @@
 #include <unistd.h>
 #include <utlist.h>
 
-enum { ROOM_LEFT_BYTES = 1 << 20 }; /* on the disk of the workspace */
-
 /* ---- ops ---------------------------------------------------------------------- */
 
 void
@@ -330,6 +328,8 @@ on_examined(struct journal *self, struct step *step)
         step->outcome == DONE ? check(self, op, &step->report) : step->outcome;
 
     DL_DELETE(self->examined, op);
+    if (step->outcome == RETRY || step->report.cause == CAUSE_PERMISSION_DENIED)
+        writable_note_failure(self, op->path, &step->report);
     if (outcome == DONE)
         admit(self, op);
     else
@@ -430,6 +430,7 @@ primary_done(struct journal *self, struct op *op)
 static void
 primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
+    writable_note_failure(self, op->to ? op->to : op->path, &step->report);
     rows_doubt(self, op);
     redirected_doubt(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;

@@ -123,6 +123,7 @@ journal_settled(void *arg)
     primary_work(self);
     locates_answer(self);
     due = node_work(self);
+    due = earlier(due, assessments_answer(self));
     if (!self->node.standby)
         due = earlier(due, own_work(self));
     feeds_work(self);
@@ -184,6 +185,7 @@ journal_close(void *arg)
     limits_close(self);
     remedies_close(self);
     folders_close(self);
+    assessments_free(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
@@ -237,6 +239,8 @@ static const struct handler handlers[] = {
     { RETURNED, on_returned },
     { ARRANGE, on_migrate },
     { SURVEY, on_survey },
+    { ASSESS, on_assess },
+    { ETCD_STATE, on_etcd_state },
     { MEASURE, on_gather },
     { ROUTE, on_route },
     { LOCATE, on_locate },

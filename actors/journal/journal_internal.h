@@ -15,6 +15,7 @@
  *     recovery/     a start: repeated changes, the scan, the takeover
  *     feed/         the backups: their rows, their cursors, and waiting clients
  *     findings/     scans, their findings, and the remedies
+ *     health/       the facts for the verdict
  *     redirect/     content that leaves the primary or returns; migrations
  *     cluster/      the leader and the standbys of a cluster
  *     reload.c      the change to the next configuration
@@ -25,6 +26,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/journal.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/policy/plan.h"
@@ -39,6 +41,8 @@
 enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2 };
 
 enum { RECORD_HEADER_ROOM = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
+
+enum { ROOM_LEFT_BYTES = 1 << 20 }; /* new content leaves this on the disk of the workspace */
 
 enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
 
@@ -200,6 +204,7 @@ struct journal {
     bool has_new_findings; /* since the last commit */
     struct watched_folder *folders;
     bool awaits_commit; /* a checkpoint is due, and no row settles before its end */
+    struct journal_health health;
     struct node node;
     struct reload reload;
     struct rollback rollback;
@@ -305,8 +310,11 @@ void recovery_note_stop(struct journal *); /* after the last checkpoint of a sto
 
 /* redirected.c */
 void redirected_open(struct journal *);
-/* Adds a sentence, and returns true, if a released file has no configured keeper. */
-bool redirected_describe(struct journal *, char text[FINDINGS_TEXT_BYTES]);
+/* Finds a released file whose content is only on backups that are not configured. */
+struct unreachable {
+    char uri[URI_BYTES_MAX + 1], backups[REPORT_TEXT_BYTES / 2];
+};
+bool redirected_find_unreachable(struct journal *, struct unreachable *);
 /* Update the table of redirected files for a change that the primary has applied. */
 void redirected_note(struct journal *, const struct op *);
 /* A failed change may have left a file at a released path. */

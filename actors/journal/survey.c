@@ -18,7 +18,6 @@
 enum {
     PACKED_MAX = 512 << 10,
     TARGETS_MAX = 1000,
-    BEHIND_MS = 5000, /* with a longer lag, a backup is "behind", not "syncing" */
 };
 
 /* A sequence of packed messages. */
@@ -106,12 +105,6 @@ on_retry_paths(void *arg, struct envelope *envelope)
 
 /* ---- status ----------------------------------------------------------------------- */
 
-static const char *
-uri_or_path(const char *path, char uri[URI_BYTES_MAX + 1])
-{
-    return path_to_uri(view_of(path), uri) ? uri : path;
-}
-
 static struct message_reads
 reads_of(struct view reads, const char *backup)
 {
@@ -121,83 +114,6 @@ reads_of(struct view reads, const char *backup)
         if (message.tag == READS && view_is(message.reads.backup, backup))
             return message.reads;
     return (struct message_reads){ 0 };
-}
-
-/* A cursor at the end does not prove that a backup has every file. */
-static const char *
-gap_of(struct journal *self, unsigned b)
-{
-    if (!self->backups[b].receives)
-        return "receives no writes";
-    if (self->backups[b].is_fresh)
-        return "is only in memory";
-    if (self->has_unknown_maps)
-        return "is not compared until a start reaches the targets of all redirected files";
-    if (scan_is_incomplete(self->catalog))
-        return "lacks directories that the server may not list; fix their rights, and restart";
-    if (leader_lacks(self, b))
-        return "is a node that cannot lead now";
-    if (feed_is_filling(self, b))
-        return "is not filled yet";
-    if (findings_spoil_copy(self, b))
-        return "has missing or wrong copies";
-    if (self->feeds[b].standing.older_files > 0)
-        return "lacks older files (\"history\": false)";
-    return "";
-}
-
-/* A later change of a path hides the older change, so the rows alone may show too little lag. */
-static uint64_t
-lag_of(struct journal *self, unsigned b, const struct backlog *backlog)
-{
-    const struct feed *feed = &self->feeds[b];
-    const uint64_t now_ns = clock_wall_ns();
-
-    if (!backlog->oldest[0])
-        return 0;
-    if (feed->behind_ms > 0 && feed->failed == 0 && !feed->session.is_open)
-        return 1 + clock_ms() - feed->behind_ms;
-    if (now_ns < backlog->oldest_ns) /* the clock went back */
-        return 1 +
-            (feed->behind_ms > 0 && feed->failed == 0
-                    ? clock_ms() - feed->behind_ms
-                    : (clock_ns() - self->recovery_began_ns) / 1000000);
-    return 1 + (now_ns - backlog->oldest_ns) / 1000000;
-}
-
-static const char *
-state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct report *reason)
-{
-    const char *down = feed_down_by(self, b);
-    const bool is_paused = limits_is_paused(self, b);
-    const char *away = away_state(self, b, reason);
-    struct report limited;
-
-    if (away && *gap_of(self, b)) { /* a disk that has left incomplete has no excuse */
-        const struct report absence = *reason;
-
-        report_set(reason, RETRY, CAUSE_NONE, "away_days do not count, because the backup %s; %s",
-            gap_of(self, b), absence.text);
-        return "down";
-    }
-    if (away)
-        return away;
-    limits_reason(self, b, &limited);
-    if (down && is_paused)
-        report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);
-    else if (is_paused || (!down && backlog->rows > 0 && !backlog->reason[0]))
-        *reason = limited;
-    else
-        report_set(reason, RETRY, CAUSE_NONE, "%s", down ? down : backlog->reason);
-    if (down || is_paused)
-        return down ? "down" : "paused";
-    if (feed_is_idle(self, b))
-        return findings_spoil_copy(self, b) ? "stalled" : "idle";
-    if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
-        return "stalled";
-    if (feed_is_filling(self, b) || leader_lacks(self, b))
-        return "filling";
-    return lag_of(self, b, backlog) < BEHIND_MS ? "syncing" : "behind";
 }
 
 /* A change that is neither applied nor pending was superseded. */
@@ -231,17 +147,6 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->scanned_s = scan_ended_s(self, 1 + b);
 }
 
-/* Another backup may be complete by its rules, and still lack these files. */
-static void
-describe_unprotected(uint64_t files, const char *backup, char text[FINDINGS_TEXT_BYTES])
-{
-    const size_t used = strlen(text);
-
-    snprintf(text + used, FINDINGS_TEXT_BYTES - used,
-        "%s%" PRIu64 " pending file%s that no active backup gets (knarr sync resume %s)",
-        used ? ", " : "", files, files == 1 ? "" : "s", backup);
-}
-
 static void
 pack_lag(struct packing *p, unsigned b)
 {
@@ -249,18 +154,18 @@ pack_lag(struct packing *p, unsigned b)
     const struct message_reads reads = reads_of(p->reads, self->backups[b].name);
     const struct backlog *backlog = feed_backlog(self, b);
     struct report reason;
-    const char *state = state_of(self, b, backlog, &reason);
-    char findings[FINDINGS_TEXT_BYTES];
+    const enum backup_state state = feed_state(self, b, backlog, &reason);
     char uri[URI_BYTES_MAX + 1] = "";
     struct message message = { .tag = LAG,
         .lag = { .backup = view_of(self->backups[b].name),
             .kind = view_of(
                 self->conf->backups[b].is_standby ? "standby" : self->backups[b].kind->name),
-            .state = view_of(state),
+            .state = view_of(backup_state_name(state)),
             .pending = backlog->rows,
             .pending_bytes = backlog->bytes,
-            .lag_ms = lag_of(self, b, backlog),
-            .oldest_uri = view_of(backlog->oldest[0] ? uri_or_path(backlog->oldest, uri) : ""),
+            .lag_ms = feed_lag_ms(self, b, backlog),
+            .oldest_uri =
+                view_of(backlog->oldest[0] ? path_to_uri_or_path(backlog->oldest, uri) : ""),
             .reason = view_of(reason.text),
             .quarantined = backlog->quarantined,
             .dead = backlog->dead,
@@ -269,13 +174,11 @@ pack_lag(struct packing *p, unsigned b)
             .read_failures = reads.failures,
             .read_stale = reads.stale,
             .read_rested = reads.rested,
-            .gap = view_of(gap_of(self, b)) } };
+            .gap = view_of(feed_gap(self, b)),
+            .is_paused = limits_is_paused(self, b) } };
 
     add_counts(self, b, &message.lag);
-    message.lag.faults = findings_describe(self, 1 + b, findings);
-    if (backlog->unprotected > 0 && strcmp(state, "paused") == 0)
-        describe_unprotected(backlog->unprotected, self->backups[b].name, findings);
-    message.lag.findings = view_of(findings);
+    message.lag.faults = findings_count_faults(self, 1 + b);
     pack(p, &message);
 }
 
@@ -283,16 +186,12 @@ static void
 pack_tally(struct packing *p)
 {
     struct view reads = p->reads;
-    char findings[FINDINGS_TEXT_BYTES];
     struct message message;
 
     while (message_next(&reads, &message))
         if (message.tag == TALLY) {
             message.tally.set_aside = catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
-            message.tally.faults = findings_describe(p->journal, 0, findings);
-            message.tally.faults += folders_describe(p->journal, findings);
-            message.tally.faults += redirected_describe(p->journal, findings);
-            message.tally.findings = view_of(findings);
+            message.tally.faults = findings_count_faults(p->journal, 0);
             message.tally.scanned_s = scan_ended_s(p->journal, 0);
             pack(p, &message);
         }
@@ -331,7 +230,7 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
         catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
     return pack(p,
         &(struct message){ .tag = TARGET,
-            .target = { .uri = view_of(uri_or_path(row->path, uri)),
+            .target = { .uri = view_of(path_to_uri_or_path(row->path, uri)),
                 .path = view_of(row->path),
                 .latest_seq = row->seq,
                 .op = view_of(lacks && row->seq == 0 ? "compare" : change_name(row->kind)),

@@ -3,6 +3,8 @@
 #include "base/names/object.h"
 #include "conf/policy.h"
 
+enum { DAY_MS = 86400000 };
+
 static const char uploads_rule[] = "built-in rule: unfinished S3 uploads stay on the primary";
 
 static bool
@@ -61,6 +63,13 @@ plan_quorum(const struct conf *conf, uint64_t targets)
 }
 
 uint64_t
+plan_backups(const struct conf *conf, const char *path, uint64_t size)
+{
+    return plan_targets(conf, conf_durable_receivers(conf),
+        &(struct subject){ .kind = PUT, .path = path, .size = size });
+}
+
+uint64_t
 plan_keepers(const struct conf *conf, const char *path, uint64_t size)
 {
     const struct conf_targets *targets;
@@ -95,4 +104,40 @@ plan_has_excludes(const struct conf *conf, unsigned backup)
         if (!(conf->redirect_targets[i].set >> backup & 1))
             return true;
     return conf->backups[backup].excludes;
+}
+
+bool
+plan_may_exclude_everywhere(const struct conf *conf)
+{
+    const uint64_t backups = conf_durable_receivers(conf);
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((backups >> b & 1) && !plan_has_excludes(conf, b))
+            return false;
+    return backups != 0;
+}
+
+static enum backup_purpose
+purpose_of(const struct conf_backend *backup)
+{
+    if (backup->is_standby)
+        return PURPOSE_STANDBY;
+    if (backup->is_volatile)
+        return PURPOSE_CACHE;
+    return backup->receives ? PURPOSE_BACKUP : PURPOSE_READ_ONLY;
+}
+
+struct health_facts
+plan_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_MAX])
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        backups[b] = (struct backup_facts){ .name = conf->backups[b].name,
+            .purpose = purpose_of(&conf->backups[b]),
+            .away_ms = conf->backups[b].away_days * DAY_MS };
+    return (struct health_facts){ .knows_all_backups = true,
+        .backups = backups,
+        .backup_count = conf->backup_count,
+        .required_acks = plan_quorum(conf, conf_receivers(conf)),
+        .is_quorum_reduced = conf_quorum_needs_memory(conf),
+        .max_lag_ms = conf->settings.max_lag_s * 1000 };
 }

@@ -12,6 +12,7 @@
  */
 
 #include "backends/backend.h"
+#include "base/health/assess.h"
 #include "conf/conf.h"
 
 struct subject {
@@ -27,9 +28,17 @@ uint64_t plan_targets(const struct conf *, uint64_t receivers, const struct subj
 /* The acknowledgements that the configuration requires for a change with these targets. */
 uint64_t plan_quorum(const struct conf *, uint64_t targets);
 
+/* The durable backups that get a file. 0: the file has no backup. */
+uint64_t plan_backups(const struct conf *, const char *path, uint64_t size);
+
+/* The facts that follow from the configuration alone. The result points to `backups`. */
+struct health_facts plan_health_facts(const struct conf *,
+    struct backup_facts backups[BACKUPS_MAX]);
+
 /* The rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *plan_rule(const struct conf *, unsigned backup, const char *path, uint64_t size);
 bool plan_has_excludes(const struct conf *, unsigned backup); /* for some file */
+bool plan_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
 
 /* The rule that redirects a file, and the targets. NULL: the file stays on the primary. */
 const struct policy *plan_redirect(const struct conf *, const char *path, uint64_t size,

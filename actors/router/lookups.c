@@ -13,6 +13,7 @@
 #include "actors/backup/backup.h"
 #include "actors/reader/reader.h"
 #include "actors/runtime/sender.h"
+#include "base/health/health.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -516,6 +517,17 @@ on_retry_sync(void *arg, struct envelope *envelope)
 }
 
 void
+on_assess_request(void *arg, struct envelope *envelope)
+{
+    const struct message_assess *m = &envelope_message(envelope)->assess;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router,
+            &(struct message){ .tag = ASSESS, .assess = { r->number, m->max_lag_ms } }, NULL);
+}
+
+void
 on_findings(void *arg, struct envelope *envelope)
 {
     const struct message_findings *m = &envelope_message(envelope)->findings;
@@ -641,10 +653,12 @@ on_folder(void *arg, struct envelope *envelope)
 
     if (m.trouble.length > FOLDER_TROUBLE_BYTES)
         m.trouble.length = FOLDER_TROUBLE_BYTES;
+    if (health_code_find(m.code) == HEALTH_CODES)
+        m.code = view_of("");
     if (r && request_paths(r, m.uri, view_of("")))
         send_journal(r->router,
             &(struct message){ .tag = FOLDER,
-                .folder = { r->number, view_of(r->path), m.action, m.trouble } },
+                .folder = { r->number, view_of(r->path), m.action, m.trouble, m.code } },
             NULL);
 }
 

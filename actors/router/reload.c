@@ -8,12 +8,13 @@
 void
 on_reload(void *arg, struct envelope *envelope)
 {
+    const struct message_reload *m = &envelope_message(envelope)->reload;
     struct router *self = arg;
-    struct request *r = request_new(self, envelope, envelope_message(envelope)->reload.id);
+    struct request *r = request_new(self, envelope, m->id);
 
     if (r)
         host_post(self->host, "supervisor",
-            &(struct message){ .tag = RELOAD, .reload = { r->number } }, NULL);
+            &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage } }, NULL);
 }
 
 void

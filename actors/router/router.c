@@ -341,6 +341,7 @@ static const struct handler handlers[] = {
     { GLOB, on_glob },
     { GREP, on_grep },
     { STATUS, on_status },
+    { ASSESS, on_assess_request },
     { MEASURE, on_measure },
     { EXPLAIN, on_explain },
     { RETRY_SYNC, on_retry_sync },

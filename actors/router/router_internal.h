@@ -372,6 +372,7 @@ void on_glob(void *, struct envelope *);
 void on_grep(void *, struct envelope *);
 void on_status(void *, struct envelope *);
 void on_retry_sync(void *, struct envelope *);
+void on_assess_request(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_limit(void *, struct envelope *);

@@ -52,20 +52,6 @@ keeper_of(const struct conf *conf)
 
 /* ---- keys of any keeper ---------------------------------------------------------------------- */
 
-static enum outcome
-find_shape(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
-    struct report *report)
-{
-    struct backend *backend;
-    enum outcome outcome = kind->open(&backend, args, report);
-
-    if (outcome != DONE)
-        return outcome;
-    outcome = place_find_shape(kind, backend, args, place, report);
-    kind->close(&backend);
-    return outcome;
-}
-
 /* `is_encrypted`: the place has encrypted files, or its guard says so. */
 static enum outcome
 look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int patience_ms,
@@ -81,7 +67,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
     outcome = patient_look(kind, &args, NULL, patience_ms, &place, report);
     if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
         (args.is_primary || place.shape == SHAPE_UNKNOWN))
-        outcome = find_shape(kind, &args, &place, report);
+        outcome = place_read_shape(kind, &args, &place, report);
     *is_encrypted = place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED;
     return outcome;
 }
@@ -104,7 +90,7 @@ refuse_new_key(const struct conf *conf, const struct conf_backend *backend, stru
  * that does not answer stops nothing.
  */
 static enum outcome
-make_first(const struct conf *conf, bool reaches_workers, struct report *report)
+check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *report)
 {
     for (size_t i = 0; i <= conf->backup_count; i++) {
         const struct conf_backend *backend = place_at(conf, i);
@@ -120,7 +106,7 @@ make_first(const struct conf *conf, bool reaches_workers, struct report *report)
         if (outcome != DONE && i == 0)
             return outcome;
     }
-    return keeper_of(conf)->make(conf, report);
+    return DONE;
 }
 
 static enum outcome
@@ -134,7 +120,9 @@ make_by_command(const struct conf *conf, struct report *report)
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND)
         return keeper_of(conf)->make(conf, report); /* names the obstacle */
     outcome = visit_open(&visit, conf, report);
-    outcome = make_first(conf, outcome == DONE, report);
+    outcome = check_unencrypted(conf, outcome == DONE, report);
+    if (outcome == DONE)
+        outcome = keeper_of(conf)->make(conf, report);
     visit_close(&visit);
     return outcome;
 }
@@ -191,6 +179,18 @@ keyring_fetch(struct conf *conf, struct report *report)
 }
 
 enum outcome
+keyring_check(const struct conf *conf, struct report *report)
+{
+    if (!conf->encrypts || conf->keys)
+        return DONE;
+    if (conf->cluster.name)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the root key is missing, and all nodes need the same key. Copy the key from another "
+            "node; for a new cluster, run knarr key init once");
+    return check_unencrypted(conf, false, report);
+}
+
+enum outcome
 keyring_open(struct conf *conf, struct report *report)
 {
     enum outcome outcome;
@@ -198,11 +198,9 @@ keyring_open(struct conf *conf, struct report *report)
 
     if (!conf->encrypts || conf->keys)
         return DONE;
-    if (conf->cluster.name)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "the root key is missing, and all nodes need the same key. Copy the key from another "
-            "node; for a new cluster, run knarr key init once");
-    outcome = make_first(conf, false, report);
+    outcome = keyring_check(conf, report);
+    if (outcome == DONE)
+        outcome = keeper_of(conf)->make(conf, report);
     if (outcome == DONE)
         outcome = read_keys(conf, report);
     if (outcome != DONE)

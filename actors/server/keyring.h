@@ -15,6 +15,8 @@
 enum outcome keyring_fetch(struct conf *, struct report *);
 /* Also creates a missing key.  Afterwards, a configuration with encryption has its keys. */
 enum outcome keyring_open(struct conf *, struct report *);
+/* REFUSED: the root key is missing, and keyring_open() must not make a new key. Changes nothing. */
+enum outcome keyring_check(const struct conf *, struct report *);
 /* `knarrd key init`.  ALREADY_EXISTS: there is a key.  Also looks at the places of workers. */
 enum outcome keyring_init(const struct conf *, struct report *);
 /* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */

@@ -100,6 +100,11 @@ node_start(struct server *s, struct report *report)
         if (!s->node.link)
             return report_errno(report, errno, "cannot start the link to the leader");
     }
+    if (s->conf->cluster.role == AS_LEADER) {
+        s->node.etcd_monitor = actor_start(&etcd_monitor_actor, "etcd_monitor", s->conf, report);
+        if (!s->node.etcd_monitor)
+            return REFUSED;
+    }
     s->node.election = actor_start(&election_actor, "election",
         &(struct election_args){ s->conf, s->node.role.lease }, report);
     return s->node.election ? DONE : REFUSED;

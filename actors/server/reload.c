@@ -32,6 +32,7 @@ end(struct server *s, const struct report *refused)
     s->remarks = (struct remarks){ 0 };
     s->accepted.name[0] = '\0';
     s->request = 0;
+    s->keeps_coverage = false;
 }
 
 static void
@@ -88,6 +89,7 @@ take_asked(struct server *s)
     const struct message *m = envelope_message(s->asked[0]);
 
     s->request = m->tag == RELOAD ? m->reload.id : m->accept.id;
+    s->keeps_coverage = m->tag == RELOAD && m->reload.keeps_coverage;
     if (m->tag == ACCEPT) {
         s->accepted = (struct acceptance){ .is_forced = m->accept.forced, .is_served = true };
         snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->accept.backup));

@@ -119,6 +119,8 @@ describe_next(void *context, struct catalog *catalog, uint64_t absent,
 
     if (places_check_removed(s->conf, s->conf->next, lost, absent, catalog, report) != DONE)
         return REFUSED;
+    if (s->keeps_coverage && places_check_coverage(s->conf, s->conf->next, catalog, report) != DONE)
+        return REFUSED;
     if (s->accepted.name[0] && !*lost && acceptance_note(&s->accepted, catalog, report) != DONE)
         return REFUSED;
     places_read(s->conf->next, catalog, &s->places);

@@ -7,6 +7,7 @@
 #include "actors/server/keyring.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
+#include "actors/server/preflight.h"
 #include "actors/server/server.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -162,11 +163,25 @@ server_receive(struct server *s, int timeout_ms, struct envelope **envelope, str
     return outcome;
 }
 
+/* Logs the problems and notes that follow from the configuration. None prevents the start. */
+static void
+log_health(const struct conf *conf)
+{
+    struct health health = preflight_assess(conf, NULL);
+
+    for (size_t i = 0; i < health.count; i++)
+        LOG(INFO, "health", "code=%s text=%s remedy=%s", health.items[i].code,
+            log_quote(health.items[i].text), log_quote(health.items[i].remedy));
+    health_fini(&health);
+}
+
 static enum outcome
 run(struct server *s, struct report *report)
 {
     enum outcome outcome = DONE;
 
+    if (s->conf->cluster.role != AS_STANDBY)
+        log_health(s->conf);
     printf("knarrd %s is ready at %s (primary %s, %zu backup%s)\n", KNARR_VERSION,
         s->conf->endpoint, s->conf->primary.place, s->conf->backup_count,
         s->conf->backup_count == 1 ? "" : "s");
@@ -318,6 +333,7 @@ stop(struct server *s)
     node_stop_link(s);
     if (s->conf->cluster.role == AS_LEADER) /* the successor need not wait for the checkpoint */
         actor_stop(&s->node.election);
+    actor_stop(&s->node.etcd_monitor);
     actor_stop(&s->policy);
     actor_stop(&s->encryption);
     if (has_served)

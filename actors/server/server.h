@@ -54,8 +54,9 @@ struct server {
         struct message_role role; /* of this process; with `has_next_role`, of the next process */
         bool has_next_role;
         struct actor *election;
-        struct thread *link; /* of a standby */
-        struct wakeup *stop; /* for the link */
+        struct actor *etcd_monitor; /* of a leader */
+        struct thread *link;        /* of a standby */
+        struct wakeup *stop;        /* for the link */
     } node;
 
     /* replication.c */
@@ -66,6 +67,7 @@ struct server {
     struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
     size_t asked_count;
     uint64_t request;           /* the router's number for the reload in progress, or 0 */
+    bool keeps_coverage;        /* as in its RELOAD */
     struct remarks remarks;     /* of that reload */
     struct acceptance accepted; /* by that reload; or an empty name */
 };

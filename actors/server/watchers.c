@@ -105,9 +105,8 @@ static void
 keep_notifier(struct server *s)
 {
     const struct conf *conf = s->conf;
-    char *settings = memory_print("%s %d %" PRIu64 " %" PRIu64 " %" PRIu64, conf->notify_url,
-        (int) conf->notify_service, conf->settings.notify_after_s, conf->settings.notify_repeat_s,
-        conf->settings.notify_max_lag_s);
+    char *settings = memory_print("%s %d %" PRIu64 " %" PRIu64, conf->notify_url,
+        (int) conf->notify_service, conf->settings.notify_after_s, conf->settings.notify_repeat_s);
     struct watcher_child *child = want(s, settings);
     char server[32];
 
@@ -116,7 +115,9 @@ keep_notifier(struct server *s)
         return;
     child->is_notifier = true;
     snprintf(server, sizeof server, "%d", (int) getpid());
-    spawn(child, (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file, NULL });
+    spawn(child,
+        (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file,
+            conf->cluster.role == AS_STANDBY ? "standby" : NULL, NULL });
 }
 
 int
@@ -129,7 +130,7 @@ watchers_keep(struct server *s, int wait_ms)
         if (child)
             start(child, s->conf, &s->conf->folders[i]);
     }
-    if (s->conf->notify_url && s->conf->cluster.role != AS_STANDBY)
+    if (s->conf->notify_url)
         keep_notifier(s);
     watchers_stop(s);
     LL_SEARCH_SCALAR(s->watchers, child, pid, 0);

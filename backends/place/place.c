@@ -377,6 +377,12 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
             "%s: what is stored at %.200s is encrypted, and the configuration says that it is not: "
             "set encryption.enabled to true, with the key that it was encrypted with",
             args->name, args->place);
+    return place_refuse_plain(args, report);
+}
+
+enum outcome
+place_refuse_plain(const struct backend_args *args, struct report *report)
+{
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%s: what is stored at %.200s is not encrypted, and the configuration says that it is: "
         "begin with an empty location, or set \"legacy_plaintext\": \"allow\"",

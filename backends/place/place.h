@@ -69,6 +69,8 @@ bool place_is_own_name(const char *name);
 
 /* Check the shape against the configuration. REFUSED explains the problem and the solution. */
 enum outcome place_check_shape(const struct place *, const struct backend_args *, struct report *);
+/* Returns REFUSED: the place has plain files, and should have encrypted files. */
+enum outcome place_refuse_plain(const struct backend_args *, struct report *);
 
 /* place_shape.c: find the shape from all files of a place without a guard. */
 enum outcome place_find_shape(const struct backend_kind *, struct backend *,

@@ -597,3 +597,9 @@ path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1])
     free(escaped);
     return true;
 }
+
+const char *
+path_to_uri_or_path(const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    return path_to_uri(view_of(path), uri) ? uri : strcpy(uri, path);
+}

@@ -72,4 +72,7 @@ enum uri_escaping {
 char *uri_escape(struct view names, enum uri_escaping);
 char *uri_unescape(struct view);
 
+/* Writes the URI of a path, or the path itself if the path has no URI. */
+const char *path_to_uri_or_path(const char *path, char uri[URI_BYTES_MAX + 1]);
+
 #endif

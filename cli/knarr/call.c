@@ -282,8 +282,8 @@ call_is_served(void)
     return is_served;
 }
 
-static void
-explain_relative_workspace(void)
+void
+call_explain_workspace(void)
 {
     struct conf *conf = call_conf(false);
 
@@ -297,14 +297,11 @@ explain_relative_workspace(void)
 }
 
 bool
-call_connect(struct call *call)
+call_open(struct call *call, struct knarr_result *result)
 {
     struct knarr_identity identity = { .client = "knarr " KNARR_VERSION };
-    struct knarr_result result;
     struct keys keys = { NULL, NULL };
 
-    if (call->knarr)
-        return true;
     if (!options.endpoint)
         options.endpoint = configured_endpoint(call);
     if (!options.endpoint) {
@@ -322,12 +319,20 @@ call_connect(struct call *call)
     if (call->status == EXIT_DONE)
         watch_delay(call, &identity);
     if (call->status == EXIT_DONE)
-        call->knarr = knarr_open(options.endpoint, &identity, &result);
-    if (call->status == EXIT_DONE && !call->knarr) {
-        call->status = call_refused(&result);
-        explain_relative_workspace();
-    }
+        call->knarr = knarr_open(options.endpoint, &identity, result);
     keys_forget(&keys);
+    return call->status == EXIT_DONE;
+}
+
+bool
+call_connect(struct call *call)
+{
+    struct knarr_result result;
+
+    if (!call->knarr && call_open(call, &result) && !call->knarr) {
+        call->status = call_refused(&result);
+        call_explain_workspace();
+    }
     return call->knarr;
 }
 

@@ -109,4 +109,11 @@ struct described {
 
 bool described_take(void *described, const struct knarr_entry *);
 
+/*
+ * The two steps of call_connect(), for a caller that prints a failure itself.  False: the
+ * configuration or the keys are wrong, which is printed.  Otherwise `knarr` or the result is set.
+ */
+bool call_open(struct call *, struct knarr_result *);
+void call_explain_workspace(void); /* prints a hint if a relative workspace hides the server */
+
 #endif

@@ -1,6 +1,8 @@
 #include "cli/knarrd/ask.h"
 
 #include "actors/server/places/child.h"
+#include "base/bytes.h"
+#include "base/health/assess.h"
 #include "base/memory.h"
 #include "base/system/program.h"
 
@@ -10,41 +12,91 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { ANSWER_MS = 10000 };
+enum { ANSWER_MS = 15000 };
+
+struct question {
+    const struct conf *conf;
+    const char *option; /* of `knarr status --json`; or NULL */
+};
 
 /* Looks beside the server's program first, then in the search path. */
 static bool
 become_client(void *context)
 {
-    const struct conf *conf = context;
-    char *beside = program_beside("knarr");
+    const struct question *question = context;
+    const char *file = question->conf->file;
 
-    execl(beside, "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
-    execlp("knarr", "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
+    execl(program_beside("knarr"), "knarr", "--config", file, "status", "--json", question->option,
+        NULL);
+    execlp("knarr", "knarr", "--config", file, "status", "--json", question->option, NULL);
     return false;
 }
 
 static void
-keep(void *context, const char *line)
+keep_line(void *text, const char *line)
 {
-    char **text = context, *longer = memory_print("%s%s\n", *text, line);
+    bytes_add_text(text, line);
+}
 
-    free(*text);
-    *text = longer;
+static json_t *
+ask(const struct conf *conf, const char *option)
+{
+    struct child child = { .patience_ms = ANSWER_MS };
+    struct bytes text = { NULL, 0, 0 };
+    json_t *answer;
+
+    child_start(&child, become_client, &(struct question){ conf, option });
+    children_receive(&child, 1, keep_line, &text);
+    answer = json_loads(bytes_text(&text), 0, NULL);
+    bytes_free(&text);
+    return answer;
+}
+
+/* Reads the output of health_print_json(). */
+static bool
+read_health(json_t *json, struct health *health)
+{
+    json_int_t backups, pending;
+    json_t *items;
+
+    if (json_unpack(json, "{s:I, s:I, s:o}", "backups", &backups, "pending", &pending, "items",
+            &items) != 0)
+        return false;
+    health->backups = (uint64_t) backups;
+    health->pending = (uint64_t) pending;
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        struct health_item item;
+        int is_problem;
+
+        if (json_unpack(json_array_get(items, i), "{s:b, s:s, s:s, s:s, s:s, s:s}", "is_problem",
+                &is_problem, "code", &item.code, "subject", &item.subject, "text", &item.text,
+                "example", &item.example, "remedy", &item.remedy) != 0)
+            return false;
+        item.is_problem = is_problem;
+        health_add(health, &item);
+    }
+    return true;
+}
+
+struct health
+ask_health(const struct conf *conf)
+{
+    json_t *json = ask(conf, "--check");
+    struct health health = { .count = 0 };
+
+    if (!read_health(json, &health)) {
+        health_fini(&health);
+        health = health_assess(
+            &(struct health_facts){ .no_answer = "knarr status --check gave no result" });
+    }
+    json_decref(json);
+    return health;
 }
 
 json_t *
 ask_status(const struct conf *conf)
 {
-    struct child child = { .patience_ms = ANSWER_MS };
-    char *text = memory_copy("", 0);
-    json_t *status;
-
-    child_start(&child, become_client, (void *) (uintptr_t) conf);
-    children_receive(&child, 1, keep, &text);
-    status = json_loads(text, 0, NULL);
-    free(text);
-    return status;
+    return ask(conf, NULL);
 }
 
 json_t *

@@ -2,17 +2,20 @@
 #define CLI_KNARRD_ASK_H
 
 /*
- * ask - ask the running server about its backups.
+ * ask - asks the running server, through the program knarr.
  *
- * Beside a server, doctor opens no backup.  The server knows whether the
- * place answers, and whether it is the right place.
+ * That program finds the endpoint, the keys and a cluster's leader. And a child process can be left
+ * behind if the server hangs.
  */
 
+#include "base/health/health.h"
 #include "conf/conf.h"
 
 #include <jansson.h>
 
-/* The output of `knarr sync status --json`; NULL: no answer. */
+/* The verdict of `knarr status --check`, also without a server. The caller calls health_fini(). */
+struct health ask_health(const struct conf *);
+/* The output of `knarr status --json`; NULL: no answer. */
 json_t *ask_status(const struct conf *);
 /* The part of the status about one backup; or NULL. */
 json_t *ask_backup(const json_t *status, const char *name);

@@ -105,14 +105,9 @@ cluster_check(const struct conf_cluster *conf, struct report *report)
         conf_read_cluster_key(conf, &key, report) == DONE ? ask_etcd(&self, NULL, report) : REFUSED;
 
     etcd_free(&self.etcd);
-    if (outcome != DONE)
-        return outcome;
-    cluster_explain(&self.cluster, conf, NO_NODE, report);
-    for (unsigned node = 0; node < conf->node_count && self.cluster.leader != NO_NODE; node++)
-        if (!cluster_is_complete(&self.cluster, node))
-            return REFUSE("the node '%s' is %s", conf->nodes[node].name,
-                self.cluster.nodes[node].is_running ? "incomplete" : "missing");
-    return self.cluster.leader == NO_NODE ? RETRY : DONE;
+    if (outcome == DONE)
+        cluster_explain(&self.cluster, conf, NO_NODE, report);
+    return outcome;
 }
 
 /* ---- another leader ------------------------------------------------------------------------ */

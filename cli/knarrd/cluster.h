@@ -9,7 +9,7 @@
 enum outcome cluster_command(const struct conf *, const char **words, bool accepts_loss,
     bool wants_json, struct report *);
 
-/* For doctor: DONE if the key is there, a node leads, and all nodes are complete. */
+/* For doctor: DONE if the key is there, and etcd answers. The report then tells of the leader. */
 enum outcome cluster_check(const struct conf_cluster *, struct report *);
 
 #endif

@@ -143,10 +143,11 @@ do_rename(struct run *run)
     return finish(outcome, &run->report);
 }
 
+/* `backup check NAME [forced]` */
 static int
 do_check(struct run *run)
 {
-    draft_check_backup(run->conf, run->arguments[0]);
+    draft_check_backup(run->conf, run->arguments[0], run->arguments[1] != NULL);
 }
 
 static int
@@ -262,14 +263,19 @@ do_cluster(struct run *run)
         &run->report);
 }
 
-/* Only the server uses `notify run PID`. */
 static int
-do_notify(struct run *run)
+do_notify_test(struct run *run)
 {
-    const char *server = run->arguments[0];
+    return finish(notifier_test(run->conf, &run->report), &run->report);
+}
 
-    return finish(server ? notifier_run(run->conf, (pid_t) strtol(server, NULL, 10), &run->report)
-                         : notifier_test(run->conf, &run->report),
+/* Only the server uses `notify run PID [standby]`. */
+static int
+do_notify_run(struct run *run)
+{
+    const pid_t server = (pid_t) strtol(run->arguments[0], NULL, 10);
+
+    return finish(notifier_run(run->conf, server, run->arguments[1] != NULL, &run->report),
         &run->report);
 }
 
@@ -313,7 +319,7 @@ static const struct command {
     { "", NULL, 0, 0, do_serve, ANYBODY, "" },
     { "accept", NULL, 1, 1, do_accept, OWNER, "NAME|primary [--force]" },
     { "backup", "accept", 1, 1, do_accept, OWNER, backup_usage },
-    { "backup", "check", 1, 1, do_check, ANYBODY, backup_usage }, /* only for the program knarr */
+    { "backup", "check", 1, 2, do_check, ANYBODY, backup_usage }, /* only for the program knarr */
     { "backup", "rename", 2, 2, do_rename, OWNER, backup_usage },
     { "key", "init", 0, 0, do_key_init, OWNER, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, OWNER, key_usage },
@@ -323,8 +329,8 @@ static const struct command {
     { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster, ANYBODY,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
-    { "notify", "test", 0, 0, do_notify, ANYBODY, "test" },
-    { "notify", "run", 1, 1, do_notify, ANYBODY, "test" },
+    { "notify", "test", 0, 0, do_notify_test, ANYBODY, "test" },
+    { "notify", "run", 1, 2, do_notify_run, ANYBODY, "test" },
     { "export", NULL, 0, 0, do_export, OWNER, "" },
     { "doctor", NULL, 0, INT_MAX, do_doctor, ANYBODY, "" },
 };
@@ -352,7 +358,8 @@ run_command(const struct command *command, const struct options *options, const 
         count++;
     if (command->run == do_doctor)
         return do_doctor(&run);
-    status = load(options->config, &run.conf, command->run != do_notify);
+    status = load(options->config, &run.conf,
+        command->run != do_notify_test && command->run != do_notify_run);
     if (status == EXIT_DONE) {
         log_setup((enum log_level) run.conf->log_level, run.conf->log_json);
         status = count >= command->least && count <= command->most ? run_as_user(command, &run)

@@ -20,4 +20,9 @@ struct scan_observer {
 enum knarr_outcome operate_scan(struct knarr *, enum scan_step, struct scan_observer,
     struct knarr_result *);
 
+/* Like knarr_reload(). `keeps_coverage` is as in the message RELOAD. */
+enum knarr_outcome operate_reload(struct knarr *, bool keeps_coverage,
+    bool (*found)(void *context, const struct knarr_remark *), void *context,
+    struct knarr_result *);
+
 #endif

@@ -3,8 +3,12 @@
  * each backup, then the state of each path.
  */
 
+#include "client/backups/operate.h"
 #include "client/folder.h"
 #include "client/pages.h"
+
+#include <stdarg.h>
+#include <stdio.h>
 
 struct observer {
     bool (*tally)(void *context, const struct knarr_tally *);
@@ -14,7 +18,7 @@ struct observer {
 };
 
 static bool
-deliver_tally(const struct observer *observer, const struct message_tally *m, struct texts *texts)
+deliver_tally(const struct observer *observer, const struct message_tally *m)
 {
     const struct knarr_tally tally = {
         .cache = m->cache,
@@ -24,7 +28,6 @@ deliver_tally(const struct observer *observer, const struct message_tally *m, st
         .misses = m->misses,
         .set_aside = m->set_aside,
         .faults = m->faults,
-        .findings = texts_add(texts, m->findings),
         .scanned_s = m->scanned_s,
     };
 
@@ -60,7 +63,6 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .held = m->held,
         .set_aside = m->set_aside,
         .faults = m->faults,
-        .findings = texts_add(texts, m->findings),
         .scanned_s = m->scanned_s,
         .missing = m->missing,
         .left_out = m->left_out,
@@ -69,6 +71,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .keep_days = m->keep_days,
         .versions_bytes = m->versions_bytes,
         .has_excludes = m->has_excludes,
+        .is_paused = m->is_paused,
         .gap = texts_add(texts, m->gap),
     };
 
@@ -100,7 +103,7 @@ static enum reading
 on_status(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == TALLY)
-        return read_on_if(deliver_tally(context, &message->tally, texts));
+        return read_on_if(deliver_tally(context, &message->tally));
     if (message->tag == LAG)
         return read_on_if(deliver_lag(context, &message->lag, texts));
     if (message->tag == TARGET)
@@ -180,7 +183,8 @@ on_finding(void *context, const struct message *message, struct texts *texts)
         return READ_GARBLED;
     return read_on_if(finder->found(finder->context,
         &(struct knarr_finding){ texts_add(texts, m->kind), texts_add(texts, m->path),
-            texts_add(texts, m->uri), m->size, m->since_ns, m->is_fault }));
+            texts_add(texts, m->uri), m->size, m->since_ns, m->is_fault,
+            texts_add(texts, m->code) }));
 }
 
 enum knarr_outcome
@@ -298,18 +302,26 @@ on_remark(void *context, const struct message *message, struct texts *texts)
 }
 
 enum knarr_outcome
-knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_remark *),
-    void *context, struct knarr_result *result)
+operate_reload(struct knarr *session, bool keeps_coverage,
+    bool (*found)(void *context, const struct knarr_remark *), void *context,
+    struct knarr_result *result)
 {
     struct asker asker = { found, context };
     struct pages pages = {
         .session = session,
-        .request = { .tag = RELOAD },
+        .request = { .tag = RELOAD, .reload.keeps_coverage = keeps_coverage },
         .each = on_remark,
         .context = &asker,
     };
 
     return pages_read(&pages, result);
+}
+
+enum knarr_outcome
+knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_remark *),
+    void *context, struct knarr_result *result)
+{
+    return operate_reload(session, false, found, context, result);
 }
 
 enum knarr_outcome
@@ -370,12 +382,26 @@ take_known(void *known, const struct message *message, struct texts *texts)
     return READ_ON;
 }
 
+struct folder_trouble
+folder_trouble_of(enum health_code code, const char *format, ...)
+{
+    struct folder_trouble trouble = { .code = code };
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(trouble.text, sizeof trouble.text, format, arguments);
+    va_end(arguments);
+    return trouble;
+}
+
 enum knarr_outcome
-folder_tell(struct knarr *knarr, const char *uri, enum folder_action action, const char *trouble,
-    struct message_known_folder *known, struct knarr_result *result)
+folder_tell(struct knarr *knarr, const char *uri, enum folder_action action,
+    struct folder_trouble trouble, struct message_known_folder *known, struct knarr_result *result)
 {
     struct pages pages = { .session = knarr,
-        .request = { .tag = FOLDER, .folder = { 0, view_of(uri), action, view_of(trouble) } },
+        .request = { .tag = FOLDER,
+            .folder = { 0, view_of(uri), action, view_of(trouble.text),
+                view_of(*trouble.text ? health_kinds[trouble.code].code : "") } },
         .each = take_known,
         .context = known };
 

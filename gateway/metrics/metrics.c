@@ -5,7 +5,7 @@
  * 0.
  */
 
-#include "client/backups/lag.h"
+#include "base/health/assess.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"
@@ -110,9 +110,6 @@ static const struct {
     { "journal_seq", "knarr_journal_seq", "", "gauge", 1, NULL, "Number of the newest change." },
 };
 
-static const char *const states[] = { "idle", "filling", "syncing", "behind", "stalled", "down",
-    "paused", "away" };
-
 static double
 number_at(const struct knarr_lag *lag, size_t at)
 {
@@ -167,38 +164,51 @@ print_states(struct bytes *out, const struct watch_view *view)
 
     exposition_metric(out, name, "gauge", "1 for the present state of the backup.");
     for (size_t b = 0; b < view->count; b++)
-        for (size_t s = 0; s < sizeof states / sizeof *states; s++) {
+        for (enum backup_state s = 0; s < BACKUP_STATES; s++) {
             const struct knarr_lag *lag = &view->backups[b]->lag;
 
-            exposition_sample(out, name, strcmp(lag->state, states[s]) == 0, "backup", lag->backup,
-                "kind", lag->kind, "state", states[s], NULL);
+            exposition_sample(out, name, strcmp(lag->state, backup_state_name(s)) == 0, "backup",
+                lag->backup, "kind", lag->kind, "state", backup_state_name(s), NULL);
         }
 }
 
-/* One number for all backups, so an alert also fires without any backup. */
+/* Prints the problems or the notes. A sentence has changing numbers, and so is no label. */
 static void
-print_complete(struct bytes *out, const struct watch_view *view)
+print_items(struct bytes *out, const struct health *health, bool of_problems)
 {
-    static const char name[] = "knarr_complete_backups";
-    size_t count = 0;
+    const char *name = of_problems ? "knarr_problem" : "knarr_note";
 
-    for (size_t b = 0; b < view->count; b++)
-        count += !*lag_gap(&view->backups[b]->lag, 0);
-    exposition_metric(out, name, "gauge", "Backups that could replace the primary now.");
-    exposition_sample(out, name, (double) count, NULL);
+    exposition_metric(out, name, "gauge",
+        of_problems ? "1 for each problem that knarr status prints."
+                    : "1 for each note that knarr status prints.");
+    for (size_t i = 0; i < health->count; i++) {
+        const struct health_item *item = &health->items[i];
+
+        if (item->is_problem == of_problems)
+            exposition_sample(out, name, 1, "code", item->code, "subject", item->subject, "remedy",
+                item->remedy, NULL);
+    }
+}
+
+static void
+print_health(struct bytes *out, const struct health *health)
+{
+    exposition_metric(out, "knarr_ok", "gauge", "1: knarr status --check says OK.");
+    exposition_sample(out, "knarr_ok", health_is_ok(health), NULL);
+    print_items(out, health, true);
+    print_items(out, health, false);
 }
 
 static void
 print_findings(struct bytes *out, const struct watch_view *view)
 {
     static const char *const metrics[][2] = {
-        { "knarr_place_well",
-            "0: the location has open findings or an overdue scan, or is a backup that fails." },
+        { "knarr_place_well", "0: a problem has this location as its subject." },
         { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
         { "knarr_place_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
     };
-    const uint64_t primary[] = { !*view->tally.findings, view->tally.faults,
+    const uint64_t primary[] = { health_is_well(&view->health, "primary"), view->tally.faults,
         view->tally.scanned_s };
 
     for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
@@ -206,7 +216,8 @@ print_findings(struct bytes *out, const struct watch_view *view)
         exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
         for (size_t b = 0; b < view->count; b++) {
             const struct knarr_lag *lag = &view->backups[b]->lag;
-            const uint64_t backup[] = { lag_is_well(lag, 0), lag->faults, lag->scanned_s };
+            const uint64_t backup[] = { health_is_well(&view->health, lag->backup), lag->faults,
+                lag->scanned_s };
 
             exposition_sample(out, metrics[m][0], (double) backup[m], "place", lag->backup, NULL);
         }
@@ -282,7 +293,7 @@ metrics(struct request *request)
 
     if (is_up) {
         print_states(&out, view);
-        print_complete(&out, view);
+        print_health(&out, &view->health);
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);

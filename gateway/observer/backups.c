@@ -3,7 +3,6 @@
  * and for the web page.
  */
 
-#include "client/backups/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
@@ -41,11 +40,12 @@ seconds(double value)
 static json_t *
 numbers(const struct knarr_lag *lag)
 {
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
         (json_int_t) lag->pending, "pending_bytes", (json_int_t) lag->pending_bytes, "older",
         (json_int_t) lag->older, "quarantined", (json_int_t) lag->quarantined, "dead",
         (json_int_t) lag->dead, "held", (json_int_t) lag->held, "missing",
-        (json_int_t) lag->missing, "set_aside", (json_int_t) lag->set_aside);
+        (json_int_t) lag->missing, "set_aside", (json_int_t) lag->set_aside, "left_out",
+        (json_int_t) lag->left_out);
 }
 
 /* The address of a bucket may have a password before an '@'. */
@@ -59,7 +59,7 @@ address_json(const struct conf_backend *backend)
 
 /* The oldest change may belong to any account, so only the role root sees the URI. */
 static json_t *
-backup_json(const struct watched *backup, enum role role)
+backup_json(const struct watched *backup, const struct health *health, enum role role)
 {
     const struct knarr_lag *lag = &backup->lag;
     const struct pace pace = points_pace(&backup->points);
@@ -68,20 +68,38 @@ backup_json(const struct watched *backup, enum role role)
     json_object_update_new(json,
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
             text_json(lag->backup), "kind", lag->kind, "state", lag->state, "is_well",
-            lag_is_well(lag, 0), "lag_s", (double) lag->lag_ms / 1000, "reason",
+            health_is_well(health, lag->backup), "lag_s", (double) lag->lag_ms / 1000, "reason",
             text_json(lag->reason), "oldest_uri",
             text_json(role == ROLE_ROOT ? lag->oldest_uri : ""), "next_try_s",
             (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
             pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
             room_json(backup->room)));
-    json_object_set_new(json, "gap", text_json(lag_gap(lag, 0)));
-    json_object_set_new(json, "findings", text_json(lag->findings));
+    json_object_set_new(json, "is_paused", json_boolean(lag->is_paused));
+    json_object_set_new(json, "faults", json_integer((json_int_t) lag->faults));
     json_object_update_new(json,
         json_pack("{s:o, s:I, s:I, s:I}", "whole_s",
             seconds(lag->whole_ms == UINT64_MAX ? -1 : (double) lag->whole_ms / 1000), "scanned_s",
             (json_int_t) lag->scanned_s, "keep_days", (json_int_t) lag->keep_days, "versions_bytes",
             (json_int_t) lag->versions_bytes));
     return json;
+}
+
+/* The verdict, as in `knarr status --check --json`. Only the role root sees the examples. */
+static json_t *
+health_json(const struct health *health, enum role role)
+{
+    json_t *items = json_array();
+
+    for (size_t i = 0; i < health->count; i++) {
+        const struct health_item *item = &health->items[i];
+
+        json_array_append_new(items,
+            json_pack("{s:b, s:s, s:s, s:s, s:s, s:s}", "is_problem", item->is_problem, "code",
+                item->code, "subject", item->subject, "text", item->text, "example",
+                role == ROLE_ROOT ? item->example : "", "remedy", item->remedy));
+    }
+    return json_pack("{s:b, s:I, s:I, s:o}", "ok", health_is_ok(health), "backups",
+        (json_int_t) health->backups, "pending", (json_int_t) health->pending, "items", items);
 }
 
 /* True if a backup may be complete without some files. */
@@ -118,11 +136,13 @@ observer_backups(struct request *request)
     json_t *backups = json_array(), *all;
 
     for (size_t i = 0; i < view->count; i++)
-        json_array_append_new(backups, backup_json(view->backups[i], request->identity.role));
+        json_array_append_new(backups,
+            backup_json(view->backups[i], &view->health, request->identity.role));
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
-        has_rules(request->gateway->conf), "reason", text_json(view->reason), "server",
-        view->server, "primary", room_json(view->primary), "backups", backups);
-    json_object_set_new(all, "primary_findings", text_json(view->tally.findings));
+        has_rules(request->gateway->conf), "health",
+        health_json(&view->health, request->identity.role), "server", view->server, "primary",
+        room_json(view->primary), "backups", backups);
+    json_object_set_new(all, "primary_faults", json_integer((json_int_t) view->tally.faults));
     json_object_set_new(all, "primary_scanned_s", json_integer((json_int_t) view->tally.scanned_s));
     if (request->identity.role >= ROLE_ADMIN)
         json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
@@ -211,7 +231,8 @@ add_finding(void *context, const struct knarr_finding *finding)
 
     if (finding->is_fault && (is_own || who->role == ROLE_ROOT))
         json_array_append_new(self->list,
-            json_pack("{s:o, s:s}", "uri", text_json(finding->uri), "kind", finding->kind));
+            json_pack("{s:o, s:s, s:s}", "uri", text_json(finding->uri), "kind", finding->kind,
+                "code", finding->code));
     return json_array_size(self->list) < FAILURES_MAX && ++self->looked_at < FINDINGS_MAX;
 }
 

@@ -104,32 +104,26 @@ print(char *take_text)
 static json_t *
 backup_text(const struct knarr_lag *lag)
 {
-    return print(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s%s%s",
-        lag->backup, lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "",
-        lag->reason, *lag->findings ? ": " : "", lag->findings));
+    return print(
+        memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s", lag->backup,
+            lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "", lag->reason));
 }
 
 static json_t *
 components(const struct gateway *gateway, const struct watch_view *view, json_t *errors)
 {
     json_t *all = json_object();
-    size_t complete = 0;
+    const struct health *health = &view->health;
 
-    if (!view->is_up)
-        json_array_append_new(errors, text_json(view->reason));
-    if (*view->tally.findings)
-        json_array_append_new(errors, print(memory_print("primary: %s", view->tally.findings)));
+    for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
+        json_array_append_new(errors,
+            print(memory_print("%s (%s)", health->items[i].text, health->items[i].remedy)));
     for (size_t i = 0; i < view->count; i++) {
         const struct knarr_lag *lag = &view->backups[i]->lag;
 
-        complete += !*lag_gap(lag, 0) || lag_is_away(lag);
-        if (!lag_is_well(lag, 0))
-            json_array_append_new(errors, backup_text(lag));
         json_object_set_new_nocheck(all, lag->backup,
-            component(lag->backup, lag_is_well(lag, 0), backup_text(lag)));
+            component(lag->backup, health_is_well(health, lag->backup), backup_text(lag)));
     }
-    if (view->is_up && complete == 0)
-        json_array_append_new(errors, json_string("no backup is complete"));
     json_object_set_new(all, "queue",
         component("queue", json_array_size(errors) == 0, queue_text(view)));
     json_object_set_new(all, "filesystem",

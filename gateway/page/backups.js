@@ -1,4 +1,4 @@
-/* Is everything everywhere?  One sentence, the findings, the primary, and a row for each backup. */
+/* The server's verdict with its problems and notes, the primary, and a row for each backup. */
 
 import { ago, at, bytes, count, duration, fill, icon, make, many, write } from "./words.js";
 
@@ -19,30 +19,11 @@ const refused = (backup) => backup.quarantined + backup.dead;
 const pending = (backup) => count(backup.pending, backup.state === "filling" ? "file" : "change");
 const amount = (backup) => pending(backup) + (backup.pending_bytes > 0 ? ` (${bytes(backup.pending_bytes)})` : "");
 
-const names = new Intl.ListFormat("en");
-const gaps = (backups) => backups.map((backup) => `${backup.name} ${backup.gap}.`).join(" ");
+const capital = (text) => `${text[0].toUpperCase()}${text.slice(1)}`;
 
-/* What is left if the primary fails now. */
-function copies(complete, except) {
-    if (complete.length === 0)
-        return "No backup is complete: the primary may have the only current copy of your files.";
-    return `${names.format(complete.map((backup) => backup.name))} ${complete.length === 1 ? "has" : "have"} a complete copy${except}.`;
-}
-
-function ofBad(bad, all) {
-    const [first] = bad;
-    const lacks = first.pending > 0 ? `The backup lacks ${first.gap === "is down" ? "" : "at least "}${amount(first)}, the oldest for ${duration(first.lag_s)}. ` : "";
-
-    if (bad.length > 1)
-        return [`${bad.length} of ${all.length} backups are not well`, ""];
-    if (first.state === "down")
-        return [`${first.name} is down`, `${lacks}knarr goes on by itself when the backup is back.`];
-    if (first.kind === "standby" && first.gap && !first.findings)
-        return [`The node ${first.name} cannot lead now`, `${lacks}See knarr cluster.`];
-    if (first.findings)
-        return [`${first.name} has findings`, ""];
-    return [`${first.name} lacks ${count(refused(first) || first.pending, "file")}`,
-            "Copying them has failed. They are on the primary, and knarr tries them again from time to time."];
+/* A sentence may begin with a name, which keeps its case. */
+function sentence({ subject, text, example }) {
+    return `${subject && text.startsWith(subject) ? text : capital(text)}${example ? `, such as ${example}` : ""}.`;
 }
 
 function ofBusy(busy) {
@@ -56,40 +37,28 @@ function ofBusy(busy) {
     return [`${slowest.name} is behind`, `The backup lacks ${amount(slowest)}.${end}`];
 }
 
-function whole(backups) {
-    if (backups.length === 1)
-        return `${backups[0].name} has`;
-    return backups.length === 2 ? "Both backups have" : `All ${backups.length} backups have`;
+/* What the backups do while the verdict is OK. */
+function ofActivity({ backups, health, has_rules }) {
+    const resting = backups.find((backup) => ["paused", "away"].includes(backup.state));
+    const busy = backups.filter((backup) => copying.includes(backup.state));
+    const all = health.backups === 1 ? "The backup has" : health.backups === 2 ? "Both backups have" : `All ${health.backups} backups have`;
+
+    if (resting)
+        return ["busy", `${resting.name} is ${resting.state}`, resting.pending > 0 ? `The backup lacks ${amount(resting)}.` : ""];
+    if (busy.length > 0)
+        return [busy.every((backup) => backup.state === "syncing") ? "well" : "busy", ...ofBusy(busy)];
+    if (has_rules || backups.some((backup) => backup.left_out > 0))
+        return ["well", "All backups are up to date", `${all} every change, except for files that rules exclude or redirect.`];
+    return ["well", "Everything is everywhere", `${all} every change.`];
 }
 
-/* The look is "bad" exactly if `knarr status --check` fails. */
-function verdict(state) {
-    const { backups } = state;
-    const bad = backups.filter((backup) => !backup.is_well);
-    const paused = backups.find((backup) => ["paused", "away"].includes(backup.state));
-    const busy = backups.filter((backup) => copying.includes(backup.state));
-    const complete = backups.filter((backup) => !backup.gap);
-    const partial = backups.filter((backup) => backup.gap);
-    const except = state.has_rules ? ", except for files that rules exclude or redirect" : "";
-    const told = (look, title, detail) => [complete.length > 0 || backups.some((backup) => backup.state === "away") ? look : "bad", title, `${detail} ${copies(complete, except)}`.trim()];
+/* The look, the title and the detail.  The server decides whether all is well. */
+function summary(state) {
+    const problems = state.health.items.filter((item) => item.is_problem);
 
     if (!state.is_up)
-        return ["bad", "The server does not answer", state.reason];
-    if (state.primary_findings)
-        return told("bad", "The primary has findings", "");
-    if (backups.length === 0)
-        return ["bad", "There is no backup", "The primary has the only copy of your files. Run: knarr backup add disk NAME DIRECTORY"];
-    if (bad.length > 0)
-        return told("bad", ...ofBad(bad, backups));
-    if (paused)
-        return told("busy", `${paused.name} is ${paused.state}`, paused.state === "away" ? sentence(paused) : paused.pending > 0 ? `The backup lacks ${amount(paused)}.` : "");
-    if (busy.length > 0)
-        return partial.length === 0 ? ["well", ...ofBusy(busy)] : told("busy", ...ofBusy(busy));
-    if (complete.length === 0)
-        return told("bad", "There is no complete backup", gaps(partial));
-    if (partial.length > 0)
-        return told("well", `${complete.length} of ${backups.length} backups ${complete.length === 1 ? "is" : "are"} complete`, gaps(partial));
-    return ["well", except ? "All backups are up to date" : "Everything is everywhere", `${whole(backups)} every change${except}.`];
+        return ["bad", "The server does not answer", sentence(problems[0])];
+    return problems.length > 0 ? ["bad", count(problems.length, "problem"), sentence(problems[0])] : ofActivity(state);
 }
 
 /* ---- rows --------------------------------------------------------------------------------- */
@@ -97,9 +66,7 @@ function verdict(state) {
 function stateNote(backup) {
     if (backup.state === "filling")
         return backup.older > 0 ? `filled to ${Math.floor(100 * (1 - Math.min(backup.pending, backup.older) / backup.older))} %` : "counting files";
-    if (backup.state === "away")
-        return backup.reason;
-    return backup.pending > 0 ? `lag ${duration(backup.lag_s)}` : backup.state === "down" ? null : backup.gap || "is complete";
+    return backup.pending > 0 ? `lag ${duration(backup.lag_s)}` : null;
 }
 
 function cell(label, text, more, ...others) {
@@ -110,16 +77,15 @@ function cell(label, text, more, ...others) {
 const meter = (room) => make("meter", { min: 0, max: 1, low: 0.9, high: 0.9, optimum: 0, "aria-hidden": true,
                                         value: (1 - room.free_bytes / room.total_bytes).toFixed(3) });
 
-/* A backup that is down or away tells of its pause only in the reason. */
-function pauseButton({ name, state, reason }) {
-    const word = state === "paused" || reason.includes("sync resume") ? "Resume" : "Pause";
+function pauseButton({ name, is_paused }) {
+    const word = is_paused ? "Resume" : "Pause";
 
     return make("button", { class: "quiet", name, value: word.toLowerCase(), "aria-label": `${word} ${name}` }, word);
 }
 
 function row(backup, admin) {
     const { name, state, room, whole_s } = backup;
-    const look = !backup.is_well ? "bad" : state === "idle" && !backup.gap ? "well" : "busy";
+    const look = !backup.is_well ? "bad" : state === "idle" ? "well" : "busy";
     const speed = copying.includes(state) && backup.bytes_per_s > 0 ? ` at ${bytes(backup.bytes_per_s)}/s` : "";
 
     return make("tr", { role: "row", class: look },
@@ -130,7 +96,7 @@ function row(backup, admin) {
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
         cell("Whole point", whole_s === null ? "none" : whole_s === 0 ? "now" : `${duration(whole_s)} ago`),
         cell("Last full scan", ago(backup.scanned_s)),
-        room ? cell("Free space", bytes(room.free_bytes), null, meter(room)) : cell("Free space", null),
+        room ? cell("Free space", bytes(room.free_bytes), isFull(room) ? "almost full" : null, meter(room)) : cell("Free space", null),
         make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));
 }
 
@@ -150,60 +116,30 @@ function scanText({ is_busy, reason, locations, at_s }) {
     return reason ? `The scan has failed: ${reason}` : `${is_busy ? "Scanning" : `Scanned ${ago(at_s)}`}: ${compared.join(", ")}.`;
 }
 
-/* ---- findings --------------------------------------------------------------------------------- */
+/* ---- problems and notes ------------------------------------------------------------------------ */
 
-function hand(title, text, command) {
-    return make("li", {}, make("strong", {}, title), text ? ` ${text}` : "",
-        command ? make("span", { class: "note" }, make("code", {}, command)) : null);
+const smallLine = (...parts) => make("span", { class: "note" }, ...parts);
+const withCommands = (text) => text.split(/(knarr .*?(?=[,;]|\. | names | again|$))/).map((part, i) => (i % 2 ? make("code", {}, part) : part));
+
+function listed(lines, command) {
+    const more = lines.length > failuresShown ? [smallLine("To list all, run: ", make("code", {}, command))] : [];
+
+    return [...lines.slice(0, failuresShown).map((line) => smallLine(line)), ...more];
 }
 
-/* The reason may begin with the name, which is already there. */
-function sentence({ name, reason }) {
-    const text = reason.startsWith(`${name}: `) ? reason.slice(name.length + 2) : reason;
+/* The files of a problem, as far as this user may see them. */
+function filesOf({ code, subject }, { failures, found }) {
+    const failed = failures.filter(({ backup }) => backup === subject);
+    const findings = (found.get(subject) ?? []).filter((finding) => finding.code === code);
 
-    return text && `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+    if (code === "copies_failing")
+        return listed(failed.map(({ uri, reason }) => `${uri}: ${reason}`), "knarr sync status viking://");
+    return listed(findings.map(({ kind, uri }) => `${kind}: ${uri}`), "knarr verify");
 }
 
-function findings(name, text, files = []) {
-    const parts = ` ${text}.`.split(/(?<=\()(knarr [^).,;]*)/).map((part, i) => (i % 2 ? make("code", {}, part) : part));
-    const line = make("li", {}, make("strong", {}, `${name}:`), ...parts);
-
-    line.append(...files.slice(0, failuresShown).map(({ kind, uri }) => make("span", { class: "note" }, `${kind}: ${uri}`)));
-    if (files.length > failuresShown)
-        line.append(make("span", { class: "note" }, "To list all, run: ", make("code", {}, "knarr verify")));
-    return line;
-}
-
-function handsOf(backup, found) {
-    const next = backup.next_try_s >= 1 ? ` Next try in ${duration(backup.next_try_s)}.` : "";
-    const hands = [];
-
-    if (backup.state === "down")
-        hands.push(hand(`${backup.name} is down.`, sentence(backup) + next));
-    if (isFull(backup.room))
-        hands.push(hand(`${backup.name} is almost full.`, `${bytes(backup.room.free_bytes)} are left.`));
-    if (backup.findings)
-        hands.push(findings(backup.name, backup.findings, found.get(backup.name)));
-    if (backup.set_aside > 0)
-        hands.push(hand(`A repair has set ${count(backup.set_aside, "file")} aside on ${backup.name}.`,
-            "To list and remove them:", `knarr prune ${backup.name}`));
-    return hands;
-}
-
-function hands(state, { failures, found }) {
-    const list = state.backups.flatMap((backup) => handsOf(backup, found));
-
-    if (state.primary_findings)
-        list.unshift(findings("primary", state.primary_findings, found.get("primary")));
-    if (isFull(state.primary))
-        list.unshift(hand("The primary is almost full.", `${bytes(state.primary.free_bytes)} are left.`));
-    for (const backup of state.backups.filter((one) => refused(one) > 0 && !failures.some(({ backup: name }) => name === one.name)))
-        list.push(hand(`${backup.name} lacks ${count(refused(backup), "file")}.`, sentence(backup)));
-    for (const failure of failures.slice(0, failuresShown))
-        list.push(hand(failure.uri, `is not on ${failure.backup}. ${sentence({ name: failure.backup, reason: failure.reason })}`));
-    if (failures.length > failuresShown)
-        list.push(hand("More files are not everywhere.", "To list all:", "knarr sync status viking://"));
-    return list;
+function healthItem(item, faults) {
+    return make("li", { "data-code": item.code }, make("strong", {}, item.is_problem ? "Problem: " : "Note: "), sentence(item),
+        ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy)));
 }
 
 export function headline(look, word, title, detail) {
@@ -215,11 +151,11 @@ export function headline(look, word, title, detail) {
 }
 
 export function show(state, faults) {
-    const [look, title, detail] = verdict(state), { admin } = state;
-    const list = state.is_up ? hands(state, faults) : [];
+    const [look, title, detail] = summary(state), { admin } = state;
+    const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 
     shown = state.backups;
-    headline(look, !state.is_up ? "NO ANSWER" : look === "bad" ? "NOT WELL" : "OK", title, detail);
+    headline(look, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "NOT WELL", title, detail);
     write("server", state.server.replace(/^.*\//, ""));
     write("primary-address", admin?.addresses.primary);
     write("scan-note", admin?.scan && scanText(admin.scan));

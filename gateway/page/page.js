@@ -37,8 +37,8 @@ function lost(error) {
 /* The server may have to look at many files for that, so the page does not wait, and asks seldom. */
 async function findFaults(isDue) {
     const refused = state.backups.reduce((sum, backup) => sum + backup.quarantined + backup.dead, 0);
-    const faulty = [{ name: "primary", findings: state.primary_findings }, ...state.backups].filter((one) => one.findings);
-    const now = [refused, ...faulty.map((one) => one.name + one.findings)].join(), found = new Map();
+    const faulty = [{ name: "primary", faults: state.primary_faults }, ...state.backups].filter((one) => one.faults > 0);
+    const now = [refused, ...faulty.map((one) => one.name + one.faults)].join(), found = new Map();
 
     if (isFinding || (!isDue && now === faultsKey))
         return;

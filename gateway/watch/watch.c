@@ -1,8 +1,9 @@
 #include "gateway/watch/watch.h"
 
 #include "base/clock.h"
+#include "base/health/assess.h"
 #include "base/memory.h"
-#include "client/backups/lag.h"
+#include "client/backups/health.h"
 #include "gateway/watch/scan.h"
 
 #include <inttypes.h>
@@ -11,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ANSWER_MS = 5000, ROOM_POINTS = 5, FINDINGS_BYTES = 2048 };
+enum { ANSWER_MS = 5000, ROOM_POINTS = 5 };
 
 struct watch {
     const struct conf *conf;
@@ -19,7 +20,8 @@ struct watch {
     struct jobs *jobs;
     pthread_mutex_t mutex; /* protects the members below */
     struct watch_view view;
-    char reason[REPORT_TEXT_BYTES], server[64], findings[FINDINGS_BYTES];
+    char server[64];
+    struct health ready_health; /* the verdict with ready_max_lag_s */
     struct watched *backups[BACKUPS_MAX];
     struct room primary, rooms[BACKUPS_MAX]; /* in the order of the configuration */
 };
@@ -28,7 +30,8 @@ struct watch {
 
 struct answer { /* to one request */
     struct knarr_tally tally;
-    char findings[FINDINGS_BYTES];
+    struct health health, ready_health;
+    struct counters counters;
     struct knarr_lag lags[BACKUPS_MAX];
     size_t count;
 };
@@ -45,7 +48,6 @@ on_tally(void *context, const struct knarr_tally *tally)
     struct answer *answer = context;
 
     answer->tally = *tally;
-    snprintf(answer->findings, sizeof answer->findings, "%s", tally->findings);
     return true;
 }
 
@@ -59,7 +61,6 @@ lag_fini(struct knarr_lag *lag)
     free((char *) lag->oldest_uri);
     free((char *) lag->reason);
     free((char *) lag->gap);
-    free((char *) lag->findings);
 }
 
 static bool
@@ -74,9 +75,8 @@ on_lag(void *context, const struct knarr_lag *lag)
     kept->address = own(lag->address);
     kept->state = own(lag->state);
     kept->oldest_uri = own(lag->oldest_uri);
-    kept->reason = own(lag->reason);
     kept->gap = own(lag->gap);
-    kept->findings = own(lag->findings);
+    kept->reason = own(lag->reason);
     return ++answer->count < BACKUPS_MAX;
 }
 
@@ -157,28 +157,45 @@ keep(struct watch *self, struct knarr_lag *take_lag)
     points_add(&backup->points, &point);
 }
 
+/* Asks the server for all parts of the answer. The result tells of the first failure. */
+static void
+ask_server(const struct watch *self, struct knarr *knarr, struct answer *answer,
+    struct knarr_result *result)
+{
+    const uint64_t ready_lag_ms = self->conf->settings.ready_max_lag_s * 1000;
+
+    if (knarr_status(knarr, NULL, on_tally, on_lag, NULL, answer, result) != KNARR_DONE)
+        return;
+    if (ready_lag_ms > 0 &&
+        health_fetch(knarr, ready_lag_ms, &answer->ready_health, result) != KNARR_DONE)
+        return;
+    if (health_fetch(knarr, 0, &answer->health, result) == KNARR_DONE)
+        answer->counters = ask_counters(knarr);
+}
+
 static void
 look(struct watch *self, struct knarr **knarr)
 {
     struct answer answer = { .count = 0 };
-    struct counters counters = { NULL, 0 };
     struct knarr_result result = { .outcome = KNARR_RETRY };
 
     if (!*knarr)
         *knarr = knarr_open(self->conf->endpoint, &self->identity, &result);
     if (*knarr)
-        knarr_status(*knarr, NULL, on_tally, on_lag, NULL, &answer, &result);
-    if (*knarr && result.outcome == KNARR_DONE)
-        counters = ask_counters(*knarr);
+        ask_server(self, *knarr, &answer, &result);
+    if (result.outcome != KNARR_DONE)
+        answer.health = health_of_failure(self->conf->endpoint, &result);
     pthread_mutex_lock(&self->mutex);
     counters_fini(&self->view.counters);
-    self->view.counters = counters;
+    health_fini(&self->view.health);
+    health_fini(&self->ready_health);
+    self->view.counters = answer.counters;
+    self->view.health = answer.health;
+    self->ready_health = answer.ready_health;
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
-    snprintf(self->reason, sizeof self->reason, "%s", self->view.is_up ? "" : result.reason);
     if (self->view.is_up) {
         snprintf(self->server, sizeof self->server, "%s", knarr_server(*knarr));
         self->view.tally = answer.tally;
-        self->view.tally.findings = strcpy(self->findings, answer.findings);
     }
     for (size_t i = 0; i < answer.count; i++)
         keep(self, &answer.lags[i]);
@@ -234,12 +251,11 @@ watch_start(const struct conf *conf, const struct knarr_identity *identity, stru
     self->identity = *identity;
     self->identity.timeout_ms = ANSWER_MS;
     self->jobs = jobs;
-    self->view = (struct watch_view){ .reason = self->reason,
+    self->view = (struct watch_view){ .health = health_assess(&(struct health_facts){
+                                          .no_answer = "no request has ended yet" }),
         .server = self->server,
-        .tally.findings = "",
         .primary = &self->primary,
         .backups = self->backups };
-    snprintf(self->reason, sizeof self->reason, "the server has not answered yet");
     room_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)
         room_init(&self->rooms[i], &conf->backups[i]);
@@ -275,7 +291,8 @@ watch_is_late(struct watch *self, char reason[REPORT_TEXT_BYTES])
     for (size_t i = 0; i < view->count && max_lag_ms > 0 && !is_late; i++) {
         const struct knarr_lag *lag = &view->backups[i]->lag;
 
-        is_late = lag->lag_ms > max_lag_ms && !lag_is_well(lag, max_lag_ms);
+        is_late = lag->lag_ms > max_lag_ms && strcmp(lag->state, "filling") != 0 &&
+            !health_is_well(&self->ready_health, lag->backup);
         if (is_late)
             snprintf(reason, REPORT_TEXT_BYTES,
                 "backup '%s' has lacked changes for %" PRIu64 " s%s%s", lag->backup,

@@ -10,6 +10,7 @@
  * waits for a server that hangs, and a hundred open pages cost the server as much as one page.
  */
 
+#include "base/health/health.h"
 #include "client/knarr.h"
 #include "conf/conf.h"
 #include "gateway/watch/pace.h"
@@ -29,9 +30,9 @@ struct counters {
 };
 
 struct watch_view {
-    bool is_up;         /* the server has answered the last request */
-    const char *reason; /* the reason if not */
-    const char *server; /* the server's program and version, or "" */
+    bool is_up;           /* the server has answered the last request */
+    const char *server;   /* the server's program and version, or "" */
+    struct health health; /* the verdict, also if the server is not up */
     struct knarr_tally tally;
     struct counters counters; /* empty if the server has not told them */
     const struct room *primary;

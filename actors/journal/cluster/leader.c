@@ -292,8 +292,8 @@ is_writable(const struct journal *self)
     return has_member;
 }
 
-static bool
-is_alone(const struct leader *self)
+bool
+leader_is_alone(const struct leader *self)
 {
     return clock_ms() >= self->writable_ms + PATIENCE_MS;
 }
@@ -309,7 +309,8 @@ enum outcome
 leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, struct report *report)
 {
     if (!is_writable(self))
-        return report_set(report, is_alone(self->node.leader) ? REFUSED : RETRY, CAUSE_QUORUM,
+        return report_set(report, leader_is_alone(self->node.leader) ? REFUSED : RETRY,
+            CAUSE_QUORUM,
             "no second node has confirmed the change, so a takeover may undo the change. See knarr "
             "cluster");
     if (with_all_earlier && self->node.leader->stable < position)
@@ -336,7 +337,7 @@ steer_changes(struct journal *self)
             peer_of(self, b)->state == CATCHING_UP && clock_ms() < peer_of(self, b)->paused_ms;
     if (leader->is_writable)
         leader->writable_ms = clock_ms();
-    if (is_alone(leader))
+    if (leader_is_alone(leader))
         changes_refuse_deferred(self,
             &(struct report){ CAUSE_QUORUM,
                 "a change needs two complete nodes, and only the leader is complete now. Nothing "

@@ -70,6 +70,7 @@ void leader_hear_progress(struct journal *, unsigned backup, const struct messag
 void leader_work(struct journal *, bool is_beat);
 void leader_share(struct journal *); /* before a checkpoint commits */
 bool leader_is_cut_off(const struct leader *);
+bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
 /* DONE: every member has the change with this last row. RETRY: wait. REFUSED: the wait is over. */
 enum outcome leader_judge(struct journal *, uint64_t position, bool with_all_earlier,
     struct report *);

@@ -32,24 +32,39 @@ date_text(uint64_t at_s, char text[DATE_BYTES])
     return text;
 }
 
-/* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
-const char *
-away_state(struct journal *self, unsigned b, struct report *reason)
+bool
+away_is_absent(struct journal *self, unsigned b)
 {
-    const struct conf_backend *backup = &self->conf->backups[b];
     const struct feed *feed = &self->feeds[b];
-    const uint64_t now_s = clock_wall_ns() / 1000000000, seen_s = feed->standing.seen_s;
-    const uint64_t due_s = seen_s + backup->away_days * DAY_S;
-    const bool is_late = now_s >= due_s || seen_s > now_s + DAY_S;
-    const bool is_paused = limits_is_paused(self, b);
-    const bool is_gone = feed_down_by(self, b) ? feed->down.cause == CAUSE_NOT_FOUND : is_paused;
+
+    if (self->conf->backups[b].away_days == 0 || feed->standing.seen_s == 0 ||
+        feed->session.is_open)
+        return false;
+    return feed_down_by(self, b) ? feed->down.cause == CAUSE_NOT_FOUND : limits_is_paused(self, b);
+}
+
+static uint64_t
+due_s_of(const struct journal *self, unsigned b)
+{
+    return self->feeds[b].standing.seen_s + self->conf->backups[b].away_days * DAY_S;
+}
+
+/* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
+bool
+away_is_overdue(const struct journal *self, unsigned b)
+{
+    const uint64_t now_s = clock_wall_ns() / 1000000000;
+
+    return now_s >= due_s_of(self, b) || self->feeds[b].standing.seen_s > now_s + DAY_S;
+}
+
+const char *
+away_describe(const struct journal *self, unsigned b, struct report *report)
+{
     char seen[DATE_BYTES], due[DATE_BYTES];
 
-    if (backup->away_days == 0 || seen_s == 0 || feed->session.is_open || !is_gone)
-        return NULL;
-    report_set(reason, RETRY, CAUSE_NONE, "away since %s, %s back by %s; %s%s",
-        date_text(seen_s, seen), is_late ? "was due" : "due", date_text(due_s, due),
-        is_paused ? "when it is back, run: knarr sync resume " : "",
-        is_paused ? backup->name : feed->down.text);
-    return is_late ? "down" : "away";
+    report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s",
+        date_text(self->feeds[b].standing.seen_s, seen),
+        away_is_overdue(self, b) ? "was due" : "due", date_text(due_s_of(self, b), due));
+    return report->text;
 }

@@ -17,6 +17,7 @@
 #include "actors/backup/backup.h"
 #include "actors/catalog/catalog.h"
 #include "actors/journal/findings/findings.h"
+#include "base/names/uri.h"
 
 #include <uthash.h>
 
@@ -61,9 +62,14 @@ struct standing {
     uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
 };
 
+struct file_count {
+    uint64_t count;
+    char example[URI_BYTES_MAX + 1];
+};
+
 struct backlog {
     uint64_t rows, bytes, faults, quarantined, dead;
-    uint64_t unprotected; /* files that only paused backups get */
+    struct file_count unprotected, moved; /* as in struct backup_facts */
     uint64_t oldest_ns;
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
     uint64_t valid_ms; /* a long count is used again until then */
@@ -75,6 +81,7 @@ struct feed_session {
     uint64_t number;               /* 0: the place is closed */
     bool is_open;                  /* the first cursor has come */
     bool has_newer;                /* as in PROGRESS */
+    bool knows_disk, shares_disk;  /* with the primary */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
     struct offer *offers;
@@ -166,11 +173,15 @@ bool feed_is_idle(struct journal *, unsigned backup);
 bool feed_is_promoted(const struct journal *, unsigned backup);       /* for another server */
 enum outcome feeds_check_promoted(struct journal *, struct report *); /* REFUSED: take no change */
 const char *feed_down_by(struct journal *, unsigned backup); /* NULL: the backup is not down */
-/* For a disk that travels; see away.c. The state is "away", "down", or NULL for any other case. */
-void away_note_seen(struct journal *, unsigned backup, bool is_leaving);
-const char *away_state(struct journal *, unsigned backup, struct report *reason);
 bool feed_counts(const struct journal *, unsigned backup, const struct catalog_row *);
 const struct backlog *feed_backlog(struct journal *, unsigned backup);
+
+/* away.c */
+void away_note_seen(struct journal *, unsigned backup, bool is_leaving);
+bool away_is_absent(struct journal *, unsigned backup); /* and has away_days */
+bool away_is_overdue(const struct journal *, unsigned backup);
+/* Writes and returns "away since DATE, due back by DATE". */
+const char *away_describe(const struct journal *, unsigned backup, struct report *);
 
 /* waits.c */
 /* The primary has applied the change, whose rows follow the position. Offer them, and answer. */

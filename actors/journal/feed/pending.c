@@ -114,22 +114,6 @@ note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
     strcpy(backlog->oldest, path);
 }
 
-/* True if rules keep the file from all other backups that are at work. */
-static bool
-has_no_other_taker(const struct journal *self, const struct catalog_row *row)
-{
-    bool is_excluded = false;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!self->backups[b].receives || self->backups[b].is_fresh || limits_is_paused(self, b))
-            continue;
-        if (!plan_rule(self->conf, b, row->path, row->size))
-            return false;
-        is_excluded = true;
-    }
-    return is_excluded;
-}
-
 static bool
 count_row(void *context, const struct catalog_row *row)
 {
@@ -148,15 +132,17 @@ count_row(void *context, const struct catalog_row *row)
         note_oldest(&feed->backlog, row->path, whole.changed_ns);
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
-    if (row->kind != MKDIR && row->kind != REMOVE && limits_is_paused(self, count->backup))
-        feed->backlog.unprotected += has_no_other_taker(self, row);
+    coverage_count(self, count->backup, row);
     return true;
 }
 
 static bool
 count_failed(void *context, const struct catalog_failed *failed)
 {
-    struct backlog *backlog = context;
+    const struct count *count = context;
+    struct backlog *backlog = &count->journal->feeds[count->backup].backlog;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
 
     if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0))
         snprintf(backlog->reason, sizeof backlog->reason, "%s", failed->reason);
@@ -166,6 +152,9 @@ count_failed(void *context, const struct catalog_failed *failed)
     backlog->quarantined += failed->is_quarantined;
     backlog->dead += failed->is_refused;
     note_oldest(backlog, failed->path, failed->since_ns);
+    if (catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row) &&
+        !feed_excludes(count->journal, count->backup, &row))
+        coverage_count(count->journal, count->backup, &row);
     return true;
 }
 
@@ -188,7 +177,7 @@ feed_backlog(struct journal *self, unsigned b)
         return backlog;
     catalog_outline_after(self->catalog, feed->standing.cursor, count_row, &count);
     if (feed->failed > 0)
-        catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, backlog);
+        catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, &count);
     backlog->rows += HASH_COUNT(feed->suspects);
     backlog->rows += backlog->rows == 0 && !feed_is_idle(self, b); /* work that is not counted */
     backlog->valid_ms = began_ms + COUNT_SHARE * (clock_ms() - began_ms);

@@ -1,4 +1,4 @@
-/* findings - the life of a finding, and the verdict about a place. */
+/* findings - the life of a finding. */
 #include "actors/journal/journal_internal.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
@@ -13,12 +13,17 @@ enum { PAGE_BYTES = 256 << 10, LOGGED_MAX = 100 /* findings of one kind in one p
 
 static const struct {
     const char *word;
-    bool is_fault;
-    const char *files, *remedy;
+    enum health_code code;
 } kinds[] = {
 #define KIND(NAME, ...) { __VA_ARGS__ },
 #include "actors/catalog/findings.def"
 };
+
+static bool
+is_fault(enum finding_kind kind)
+{
+    return health_kinds[kinds[kind].code].is_problem;
+}
 
 uint32_t
 place_id(const struct journal *self, unsigned place)
@@ -68,7 +73,7 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
     catalog_finding_get(self->catalog, id, path, &finding);
     if (finding.kind == FINDING_DAMAGED && (kind == FINDING_UNREAD || kind == FINDING_NO_KEY))
         kind = FINDING_DAMAGED;
-    if (finding.kind != kind && kinds[kind].is_fault &&
+    if (finding.kind != kind && is_fault(kind) &&
         catalog_finding_count(self->catalog, id, kind) < LOGGED_MAX)
         LOG(WARN, "finding", "place=%s kind=%s path=%s", place_name(self, place), kinds[kind].word,
             log_quote(path));
@@ -176,42 +181,27 @@ findings_spoil_copy(struct journal *self, unsigned backup)
     return false;
 }
 
-static void
-add_sentence(char text[FINDINGS_TEXT_BYTES], const char *fault, const char *remedy,
-    const char *name)
-{
-    const size_t used = strlen(text), head = strcspn(remedy, "@");
-
-    snprintf(text + used, FINDINGS_TEXT_BYTES - used, "%s%s (%.*s%s%s)", used ? ", " : "", fault,
-        (int) head, remedy, remedy[head] ? name : "", remedy[head] ? remedy + head + 1 : "");
-}
-
 uint64_t
-findings_describe(struct journal *self, unsigned place, char text[FINDINGS_TEXT_BYTES])
+findings_count_faults(struct journal *self, unsigned place)
 {
     uint64_t faults = 0;
 
-    text[0] = '\0';
-    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
-        const uint64_t count = catalog_finding_count(self->catalog, place_id(self, place), kind);
-        const char *plural = kind == FINDING_MISSING ? "s or directories" : "s";
-        char *files;
-
-        if (count == 0 || !kinds[kind].is_fault)
-            continue;
-        faults += count;
-        files = memory_print("%" PRIu64 " file%s %s", count, count == 1 ? "" : plural,
-            kinds[kind].files);
-        add_sentence(text,
-            catalog_finding_at(self->catalog, place_id(self, place), "/") == kind
-                ? kinds[kind].files
-                : files,
-            kinds[kind].remedy, place_name(self, place));
-        free(files);
-    }
-    if (scan_is_overdue(self, place))
-        add_sentence(text, "the scan is overdue", "knarr verify --content", "");
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
+        if (is_fault(kind))
+            faults += catalog_finding_count(self->catalog, place_id(self, place), kind);
     return faults;
+}
+
+struct location_facts
+findings_facts(struct journal *self, unsigned place)
+{
+    struct location_facts facts = { place_name(self, place),
+        .is_scan_overdue = scan_is_overdue(self, place) };
+
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
+        facts.findings[kinds[kind].code] =
+            catalog_finding_count(self->catalog, place_id(self, place), kind);
+    return facts;
 }
 
 static void
@@ -224,9 +214,9 @@ pack_finding(struct journal *self, unsigned place, const struct catalog_finding 
 
     message_append(
         &(struct message){ .tag = FINDING,
-            .finding = { view_of(kinds[finding->kind].word), kinds[finding->kind].is_fault,
+            .finding = { view_of(kinds[finding->kind].word), is_fault(finding->kind),
                 view_of(finding->path), view_of(has_uri ? uri : finding->path), finding->size,
-                finding->since_ns } },
+                finding->since_ns, view_of(health_kinds[kinds[finding->kind].code].code) } },
         packed);
 }
 

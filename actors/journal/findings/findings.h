@@ -4,7 +4,7 @@
 /*
  * findings - faults that a scan or a read has met, until they are mended.
  *
- *     findings.c   a finding comes and goes; the words that every client prints
+ *     findings.c   a finding comes and goes
  *     scans.c      orders the scan of each place, and takes its reports
  *     remedies.c   mends findings, or adopts the files of other programs
  *     verify.c     a client's run of scans and remedies
@@ -17,12 +17,13 @@
  */
 #include "actors/scan/scan.h"
 #include "base/crypto/keys.h"
+#include "base/health/assess.h"
 
 struct journal;
 struct op;
 
 enum { KEY_NONE = ROOTS_MAX, KEY_UNKNOWN, KEY_COUNTS };
-enum { MENDS_MAX = 16, FINDINGS_TEXT_BYTES = 2048 };
+enum { MENDS_MAX = 16 };
 
 /* The scans of one place. */
 struct scanning {
@@ -80,8 +81,8 @@ bool finding_owner(struct journal *, unsigned place, const char *path,
 bool finding_is_wrong_copy(enum finding_kind);
 void findings_follow(struct journal *, const struct op *); /* the primary has applied the change */
 bool findings_spoil_copy(struct journal *, unsigned backup);
-/* The verdict, as in LAG.  Returns the number of faults. */
-uint64_t findings_describe(struct journal *, unsigned place, char text[FINDINGS_TEXT_BYTES]);
+uint64_t findings_count_faults(struct journal *, unsigned place); /* findings that are problems */
+struct location_facts findings_facts(struct journal *, unsigned place);
 void on_list_findings(void *, struct envelope *);
 
 /* scans.c */
@@ -106,8 +107,8 @@ void on_verify_places(void *, struct envelope *);
 
 /* folders.c */
 void on_folder_news(void *, struct envelope *);
-/* Appends to the text. Returns the number of folders that are not well. */
-uint64_t folders_describe(struct journal *, char text[FINDINGS_TEXT_BYTES]);
+/* The facts of all watched folders. The caller frees the array. */
+struct folder_facts *folders_facts(struct journal *, size_t *count);
 void folders_close(struct journal *);
 
 #endif

@@ -23,7 +23,9 @@ enum folder_standing { FORGOTTEN, EXPECTED, HOLDING };
 struct watched_folder {
     struct watched_folder *next;
     char *key; /* PREFIX and the path */
+    char uri[URI_BYTES_MAX + 1];
     char trouble[FOLDER_TROUBLE_BYTES];
+    enum health_code code; /* of the trouble */
     uint64_t alive_until_ms;
     bool is_confirmed;
 };
@@ -47,6 +49,8 @@ find(struct journal *self, struct view path)
         return folder;
     folder = memory_new(sizeof *folder);
     folder->key = memory_print(PREFIX "%.*s", VIEW(path));
+    if (!path_to_uri(path, folder->uri))
+        strcpy(folder->uri, "viking://");
     LL_APPEND(self->folders, folder);
     return folder;
 }
@@ -54,10 +58,7 @@ find(struct journal *self, struct view path)
 static bool
 has_snapshots(const struct journal *self, const struct watched_folder *folder)
 {
-    char uri[URI_BYTES_MAX + 1];
-
-    return self->conf->openviking_workspace && path_to_uri(view_of(path_of(folder)), uri) &&
-        strcmp(uri, URI_S3 FOLDER_OF_SNAPSHOTS) == 0;
+    return self->conf->openviking_workspace && strcmp(folder->uri, URI_S3 FOLDER_OF_SNAPSHOTS) == 0;
 }
 
 static bool
@@ -87,6 +88,16 @@ note_first(struct journal *self, const struct watched_folder *folder,
     return is_first;
 }
 
+/* Finds the code of a watcher's report. A client can report only the problems of a folder. */
+static enum health_code
+code_of(struct view name)
+{
+    const enum health_code code = health_code_find(name);
+
+    return code < HEALTH_CODES && health_kinds[code].scope == SCOPE_FOLDER ? code
+                                                                           : HEALTH_FOLDER_FAILING;
+}
+
 static struct message_known_folder
 take_news(struct journal *self, struct watched_folder *folder, const struct message_folder *m)
 {
@@ -105,6 +116,7 @@ take_news(struct journal *self, struct watched_folder *folder, const struct mess
         standing = HOLDING;
     folder->alive_until_ms = m->action < FOLDER_ENDS ? clock_ms() + FOLDER_SILENCE_MS : 0;
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s", VIEW(m->trouble));
+    folder->code = code_of(m->code);
     if (standing != was) {
         catalog_note_number(self->catalog, folder->key, standing);
         self->has_new_findings = true;
@@ -146,42 +158,36 @@ expect(void *self, const char *path)
     find(self, view_of(path));
 }
 
-static const char *
-trouble_of(struct journal *self, const struct watched_folder *folder)
+static struct folder_facts
+facts_of(struct journal *self, const struct watched_folder *folder)
 {
-    if (clock_ms() < folder->alive_until_ms)
-        return folder->trouble;
-    if (has_snapshots(self, folder))
-        return "the process that saves OpenViking's index has ended (restart the server)";
+    struct folder_facts facts = { folder->uri, FOLDER_OF_USER, .trouble = "",
+        .code = folder->code };
+
     if (is_configured(self, folder))
-        return "the watcher has ended or hangs (see the server's log)";
-    if (catalog_number(self->catalog, folder->key) == FORGOTTEN)
-        return "";
-    return "the watcher has ended or hangs (start knarr import --watch again; to forget the "
-           "folder: knarr sync confirm URI)";
+        facts.owner = has_snapshots(self, folder) ? FOLDER_OF_OPENVIKING : FOLDER_OF_SERVER;
+    if (clock_ms() < folder->alive_until_ms)
+        facts.trouble = folder->trouble;
+    else
+        facts.is_silent = facts.owner != FOLDER_OF_USER ||
+            catalog_number(self->catalog, folder->key) != FORGOTTEN;
+    return facts;
 }
 
-uint64_t
-folders_describe(struct journal *self, char text[FINDINGS_TEXT_BYTES])
+struct folder_facts *
+folders_facts(struct journal *self, size_t *count)
 {
-    uint64_t faults = 0;
+    struct folder_facts *facts = NULL;
 
     catalog_numbers(self->catalog, PREFIX, expect, self);
     for (size_t i = 0; i < self->conf->folder_count; i++)
         expect(self, self->conf->folders[i].target);
+    *count = 0;
     for (const struct watched_folder *folder = self->folders; folder; folder = folder->next) {
-        const char *trouble = trouble_of(self, folder);
-        const size_t used = strlen(text);
-        char uri[URI_BYTES_MAX + 1] = "viking://";
-
-        if (!*trouble)
-            continue;
-        faults++;
-        path_to_uri(view_of(path_of(folder)), uri);
-        snprintf(text + used, FINDINGS_TEXT_BYTES - used, "%sfolder %.400s: %s", used ? ", " : "",
-            uri, trouble);
+        facts = memory_resize(facts, (*count + 1) * sizeof *facts);
+        facts[(*count)++] = facts_of(self, folder);
     }
-    return faults;
+    return facts;
 }
 
 void

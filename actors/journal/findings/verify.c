@@ -120,6 +120,19 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
     return count;
 }
 
+/* The verdict about the findings of one place. The caller frees the text. */
+static char *
+describe_findings(struct journal *self, unsigned place)
+{
+    const struct location_facts location = findings_facts(self, place);
+    struct health health =
+        health_assess(&(struct health_facts){ .locations = &location, .location_count = 1 });
+    char *text = health_problems_text(&health);
+
+    health_fini(&health);
+    return text;
+}
+
 static uint64_t
 pack_place(struct journal *self, unsigned place, struct bytes *packed)
 {
@@ -127,9 +140,8 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     const char *skipped = scan_skipped_by(self, place);
     const bool is_over = !self->verifying.is_busy;
     struct report unseen = { CAUSE_NONE, "" }, advice = unseen;
-    char findings[FINDINGS_TEXT_BYTES];
+    char *findings = describe_findings(self, place);
 
-    findings_describe(self, place, findings);
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
     describe_plain_versions(self, place, &advice);
@@ -145,6 +157,7 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
                            asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
                            view_of(findings), view_of(advice.text) } },
         packed);
+    free(findings);
     return 1 + pack_keys(self, asked, packed);
 }
 

@@ -204,6 +204,8 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
         : write_stage(self, report);
     if (outcome != DONE)
         journal_touch(journal); /* a checkpoint shows whether the primary can still flush */
+    if (outcome != DONE && !self->is_dropped && !fiber_is_cancelled(fiber))
+        writable_note_failure(journal, self->path, report);
     if (outcome == DONE && self->is_dropped)
         primary_remove(journal, self->path);
     if (!self->is_dropped && !fiber_is_cancelled(fiber))

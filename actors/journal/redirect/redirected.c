@@ -286,7 +286,7 @@ name_absent(void *context, const struct catalog_backup *row)
 
 struct search {
     struct journal *journal;
-    char *text;
+    struct unreachable *found;
     bool has_retired, is_found;
 };
 
@@ -301,7 +301,6 @@ see_file(void *context, const struct catalog_redirected *redirected)
 {
     struct search *search = context;
     struct naming naming = { .keepers = redirected->keepers };
-    const size_t used = strlen(search->text);
 
     if (search->is_found)
         return;
@@ -312,18 +311,16 @@ see_file(void *context, const struct catalog_redirected *redirected)
         return;
     }
     catalog_backups(search->journal->catalog, name_absent, &naming);
-    snprintf(search->text + used, FINDINGS_TEXT_BYTES - used,
-        "%sredirected files, such as %.400s, are only on %s, which is not in use (bring that "
-        "backup back, or remove the files; knarr drill names them)",
-        used ? ", " : "", redirected->path, naming.names);
+    strcpy(search->found->backups, naming.names);
+    path_to_uri_or_path(redirected->path, search->found->uri);
 }
 
-/* Each status continues the search of the previous status. */
+/* Each call continues the search of the previous call. */
 bool
-redirected_describe(struct journal *self, char text[FINDINGS_TEXT_BYTES])
+redirected_find_unreachable(struct journal *self, struct unreachable *found)
 {
     enum { AT_ONCE = 256 };
-    struct search search = { .journal = self, .text = text };
+    struct search search = { .journal = self, .found = found };
 
     if (self->offload.are_used && !self->node.standby)
         catalog_backups(self->catalog, see_backup, &search);

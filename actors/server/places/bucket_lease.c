@@ -161,6 +161,21 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
 }
 
 enum outcome
+bucket_lease_check(const struct conf *conf, struct workspace *workspace, struct report *report)
+{
+    struct bucket_lease *self;
+    enum outcome outcome;
+
+    if (strcmp(conf->primary.kind, "s3") != 0)
+        return DONE;
+    outcome = lease_new(&self, conf, report);
+    if (outcome == DONE)
+        outcome = check_last_user(self, conf, workspace, report);
+    bucket_lease_free(&self);
+    return outcome;
+}
+
+enum outcome
 bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct workspace *workspace,
     struct report *report)
 {

@@ -38,6 +38,8 @@ struct workspace;
  */
 enum outcome bucket_lease_take(struct bucket_lease **, const struct conf *, struct workspace *,
     struct report *);
+/* REFUSED: another server has used the primary last. Changes nothing. */
+enum outcome bucket_lease_check(const struct conf *, struct workspace *, struct report *);
 /* For an operator's command: follows any server, and waits for the end of its lease. */
 enum outcome bucket_lease_take_over(struct bucket_lease **, const struct conf *, struct report *);
 /* Removes the lease, so another server can start at once. */

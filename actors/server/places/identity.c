@@ -1,13 +1,16 @@
 #include "actors/server/places/identity.h"
 
 #include "actors/journal/journal.h"
+#include "actors/policy/plan.h"
 #include "actors/reader/prover/proxy.h"
 #include "actors/server/places/patience.h"
 #include "actors/server/places/primary.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
+#include "backends/request.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/uri.h"
 #include "conf/changes.h"
 
 #include <inttypes.h>
@@ -249,6 +252,52 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
     return DONE;
 }
 
+/* The files that would lose their last backup. */
+struct uncovered {
+    const struct conf *conf, *next;
+    uint64_t removed; /* a set of backups */
+    uint64_t count;
+    const char *backup; /* of the first file */
+    char uri[URI_BYTES_MAX + 1];
+};
+
+static bool
+count_uncovered(void *context, const struct catalog_row *row)
+{
+    struct uncovered *self = context;
+    uint64_t lost;
+
+    if (row->kind == MKDIR || row->kind == REMOVE || plan_backups(self->next, row->path, row->size))
+        return true;
+    lost = plan_backups(self->conf, row->path, row->size) & self->removed;
+    if (lost && self->count++ == 0) {
+        self->backup = self->conf->backups[__builtin_ctzll(lost)].name;
+        path_to_uri_or_path(row->path, self->uri);
+    }
+    return true;
+}
+
+enum outcome
+places_check_coverage(const struct conf *conf, const struct conf *next, struct catalog *catalog,
+    struct report *report)
+{
+    struct uncovered files = { .conf = conf, .next = next };
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        files.removed |= (uint64_t) !continues(&conf->backups[b], next) << b;
+    files.removed &= conf_durable_receivers(conf);
+    if (files.removed && plan_may_exclude_everywhere(next))
+        catalog_outline_after(catalog, 0, count_uncovered, &files);
+    if (files.count == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "removing '%s' would leave %" PRIu64 " file%s with no backup, such as %s: all other "
+        "backups exclude such files. Change their excludes first, or run: knarr backup remove %s "
+        "--force",
+        files.backup, files.count, files.count == 1 ? "" : "s", path_excerpt(files.uri).text,
+        files.backup);
+}
+
 static enum outcome
 check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
 {
@@ -381,5 +430,19 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
         outcome = acceptance_note(&acceptance, catalog, report);
     catalog_close(&catalog);
     free(places);
+    return outcome;
+}
+
+enum outcome
+place_read_shape(const struct backend_kind *kind, const struct backend_args *args,
+    struct place *place, struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome = kind->open(&backend, args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = place_find_shape(kind, backend, args, place, report);
+    kind->close(&backend);
     return outcome;
 }

@@ -29,6 +29,10 @@ const struct conf_backend *place_find_backup(const struct conf *, const char *na
 enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
     const struct backend_kind *, struct backend **, struct report *);
 
+/* Opens a place for place_find_shape(), which reads the beginning of each file. */
+enum outcome place_read_shape(const struct backend_kind *, const struct backend_args *,
+    struct place *, struct report *);
+
 /* patient_look() at a configured place. */
 enum outcome place_look_at(const struct conf *, const struct conf_backend *,
     const struct marker *wanted, int patience_ms, struct place *, struct report *);
@@ -49,6 +53,13 @@ void places_read(const struct conf *, struct catalog *,
  */
 enum outcome places_check_removed(const struct conf *, const struct conf *next, const char *lost,
     uint64_t absent, struct catalog *, struct report *);
+
+/*
+ * REFUSED: `next` lacks a backup with files that all remaining backups exclude.  Such files would
+ * only be a note in the verdict.  The last backup may go, because the check then fails.
+ */
+enum outcome places_check_coverage(const struct conf *, const struct conf *next, struct catalog *,
+    struct report *);
 
 /* The operator's command, while no server uses the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,

@@ -1,6 +1,7 @@
 #include "actors/server/places/primary.h"
 
 #include "actors/journal/journal.h"
+#include "actors/reader/prover/proxy.h"
 #include "actors/restore/restore.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/patience.h"
@@ -71,9 +72,11 @@ read_catalog(struct beginning *self, struct report *report)
 {
     struct known_primary *known = &self->known;
     struct catalog *catalog;
-    enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
+    enum outcome outcome = self->workspace->is_read_only
+        ? catalog_open_read_only(&catalog, self->workspace->directory, report)
+        : catalog_open(&catalog, self->workspace->directory, report);
 
-    if (outcome != DONE)
+    if (outcome != DONE || !catalog)
         return outcome;
     known->is_known = catalog_number(catalog, "epoch") > 0 || journal_passed_seq(catalog) > 0;
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
@@ -116,9 +119,11 @@ know(struct beginning *self, struct report *report)
     struct stat found;
     enum outcome outcome = DONE;
 
+    self->known = (struct known_primary){ .is_known = false };
+    if (workspace < 0 && errno == ENOENT)
+        return DONE;
     if (workspace < 0)
         return report_errno(report, errno, "cannot open %s", self->workspace->directory);
-    self->known = (struct known_primary){ .is_known = false };
     if (disk->statat(workspace, "catalog.db", &found) == 0)
         outcome = read_catalog(self, report);
     else if (errno != ENOENT)
@@ -160,8 +165,6 @@ ask_backups(const struct conf *conf, struct report *report)
         if (one->place.marker.id[0] && !one->place.is_empty)
             outcome =
                 judge_beginning(conf->primary.place, one->args.name, &one->place.marker, report);
-    if (outcome == DONE)
-        LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
     free(all);
     return outcome;
 }
@@ -418,7 +421,7 @@ follow(struct beginning *self, enum primary_verdict verdict, struct report *repo
     case STOP: return REFUSED;
     case GO_ON: break;
     case SET_ASIDE: return set_aside(self, report);
-    case BEGIN: return ask_backups(self->conf, report);
+    case BEGIN: LOG(INFO, "new_workspace", "at=%s", log_quote(self->conf->workspace)); break;
     case TAKE_OVER: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
     case REBUILD:
         LOG(WARN, "catalog_lost", "reason=%s",
@@ -428,17 +431,57 @@ follow(struct beginning *self, enum primary_verdict verdict, struct report *repo
     return DONE;
 }
 
+/* Looks at the primary and at the workspace, and changes nothing. The outcomes are those of a start. */
 static enum outcome
-judge(struct beginning *self, struct report *report)
+judge(struct beginning *self, enum primary_verdict *verdict, struct report *report)
 {
-    enum outcome outcome = primary_lock(self->conf, self->workspace, report);
+    const struct conf *conf = self->conf;
+    const enum outcome outcome =
+        place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self->place, report);
 
-    if (outcome == DONE)
-        outcome = know(self, report);
-    if (outcome == DONE)
-        outcome = follow(self,
-            judge_primary(&self->known, self->conf->primary.place, &self->place, report), report);
-    return outcome;
+    *verdict = STOP;
+    if (outcome != DONE)
+        return outcome;
+    if (primary_lock(conf, self->workspace, report) != DONE || know(self, report) != DONE)
+        return REFUSED;
+    *verdict = judge_primary(&self->known, conf->primary.place, &self->place, report);
+    if (*verdict == BEGIN)
+        return ask_backups(conf, report);
+    return *verdict == STOP ? REFUSED : DONE;
+}
+
+/* Compares the encryption of the files with the configuration. A start does that in begin_life(). */
+static enum outcome
+check_encryption(struct beginning *self, struct report *report)
+{
+    const struct conf *conf = self->conf;
+    const bool is_unguarded = self->place.shape == SHAPE_UNKNOWN && !self->place.is_empty;
+    const bool gets_new_key = conf->primary.is_encrypted && !conf->keys;
+    struct backend_args args;
+    enum outcome outcome = DONE;
+
+    backend_args_of(conf, &conf->primary, &args);
+    args.is_reader = true;
+    if (is_unguarded && !conf->allows_plain)
+        outcome = place_read_shape(place_kind(conf->primary.kind), &args, &self->place, report);
+    if (outcome != DONE)
+        return outcome;
+    if (gets_new_key && self->place.shape == SHAPE_PLAIN && !conf->allows_plain)
+        return place_refuse_plain(&args, report);
+    return place_check_shape(&self->place, &args, report);
+}
+
+enum outcome
+primary_check(const struct conf *conf, struct workspace *workspace, struct report *report)
+{
+    struct beginning self = { .conf = conf, .workspace = workspace };
+    enum primary_verdict verdict;
+    enum outcome outcome;
+
+    if (!place_is_kept(&conf->primary))
+        return DONE;
+    outcome = judge(&self, &verdict, report);
+    return outcome == DONE ? check_encryption(&self, report) : outcome;
 }
 
 enum outcome
@@ -450,11 +493,12 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
 
     *primary = (struct marker){ .id = "" };
     if (place_is_kept(&conf->primary)) {
-        outcome =
-            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+        enum primary_verdict verdict;
+
+        outcome = judge(&self, &verdict, report);
         if (outcome != DONE)
             return outcome;
-        outcome = judge(&self, report);
+        outcome = follow(&self, verdict, report);
         if (outcome == DONE)
             outcome = begin_life(&self, primary, report);
         if (outcome == DONE)

@@ -31,6 +31,9 @@
 enum outcome primary_begin(const struct conf *, struct workspace *, struct marker *primary,
     uint64_t *since, struct report *);
 
+/* Judges like primary_begin(), and changes nothing. The workspace need not exist. */
+enum outcome primary_check(const struct conf *, struct workspace *, struct report *);
+
 /* "HOST:WORKSPACE", in one line: the name of this server in messages of other servers. */
 void primary_print_user(const struct conf *, char used_by[MARKER_USER_BYTES]);
 

@@ -17,9 +17,10 @@
 struct workspace {
     char *directory; /* {workspace}/.knarr */
     int lock;
-    int primary;  /* the primary's directory, locked against other workspaces; or -1 */
-    bool is_new;  /* workspace_close() removes the new directory */
-    uint64_t run; /* different for every call of workspace_open() */
+    int primary;       /* the primary's directory, locked against other workspaces; or -1 */
+    bool is_new;       /* workspace_close() removes the new directory */
+    bool is_read_only; /* for doctor, without workspace_open() */
+    uint64_t run;      /* different for every call of workspace_open() */
 };
 
 /*

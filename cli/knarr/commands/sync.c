@@ -2,18 +2,19 @@
  * sync: the state of the backups, their limits, and waiting for them.
  */
 
+#include "base/health/assess.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "base/outcome.h"
 #include "cli/knarr/call.h"
-#include "cli/knarr/config/config.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
+#include "cli/knarr/output/health.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/watch/watcher.h"
-#include "client/backups/lag.h"
+#include "client/backups/health.h"
 #include "client/pages.h"
 #include "transport/limit.h"
 
@@ -29,116 +30,52 @@ enum { LOOK_AGAIN_MS = 500 };
 /*
  * `sync status --check` for monitors: one line on stdout, and an exit status.
  *
- *     0   every backup is well, and at least one backup is complete; see client/backups/lag.h
- *     1   otherwise
+ *     0   OK; see base/health/assess.h
+ *     1   there is a problem
  *     2   the server does not answer
  */
 
 enum { PATIENCE_MS = 5000 }; /* monitors give up a check after 10 s */
 
-struct check {
-    uint64_t max_lag_ms; /* 0: no limit */
-    uint64_t backups, complete, problems, pending;
-    char *gaps; /* of the backups that are well: ", NAME is ..." for each */
-};
-
-static void
-begin_problem(struct check *self)
+/* Asks for the verdict. A failure to ask becomes a problem in the verdict. */
+static struct health
+fetch_health(struct call *call, uint64_t max_lag_ms)
 {
-    if (self->problems == 0)
-        colour_print(stdout, "NOT WELL", 0);
-    fputs(self->problems++ == 0 ? ": " : "; ", stdout);
-}
-
-static void
-print_problem(const struct knarr_lag *lag)
-{
-    text_print(stdout, lag->backup);
-    printf(" is %s, %" PRIu64 " pending for %" PRIu64 " s", lag->state, lag->pending,
-        lag->lag_ms / 1000);
-    if (*lag->reason) {
-        fputs(" (", stdout);
-        text_print(stdout, lag->reason);
-        putchar(')');
-    }
-    if (*lag->findings)
-        printf(": %s", lag->findings);
-}
-
-static bool
-check_primary(void *context, const struct knarr_tally *tally)
-{
-    if (*tally->findings) {
-        begin_problem(context);
-        printf("primary: %s", tally->findings);
-    }
-    return true;
-}
-
-static bool
-check_backup(void *context, const struct knarr_lag *lag)
-{
-    struct check *self = context;
-    const char *gap = lag_gap(lag, self->max_lag_ms);
-
-    self->backups++;
-    self->complete += !*gap || lag_is_away(lag);
-    self->pending += lag->pending;
-    if (!lag_is_well(lag, self->max_lag_ms)) {
-        begin_problem(self);
-        print_problem(lag);
-    } else if (*gap) {
-        const char *dates = lag_is_away(lag) ? strstr(lag->reason, " since") : NULL;
-        char *gaps = memory_print("%s, %s %s%.*s", self->gaps ? self->gaps : "", lag->backup, gap,
-            dates ? (int) strcspn(dates, ";") : 0, dates ? dates : "");
-
-        free(self->gaps);
-        self->gaps = gaps;
-    }
-    return true;
-}
-
-static enum exit_code
-end_check(struct check *self)
-{
-    if (self->complete == 0) {
-        begin_problem(self);
-        fputs(self->backups == 0 ? "there is no backup" : "no backup is complete", stdout);
-    } else if (self->problems == 0) {
-        colour_print(stdout, "OK", 0);
-        printf(": %" PRIu64 " %s, %" PRIu64 " pending", self->backups,
-            self->backups == 1 ? "backup" : "backups", self->pending);
-    }
-    text_line(stdout, "%s", self->gaps ? self->gaps : "");
-    return self->problems == 0 ? EXIT_DONE : EXIT_FAILED;
-}
-
-static enum exit_code
-no_answer(void)
-{
-    puts("NO ANSWER: the server does not report the state of the backups");
-    return EXIT_USAGE;
-}
-
-static enum exit_code
-check_backups(struct call *call)
-{
-    struct check check = { 0 };
     struct knarr_result result;
-    enum knarr_outcome outcome;
-    enum exit_code code;
+    struct health health;
 
-    if (!option_seconds(call, "--max-lag", options.max_lag, &check.max_lag_ms))
+    if (!call_open(call, &result))
+        return health_assess(
+            &(struct health_facts){ .no_answer = "the configuration or a key cannot be read" });
+    if (!call->knarr)
+        call_explain_workspace();
+    if (!call->knarr || health_fetch(call->knarr, max_lag_ms, &health, &result) != KNARR_DONE)
+        health = health_of_failure(options.endpoint, &result);
+    knarr_result_clear(&result);
+    return health;
+}
+
+static enum exit_code
+run_check(struct call *call)
+{
+    struct json json = { stdout, false };
+    struct health health;
+    enum exit_code code = EXIT_DONE;
+    uint64_t max_lag_ms;
+
+    if (!option_seconds(call, "--max-lag", options.max_lag, &max_lag_ms))
         return EXIT_USAGE;
     call->patience_ms = PATIENCE_MS;
-    if (!call_connect(call))
-        return no_answer();
-    outcome = knarr_status(call->knarr, NULL, check_primary, check_backup, NULL, &check, &result);
-    if (outcome != KNARR_DONE)
-        call_refused(&result);
-    knarr_result_clear(&result);
-    code = outcome == KNARR_DONE ? end_check(&check) : no_answer();
-    free(check.gaps);
+    health = fetch_health(call, max_lag_ms);
+    if (options.json) {
+        health_print_json(&health, &json, NULL);
+        json_end(&json);
+    } else {
+        health_print_line(&health);
+    }
+    if (!health_is_ok(&health))
+        code = health_has(&health, HEALTH_NO_ANSWER) ? EXIT_USAGE : EXIT_FAILED;
+    health_fini(&health);
     return code;
 }
 
@@ -277,23 +214,24 @@ static enum exit_code
 print_status(struct call *call)
 {
     const char *uri = first_argument(call);
-    const bool warns = !options.endpoint && !options.json && !uri;
     struct knarr_result result;
     char path[PATH_BYTES_MAX + 1];
     struct status status = { .uri = uri, .path = path, .json = { stdout, false } };
 
     if (!call_connect(call))
         return call->status;
+    if (health_fetch(call->knarr, 0, &status.health, &result) != KNARR_DONE)
+        return call_end(&result);
+    knarr_result_clear(&result);
     find_path(uri, path);
-    knarr_status(call->knarr, uri, options.json ? status_tally_json : status_tally,
+    knarr_status(call->knarr, uri, options.json ? status_tally_json : NULL,
         options.json ? status_lag_json : status_lag,
         options.json ? status_target_json : status_target, &status, &result);
     if (options.json)
         status_end_json(&status, result.outcome == KNARR_DONE);
     else
         status_end(&status, result.outcome == KNARR_DONE);
-    if (warns)
-        config_warn_of_disks(NULL);
+    health_fini(&status.health);
     return call_end(&result);
 }
 
@@ -301,7 +239,7 @@ static enum exit_code
 run_status(struct call *call)
 {
     if (options.check || options.max_lag)
-        return check_backups(call);
+        return run_check(call);
     return print_status(call);
 }
 
@@ -395,7 +333,7 @@ static const struct poptOption status_options[] = {
     { "check", 0, POPT_ARG_NONE, &options.check, 0,
         "for monitors: one line; exit status 0 well, 1 not, 2 no answer", NULL },
     { "max-lag", 0, POPT_ARG_STRING, &options.max_lag, 0,
-        "with --check: a backup that lacks an older change is not well", "SECONDS" },
+        "with --check: the allowed lag of a backup; default: the setting max_lag_s", "SECONDS" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -417,7 +355,8 @@ static const struct poptOption wait_options[] = {
 
 const struct command sync_commands[] = {
     { "status", "[URI]", "The same as sync status.", status_options, 0, 1, run_status },
-    { "sync status", "[URI]", "Print the state of each backup; with a URI, also of each path.",
+    { "sync status", "[URI]",
+        "Print the state of each backup, and all problems; with a URI, also each path.",
         status_options, 0, 1, run_status },
     { "sync retry", "[URI]", "Try the failing and refused paths again now.", retry_options, 0, 1,
         run_retry },

@@ -214,7 +214,7 @@ print_place(struct verify *self, const struct message_verified *m)
         return;
     }
     if (m->findings.length > 0)
-        text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->findings));
+        text_line(stdout, "%.*s", VIEW(m->findings));
     if (m->advice.length > 0)
         text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->advice));
     if (m->skipped.length > 0)

@@ -17,7 +17,7 @@
 enum { ITEM_KEY_BYTES = 64, LOOKS = 10, LOOK_MS = 100 };
 
 static char *keep_days, *s3_endpoint, *region, *access_key; /* the options */
-static int port = 1935, is_lost, is_rclone;
+static int port = 1935, is_lost, is_forced, is_rclone;
 
 bool
 config_is_rule(const char *key)
@@ -53,7 +53,7 @@ check_backup(struct revision *revision, const char *name)
 {
     char *program = call_find_server();
     char *const words[] = { program, "--config", revision->conf->file, "--", "backup", "check",
-        (char *) (uintptr_t) name, NULL };
+        (char *) (uintptr_t) name, revision->is_forced ? "forced" : NULL, NULL };
     const int input = memfd_create("ov.conf", MFD_CLOEXEC);
     int status = EXIT_FAILED;
     pid_t child;
@@ -259,6 +259,7 @@ run_remove_backup(struct call *call)
     if (!revision_begin(&revision))
         return revision_end(&revision);
     revision.lost = is_lost ? name : NULL;
+    revision.is_forced = is_forced || is_lost;
     if (conf_find_backup(revision.conf, name))
         remove_item(&revision, conf_find_backup(revision.conf, name));
     else if (!is_lost || !is_served(&revision, name))
@@ -267,7 +268,7 @@ run_remove_backup(struct call *call)
         check_backup(&revision, name);
     if (revision_apply(&revision))
         text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
-            conf_receivers(revision.conf) ? "" : " Your files now have no backup.");
+            conf_durable_receivers(revision.conf) ? "" : " Your files now have no backup.");
     return revision_end(&revision);
 }
 
@@ -385,6 +386,8 @@ const struct poptOption add_region_options[] = {
 };
 
 const struct poptOption remove_backup_options[] = {
+    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
+        "also if all other backups exclude some files of this backup", NULL },
     { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
         "give up the redirected files that only this backup has", NULL },
     POPT_TABLEEND,

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "cli/knarr/options.h"
+#include "client/backups/operate.h"
 #include "conf/changes.h"
 #include "conf/text/edit.h"
 
@@ -159,7 +160,7 @@ reload(struct revision *self)
 {
     struct knarr_result result;
 
-    knarr_reload(self->server.knarr, judge_remark, self, &result);
+    operate_reload(self->server.knarr, !self->is_forced, judge_remark, self, &result);
     if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
         knarr_result_clear(&result);
         knarr_accept(self->server.knarr, self->lost, true, &result);

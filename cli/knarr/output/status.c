@@ -5,6 +5,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/health.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
@@ -22,22 +23,12 @@ print_oldest(const struct knarr_lag *lag)
         printf("    next try in %.1f s\n", (double) lag->probe_ms / 1000);
 }
 
+/* Prints the state of the files that are older than the backup. */
 static void
-print_set_aside(const char *start, uint64_t files, const char *place)
-{
-    if (files > 0)
-        printf("%s%" PRIu64 " %s set aside by a repair: knarr prune %s lists and removes %s\n",
-            start, files, files == 1 ? "file" : "files", place, files == 1 ? "it" : "them");
-}
-
-/* Problems that the operator can solve, with the command for each. */
-static void
-print_others(const struct knarr_lag *lag)
+print_older(const struct knarr_lag *lag)
 {
     const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
 
-    if (*lag->gap && lag->older + lag->left_out == 0)
-        text_line(stdout, "    no complete copy: this backup %s", lag->gap);
     if (lag->older > 0)
         printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64
                " older files and directories are left\n",
@@ -45,19 +36,6 @@ print_others(const struct knarr_lag *lag)
     if (lag->left_out > 0)
         printf("    %" PRIu64 " older %s left out: \"history\": false\n", lag->left_out,
             lag->left_out == 1 ? "file was" : "files were");
-    if (*lag->findings)
-        text_line(stdout, "    findings: %s", lag->findings);
-    print_set_aside("    ", lag->set_aside, lag->backup);
-}
-
-bool
-status_tally(void *context, const struct knarr_tally *tally)
-{
-    struct status *self = context;
-
-    self->set_aside = tally->set_aside;
-    self->findings = *tally->findings ? memory_print("%s", tally->findings) : NULL;
-    return true;
 }
 
 static const char *
@@ -82,7 +60,7 @@ status_lag(void *context, const struct knarr_lag *lag)
         lag->pending, text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
         lag->quarantined, lag->dead, whole_text(lag, whole), lag->backup, lag->kind);
     print_oldest(lag);
-    print_others(lag);
+    print_older(lag);
     if (lag->versions_bytes > 0)
         printf("    %s of versions, kept for %" PRIu64 " %s\n",
             text_size(lag->versions_bytes, bytes), lag->keep_days,
@@ -132,11 +110,9 @@ status_target(void *context, const struct knarr_target *target)
 void
 status_end(struct status *self, bool is_done)
 {
-    if (is_done && !self->has_begun)
-        puts("There are no backups.");
-    if (self->findings)
-        text_line(stdout, "primary: %s", self->findings);
-    free(self->findings);
-    print_set_aside("The primary has ", self->set_aside, "primary");
+    if (is_done && self->has_begun)
+        putchar('\n');
+    if (is_done)
+        health_print_list(&self->health);
     free(self->current);
 }

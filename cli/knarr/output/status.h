@@ -8,6 +8,7 @@
  * "cache_hits" count here the reads from backups in memory.
  */
 
+#include "base/health/health.h"
 #include "cli/knarr/output/json.h"
 #include "client/knarr.h"
 
@@ -27,11 +28,9 @@ struct status {
     struct excluded *excluded;
     size_t excluded_count;
     uint64_t paths, pending;
-    uint64_t set_aside; /* on the primary */
-    char *findings;     /* of the primary; or NULL */
+    struct health health;
 };
 
-bool status_tally(void *status, const struct knarr_tally *);
 bool status_lag(void *status, const struct knarr_lag *);
 bool status_target(void *status, const struct knarr_target *);
 void status_end(struct status *, bool is_done);

@@ -3,7 +3,7 @@
  *
  *     {"path":..., "backups":[ lag, ... ], "entries":[ {path, ..., "targets":[ ... ],
  *      "excluded":[ ... ], "all_synced":...}, ... ], "entry_count":...,
- *      "pending_target_count":...}
+ *      "pending_target_count":..., "health":{...}}
  *
  * "targets" are the backups that get the path, as in OpenViking.  "excluded" lists the other
  * backups, with their rules.
@@ -12,6 +12,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/health.h"
 #include "client/backups/lag.h"
 
 #include <stdlib.h>
@@ -54,7 +55,6 @@ status_tally_json(void *context, const struct knarr_tally *tally)
     json_close(&self->json, '}');
     json_number(&self->json, "primary_set_aside", tally->set_aside);
     json_number(&self->json, "primary_faults", tally->faults);
-    json_text(&self->json, "primary_findings", tally->findings);
     json_number(&self->json, "primary_scanned_s", tally->scanned_s);
     return true;
 }
@@ -70,8 +70,8 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_text(json, "name", lag->backup);
     json_text(json, "kind", lag->kind);
     json_text(json, "state", lag->state);
-    json_flag(json, "is_well", lag_is_well(lag, 0));
-    json_text(json, "gap", lag_gap(lag, 0));
+    json_flag(json, "is_well", health_is_well(&self->health, lag->backup));
+    json_flag(json, "is_paused", lag->is_paused);
     json_number(json, "pending", lag->pending);
     json_number(json, "pending_bytes", lag->pending_bytes);
     json_number(json, "lag_ms", lag->lag_ms);
@@ -92,7 +92,6 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_number(json, "set_aside", lag->set_aside);
     json_number(json, "missing", lag->missing);
     json_number(json, "faults", lag->faults);
-    json_text(json, "findings", lag->findings);
     json_number(json, "scanned_s", lag->scanned_s);
     json_number(json, "left_out", lag->left_out);
     json_number(json, "keep_days", lag->keep_days);
@@ -229,6 +228,7 @@ status_end_json(struct status *self, bool is_done)
     json_close(&self->json, ']');
     json_number(&self->json, "entry_count", self->paths);
     json_number(&self->json, "pending_target_count", self->pending);
+    health_print_json(&self->health, &self->json, "health");
     json_close(&self->json, '}');
     json_end(&self->json);
 }

@@ -148,8 +148,10 @@ keep_comparing(struct watcher *self)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
+static const struct folder_trouble no_trouble;
+
 static bool
-tell(struct knarr *knarr, const char *uri, enum folder_action action, const char *trouble,
+tell(struct knarr *knarr, const char *uri, enum folder_action action, struct folder_trouble trouble,
     struct message_known_folder *known)
 {
     struct knarr_result result;
@@ -171,8 +173,8 @@ describe_loss(const struct watcher *self)
     return self->is_held ? "has lost many files, or all files of a directory" : NULL;
 }
 
-/* "" if the folder is well. The caller frees the text. */
-static char *
+/* The worst trouble of the folder. */
+static struct folder_trouble
 describe(const struct watcher *self)
 {
     const char *loss = describe_loss(self);
@@ -183,40 +185,50 @@ describe(const struct watcher *self)
         if (job->failures > (job->is_excused ? 1 : 0) && failed++ == 0)
             first = job;
     if (*self->unusable.text)
-        return memory_print("%s", self->unusable.text);
+        return folder_trouble_of(HEALTH_FOLDER_UNREADABLE, "%s", self->unusable.text);
     if (loss)
-        return memory_print(
-            "%s %s%s%.100s; nothing is removed (bring the files back, or: knarr sync confirm %s)",
-            self->named, loss, self->lost ? ", such as " : "", self->lost ? self->lost->path : "",
-            self->plan.uri);
+        return folder_trouble_of(HEALTH_FOLDER_LOST_FILES, "%s %s%s%.100s; nothing is removed",
+            self->named, loss, self->lost ? ", such as " : "", self->lost ? self->lost->path : "");
     if (first)
-        return memory_print("%zu %s not sent: %s (fix the cause, or exclude the path)", failed,
+        return folder_trouble_of(HEALTH_FOLDER_FAILING, "%zu %s not sent: %s", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
     if (self->is_blind)
-        return memory_print("%s is compared only once a minute (raise fs.inotify.max_user_watches "
-                            "or max_user_instances with sysctl)",
+        return folder_trouble_of(HEALTH_FOLDER_POLLED, "%s is compared only once a minute",
             self->named);
-    return memory_print("%s", self->has_compared ? "" : "the comparison is under way");
+    if (!self->has_compared)
+        return folder_trouble_of(HEALTH_FOLDER_COMPARING, "the comparison is under way");
+    return no_trouble;
+}
+
+/* Prints the state of the watcher, if the state has changed. */
+static void
+log_state(struct watcher *self, const struct folder_trouble *trouble)
+{
+    const bool is_well = !self->plan.is_over && !*trouble->text;
+    char *remedy = health_remedy(trouble->code, self->plan.uri), *news;
+
+    if (self->plan.is_over)
+        news = memory_print("%s", self->error.text);
+    else
+        news = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble->text, remedy);
+    if (!self->told || strcmp(news, self->told) != 0)
+        text_line(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
+            self->plan.uri, news);
+    free(self->told);
+    self->told = news;
+    free(remedy);
 }
 
 static void
 report(struct watcher *self)
 {
-    char *trouble = describe(self);
+    const struct folder_trouble trouble = describe(self);
     struct message_known_folder known;
-    const char *news;
 
     self->plan.is_over = !tell(self->plan.knarr, self->plan.uri,
         self->is_held ? FOLDER_HOLDS : FOLDER_RUNS, trouble, &known);
     self->report_ms = clock_ms() + (self->plan.is_over ? RECONNECT_MS : FOLDER_REPORT_MS);
-    news = self->plan.is_over ? self->error.text : *trouble ? trouble : "watching";
-    if (!self->told || strcmp(news, self->told) != 0)
-        text_line(stderr, "%sknarr: %s: %s",
-            log_priority(self->plan.is_over || *trouble ? LEVEL_WARN : LEVEL_INFO), self->plan.uri,
-            news);
-    free(self->told);
-    self->told = memory_print("%s", news);
-    free(trouble);
+    log_state(self, &trouble);
     if (known.is_new) { /* the server may come from a restore */
         self->compare_ms = 0;
         self->is_first |= known.is_first && !options.no_delete;
@@ -237,7 +249,7 @@ watch_confirm(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    if (!tell(call->knarr, call->arguments[0], FOLDER_CONFIRM, "", &known))
+    if (!tell(call->knarr, call->arguments[0], FOLDER_CONFIRM, no_trouble, &known))
         return EXIT_FAILED;
     puts(!known.is_alive    ? "No watcher runs. The folder is forgotten, unless ov.conf names the "
                               "folder. The files stay."
@@ -330,7 +342,7 @@ finish(struct watcher *self)
     struct proofs *proofs = &self->plan.proofs;
     struct message_known_folder known;
 
-    tell(self->plan.knarr, self->plan.uri, FOLDER_ENDS, "", &known);
+    tell(self->plan.knarr, self->plan.uri, FOLDER_ENDS, no_trouble, &known);
     work_close(self);
     if (proofs->present.length > 0) {
         bytes_add(&proofs->present, bytes_view(&proofs->earlier));
@@ -356,7 +368,8 @@ watch_run(struct call *call, const char *uri)
         return EXIT_FAILED;
     if (!call_connect(call))
         return call->status;
-    if (!tell(call->knarr, uri, FOLDER_BEGINS, "the watcher starts", &known))
+    if (!tell(call->knarr, uri, FOLDER_BEGINS,
+            folder_trouble_of(HEALTH_FOLDER_COMPARING, "the watcher starts"), &known))
         return EXIT_FAILED;
     self.is_held = known.is_held;
     self.is_first = known.is_first && !options.no_delete;

@@ -4,7 +4,6 @@
 #include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "cli/knarrd/ask.h"
 #include "cli/knarrd/cluster.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
@@ -94,6 +93,10 @@ look_at_all(const struct conf *conf, struct checks *checks)
     look_at_journal(patient);
     look_at_catalog(patient);
     look_at_endpoints(patient);
+    if (patient->is_running)
+        look_at_health(conf, checks);
+    else
+        look_at_start(patient);
     look_at_places(patient);
     look_at_disk(patient);
     release_workspace(patient);
@@ -124,17 +127,9 @@ look_at_key(struct conf *conf, struct checks *checks)
 static void
 look_as_client(const struct conf *conf, struct checks *checks)
 {
-    static const char fix[] = "for all checks, run: sudo knarr doctor";
-    json_t *status = ask_status(conf);
-
-    if (!status) {
-        check_fail(checks, "Workspace", fix, "%s belongs to another user, and no server answers",
-            conf->workspace);
-        return;
-    }
-    check_warn(checks, "Workspace", fix,
+    check_warn(checks, "Workspace", "for all checks, run: sudo knarr doctor",
         "%s belongs to another user, so only the server's findings follow", conf->workspace);
-    look_at_status(&(struct patient){ .conf = conf, .checks = checks }, status);
+    look_at_health(conf, checks);
 }
 
 /* Root may do everything, so only the rights of the server's user are worth a check. */
@@ -157,9 +152,9 @@ look_at_cluster(const struct conf_cluster *cluster, struct checks *checks)
     struct report report;
 
     if (cluster_check(cluster, &report) == DONE)
-        check_pass(checks, "Cluster", "%s, and all nodes are complete", report.text);
+        check_pass(checks, "etcd", "answers: %s", report.text);
     else
-        check_fail(checks, "Cluster", "see knarr cluster, and the log of each node", "%s",
+        check_fail(checks, "etcd", "start etcd, and check the section cluster in ov.conf", "%s",
             report.text);
 }
 

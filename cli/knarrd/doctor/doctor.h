@@ -4,7 +4,7 @@
 /*
  * doctor - checks the installation with real requests.
  *
- *     Config ──valid──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ all places ─▶ Disk
+ *     Config ──valid──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ verdict ─▶ places ─▶ Disk
  *        └─ invalid: end
  *
  * The output looks like OpenViking's doctor: one line for each check, with PASS, WARN or FAIL, and

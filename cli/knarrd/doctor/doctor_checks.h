@@ -86,8 +86,11 @@ void look_at_backend(struct patient *, size_t number);
 
 /* doctor_places.c: checks all places in parallel, then compares the places. */
 void look_at_places(struct patient *);
-void look_at_status(struct patient *, json_t *take); /* from ask_status() */
 void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
+
+/* doctor_health.c */
+void look_at_health(const struct conf *, struct checks *); /* of a running server */
+void look_at_start(struct patient *);
 
 /* doctor_endpoint.c */
 void look_at_endpoints(struct patient *);

@@ -9,7 +9,6 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
 #include "base/memory.h"
-#include "cli/knarrd/ask.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -110,70 +109,6 @@ look_side_by_side(struct patient *self)
         judge_end(self, &children[i]);
 }
 
-/* ---- the server's report ------------------------------------------------------------------ */
-
-static const char findings_fix[] = "run the command in parentheses; knarr verify lists the files";
-
-/* True if the backup is complete or away. The verdicts are those of `knarr sync status --check`. */
-static bool
-report_status(struct patient *self, const json_t *status, size_t number)
-{
-    json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
-    const char *state, *reason, *gap, *findings;
-    char label[CHECK_LABEL_BYTES], *says;
-    json_int_t pending;
-    int is_well;
-
-    label_place(self->conf, number, label);
-    if (json_unpack(backup, "{s:s, s:s, s:s, s:b, s:I, s:s}", "state", &state, "reason", &reason,
-            "gap", &gap, "is_well", &is_well, "pending", &pending, "findings", &findings) != 0) {
-        check_warn(self->checks, label, "knarr reload",
-            "the running server does not have this backup");
-        return false;
-    }
-    says = memory_print("the server says: %s, pending: %" JSON_INTEGER_FORMAT "%s%s%s%s%s%s", state,
-        pending, *gap ? "; the backup " : "", gap, *findings ? "; " : "", findings,
-        *reason ? "; " : "", reason);
-    if (!is_well)
-        check_fail(self->checks, label,
-            *findings
-                ? findings_fix
-                : "see knarr sync status, and remove the cause; the server tries again by itself",
-            "%s", says);
-    else if (strcmp(state, "idle") != 0 && strcmp(state, "syncing") != 0 &&
-        strcmp(state, "away") != 0)
-        check_warn(self->checks, label,
-            strcmp(state, "paused") == 0 ? "end the pause with knarr sync resume"
-                                         : "wait for the backup with knarr sync wait",
-            "%s", says);
-    else
-        check_pass(self->checks, label, "%s", says);
-    free(says);
-    return !*gap || strcmp(state, "away") == 0;
-}
-
-void
-look_at_status(struct patient *self, json_t *status)
-{
-    const char *findings = json_string_value(json_object_get(status, "primary_findings"));
-    size_t complete = 0;
-
-    if (findings && *findings)
-        check_fail(self->checks, "Primary files", findings_fix, "the server says: %s", findings);
-
-    for (size_t i = 1; status && i <= self->conf->backup_count; i++)
-        complete += report_status(self, status, i);
-    if (status && complete == 0)
-        check_warn(self->checks, "Backups",
-            "let a backup on a disk or in a bucket get every file; see knarr sync status",
-            "no backup is complete: the primary may have the only current copy of a file");
-    if (!status)
-        check_fail(self->checks, "Server",
-            "wait for the end of another command, or see the server's log",
-            "the process that uses the workspace does not answer, so no backup is looked at");
-    json_decref(status);
-}
-
 /* ---- two places --------------------------------------------------------------------------- */
 
 static bool
@@ -222,21 +157,6 @@ finish_places(void *context)
     return true;
 }
 
-static void
-compare_disks(struct patient *self, size_t number)
-{
-    const struct conf_backend *primary = &self->conf->primary;
-    const struct conf_backend *backup = &self->conf->backups[number - 1];
-    char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES], its[DISK_NAME_BYTES];
-
-    label_place(self->conf, number, name);
-    snprintf(label, sizeof label, "%.140s disk", name);
-    if (location_shares_disk(&primary->location, &backup->location, its))
-        check_warn(self->checks, label, "choose a directory on another disk, or a bucket",
-            "%s is on the disk of the primary (%s): one disk failure destroys both", backup->place,
-            its);
-}
-
 /* New files replace the backup's old files, so the space of the old files counts as free. */
 static void
 compare_sizes(struct patient *self, size_t number)
@@ -264,14 +184,9 @@ look_at_places(struct patient *self)
 {
     struct child last = { .patience_ms = PLACE_MS };
 
-    if (self->is_running)
-        look_at_status(self, ask_status(self->conf));
     look_side_by_side(self);
-    for (size_t i = 1; i <= self->conf->backup_count; i++) {
-        compare_disks(self, i);
-        if (!self->is_running)
-            compare_sizes(self, i);
-    }
+    for (size_t i = 1; i <= self->conf->backup_count && !self->is_running; i++)
+        compare_sizes(self, i);
     child_start(&last, finish_places, self);
     children_receive(&last, 1, checks_on_line, self->checks);
 }

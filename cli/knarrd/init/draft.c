@@ -244,7 +244,8 @@ check_added(const struct conf *conf, const struct conf_backend *backup, struct r
 }
 
 static enum outcome
-check_removed(const struct conf *conf, const struct conf *next, struct report *report)
+check_removed(const struct conf *conf, const struct conf *next, bool is_forced,
+    struct report *report)
 {
     struct workspace workspace = { .lock = -1, .primary = -1 };
     struct catalog *catalog = NULL;
@@ -256,13 +257,15 @@ check_removed(const struct conf *conf, const struct conf *next, struct report *r
         outcome = catalog_open(&catalog, workspace.directory, report);
     if (outcome == DONE && catalog)
         outcome = places_check_removed(conf, next, "", 0, catalog, report);
+    if (outcome == DONE && catalog && !is_forced)
+        outcome = places_check_coverage(conf, next, catalog, report);
     catalog_close(&catalog);
     workspace_close(&workspace);
     return outcome;
 }
 
 _Noreturn void
-draft_check_backup(const struct conf *conf, const char *name)
+draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
 {
     char *text = memory_new(CONF_BYTES_MAX + 1);
     struct report report = { .text = "standard input is not a file with a configuration" };
@@ -276,7 +279,8 @@ draft_check_backup(const struct conf *conf, const char *name)
     conf_parse(&next, text, strlen(text), conf->file, &problems);
     added = next ? conf_find_backup(next, name) : NULL;
     if (next &&
-        (added ? check_added(next, added, &report) : check_removed(conf, next, &report)) == DONE)
+        (added ? check_added(next, added, &report)
+               : check_removed(conf, next, is_forced, &report)) == DONE)
         status = added && added->bucket && !keeps_versions(next, added) ? EXIT_NO_VERSIONS
                                                                         : EXIT_SUCCESS;
     else

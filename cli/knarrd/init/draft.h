@@ -30,10 +30,10 @@ void draft_fini(struct draft *);
 
 /*
  * For `knarr backup add` and `remove`; standard input has the next configuration.  Checks the place of
- * a new backup as the server's user, or the redirected files of a removed backup.  The exit status
- * is the answer.
+ * a new backup as the server's user, or the files of a removed backup.  `is_forced`: files may lose
+ * their last backup.  The exit status is the answer.
  */
-_Noreturn void draft_check_backup(const struct conf *, const char *name);
+_Noreturn void draft_check_backup(const struct conf *, const char *name, bool is_forced);
 
 enum { EXIT_NO_VERSIONS = 3 }; /* the bucket is usable, but keeps no versions for KEEP_DAYS */
 

@@ -1,15 +1,12 @@
 #include "cli/knarrd/notify/notifier.h"
 
-#include "actors/server/places/child.h"
-#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/system/program.h"
+#include "cli/knarrd/ask.h"
 #include "cli/knarrd/notify/post.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,10 +14,10 @@
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <unistd.h>
+#include <utlist.h>
 
 enum {
-    LOOKS = 4, /* in notify_after_s */
-    CHECK_MS = 15000,
+    CHECKS = 4, /* in notify_after_s */
     RETRY_MAX_MS = 300000,
     HEALTHCHECKS_REPEAT_S = 300,
     REPEAT_S = 86400,
@@ -28,10 +25,27 @@ enum {
 
 enum verdict { UNKNOWN, WELL, NOT_WELL };
 
+/* The recent checks of the whole verdict, or of one problem. */
+struct trend {
+    unsigned good, bad;
+    enum verdict verdict; /* that has lasted for notify_after_s */
+};
+
+/* A problem, from its first check until its absence has lasted. */
+struct incident {
+    struct incident *next;
+    char *key; /* the code and the subject */
+    struct trend trend;
+    bool is_present; /* in the last check */
+    bool is_told;
+};
+
 struct notifier {
     const struct conf *conf;
-    unsigned good, bad; /* looks; see weigh() */
-    enum verdict verdict, told;
+    bool is_standby;
+    struct trend trend;
+    struct incident *incidents;
+    enum verdict told;
     bool owes_recovery; /* the last message was a fault */
     char *flag_file;    /* exists while `owes_recovery`, for the next start */
     uint64_t repeat_ms, retry_ms, backoff_ms;
@@ -39,47 +53,62 @@ struct notifier {
 
 /* ---- the verdict --------------------------------------------------------------------------- */
 
-static bool
-become_check(void *context)
-{
-    const struct conf *conf = context;
-    const uint64_t lag_s = conf->settings.notify_max_lag_s;
-
-    execl(program_beside("knarr"), "knarr", "--config", conf->file, "sync", "status", "--check",
-        lag_s > 0 ? memory_print("--max-lag=%" PRIu64, lag_s) : NULL, NULL);
-    return false;
-}
-
+/* Adds a check. Only a row of good checks cancels bad checks, so a flickering fault is told once. */
 static void
-keep_line(void *text, const char *line)
-{
-    bytes_add_text(text, line);
-}
-
-/* The line of --check, on the heap. */
-static char *
-look(const struct conf *conf)
-{
-    struct child child = { .patience_ms = CHECK_MS };
-    struct bytes text = { NULL, 0, 0 };
-
-    child_start(&child, become_check, (void *) (uintptr_t) conf);
-    children_receive(&child, 1, keep_line, &text);
-    if (text.length == 0)
-        bytes_add_text(&text, "NO ANSWER: knarr sync status --check gave no result");
-    return bytes_text(&text);
-}
-
-/* Only an unbroken row of good looks cancels bad looks. So a fault that flickers is told, once. */
-static void
-weigh(struct notifier *self, bool is_well)
+trend_add(struct trend *self, bool is_well)
 {
     self->good = is_well ? self->good + 1 : 0;
-    self->bad = self->good > LOOKS ? 0 : self->bad + !is_well;
-    if (self->good > LOOKS)
+    self->bad = self->good > CHECKS ? 0 : self->bad + !is_well;
+    if (self->good > CHECKS)
         self->verdict = WELL;
-    else if (self->bad > LOOKS)
+    else if (self->bad > CHECKS)
         self->verdict = NOT_WELL;
+}
+
+/* Finds or adds the incident of a problem. */
+static struct incident *
+incident_of(struct notifier *self, const struct health_item *problem)
+{
+    char *key = memory_print("%s %s", problem->code, problem->subject);
+    struct incident *incident = self->incidents;
+
+    while (incident && strcmp(incident->key, key) != 0)
+        incident = incident->next;
+    if (incident) {
+        free(key);
+        return incident;
+    }
+    incident = memory_new(sizeof *incident);
+    incident->key = key;
+    LL_PREPEND(self->incidents, incident);
+    return incident;
+}
+
+static void
+update_incidents(struct notifier *self, const struct health *health)
+{
+    for (struct incident *incident = self->incidents; incident; incident = incident->next)
+        incident->is_present = false;
+    for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
+        incident_of(self, &health->items[i])->is_present = true;
+    for (struct incident *incident = self->incidents, *next; incident; incident = next) {
+        next = incident->next;
+        trend_add(&incident->trend, !incident->is_present);
+        if (incident->trend.verdict != WELL)
+            continue;
+        LL_DELETE(self->incidents, incident);
+        free(incident->key);
+        free(incident);
+    }
+}
+
+static bool
+has_new_problem(const struct notifier *self)
+{
+    for (const struct incident *incident = self->incidents; incident; incident = incident->next)
+        if (incident->is_present && incident->trend.verdict == NOT_WELL && !incident->is_told)
+            return true;
+    return false;
 }
 
 /* ---- messages ------------------------------------------------------------------------------ */
@@ -95,14 +124,16 @@ repeat_s_of(const struct conf *conf)
 static void
 note_told(struct notifier *self)
 {
-    self->owes_recovery = self->verdict == NOT_WELL;
+    self->owes_recovery = self->trend.verdict == NOT_WELL;
     if (self->owes_recovery)
         close(open(self->flag_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     else
         unlink(self->flag_file);
-    if (self->told != self->verdict)
+    if (self->told != self->trend.verdict)
         LOG(INFO, "notified", "verdict=%s", self->owes_recovery ? "not_well" : "well");
-    self->told = self->verdict;
+    self->told = self->trend.verdict;
+    for (struct incident *incident = self->incidents; incident; incident = incident->next)
+        incident->is_told |= incident->is_present;
     self->repeat_ms = clock_ms() + 1000 * repeat_s_of(self->conf);
     self->backoff_ms = 0;
 }
@@ -113,11 +144,8 @@ tell(struct notifier *self, const char *text)
     const enum news good_news = self->owes_recovery ? NEWS_RECOVERY : NEWS_PING;
     struct report report;
 
-    if (clock_ms() < self->retry_ms ||
-        (self->told == self->verdict && clock_ms() < self->repeat_ms))
-        return;
-    if (post_news(self->conf, self->verdict == WELL ? good_news : NEWS_FAULT, text, &report) ==
-        DONE) {
+    if (post_news(self->conf, self->trend.verdict == WELL ? good_news : NEWS_FAULT, text,
+            &report) == DONE) {
         note_told(self);
         return;
     }
@@ -127,10 +155,39 @@ tell(struct notifier *self, const char *text)
     self->backoff_ms = MIN(2 * self->backoff_ms + 1000, RETRY_MAX_MS);
 }
 
-enum outcome
-notifier_run(const struct conf *conf, pid_t server, struct report *report)
+static bool
+is_message_due(const struct notifier *self, bool is_well)
 {
-    struct notifier self = { .conf = conf };
+    if (self->trend.verdict != (is_well ? WELL : NOT_WELL) || clock_ms() < self->retry_ms)
+        return false;
+    return self->told != self->trend.verdict || has_new_problem(self) ||
+        clock_ms() >= self->repeat_ms;
+}
+
+/* Takes one check. A standby reports only the lack of a leader, and the recovery from that lack. */
+static void
+follow(struct notifier *self, const struct health *health)
+{
+    const bool is_well = health_is_ok(health);
+    const bool is_own =
+        !self->is_standby || (is_well ? self->owes_recovery : health_has(health, HEALTH_NO_LEADER));
+    char *summary, *text;
+
+    trend_add(&self->trend, is_well || !is_own);
+    update_incidents(self, health);
+    if (!is_own || !is_message_due(self, is_well))
+        return;
+    summary = health_summary(health);
+    text = memory_print("%s: %s", health_word(health), summary);
+    tell(self, text);
+    free(text);
+    free(summary);
+}
+
+enum outcome
+notifier_run(const struct conf *conf, pid_t server, bool is_standby, struct report *report)
+{
+    struct notifier self = { .conf = conf, .is_standby = is_standby };
 
     if (!conf->notify_url || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != server)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
@@ -141,14 +198,11 @@ notifier_run(const struct conf *conf, pid_t server, struct report *report)
     self.flag_file = memory_print("%s/.knarr/notified-fault", conf->workspace);
     self.owes_recovery = access(self.flag_file, F_OK) == 0;
     for (;;) {
-        char *text = look(conf);
-        const bool is_well = view_begins(view_of(text), "OK:");
+        struct health health = ask_health(conf);
 
-        weigh(&self, is_well);
-        if (self.verdict == (is_well ? WELL : NOT_WELL))
-            tell(&self, text);
-        free(text);
-        poll(NULL, 0, (int) (conf->settings.notify_after_s * 1000 / LOOKS));
+        follow(&self, &health);
+        health_fini(&health);
+        poll(NULL, 0, (int) (conf->settings.notify_after_s * 1000 / CHECKS));
     }
 }
 

@@ -1,7 +1,7 @@
 #ifndef CLI_KNARRD_NOTIFY_NOTIFIER_H
 #define CLI_KNARRD_NOTIFY_NOTIFIER_H
 /*
- * notifier - sends the verdict to `notify_url`, when the verdict changes and at intervals.
+ * notifier - sends the verdict to `notify_url`, for each new problem, after a recovery, and at intervals.
  *
  *     the server ──starts──▶ notifier ──runs──▶ knarr sync status --check
  *                                └──POST──▶ notify_url
@@ -16,7 +16,7 @@
 #include <sys/types.h>
 
 /* Ends with the server, which must be the parent. */
-enum outcome notifier_run(const struct conf *, pid_t server, struct report *);
+enum outcome notifier_run(const struct conf *, pid_t server, bool is_standby, struct report *);
 /* Sends a test message, and prints the result. */
 enum outcome notifier_test(const struct conf *, struct report *);
 

@@ -422,7 +422,8 @@ beat(struct heartbeat *self, const struct report *news)
     if (news)
         self->last = *news;
     if (knarr)
-        folder_tell(knarr, BUCKET, FOLDER_RUNS, self->last.text,
+        folder_tell(knarr, BUCKET, FOLDER_RUNS,
+            folder_trouble_of(HEALTH_SNAPSHOTS_FAILING, "%s", self->last.text),
             &(struct message_known_folder){ 0 }, &result);
     pthread_mutex_unlock(&self->mutex);
     knarr_close(&knarr);

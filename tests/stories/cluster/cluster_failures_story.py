@@ -65,7 +65,7 @@ def survives(faults, of_leader):
                 load.await_changes()
                 assert rig.leader() != victim
                 if not of_leader:
-                    has(rig.knarr("sync", "status", "--check", code=1), victim)
+                    has(rig.knarr("sync", "status", "--check", code=1), "the node '%s'" % victim)
             rig.revive()
             load.judge()
     return story

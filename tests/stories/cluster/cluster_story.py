@@ -14,6 +14,7 @@ import paths  # noqa: F401
 import knarr
 from cluster_support import NAMES, in_cluster, with_encryption, with_worker
 from repair_story import rot
+from health_support import codes
 from support import backup, content_of, has, main, replace, same, until
 
 LARGE = 3 << 20
@@ -44,16 +45,16 @@ def from_a_single_server(rig):
     same((rig.whole(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
     rig.start_node("a")
     until(lambda: "not from this cluster" in rig.knarr("cluster"), "a node with other files stays out")
-    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
+    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is missing")
     same(os.listdir(rig.file("a", "")), ["of-a"])
     rig.stop("a")
     shutil.rmtree(rig.path("a/data"))
     rig.start_node("a")
     rig.whole()
     for name in "ab":
-        has(rig.knarr("doctor", at=name), "all nodes are complete")
+        has(rig.knarr("doctor", at=name), "'b' is the leader")
         rig.knarr("reload", at=name)
-    rig.knarr("sync", "status", "--check")
+    same(codes(rig), ["no_backup"])
     rig.knarr("explain", "of-b")
     has(rig.knarr("sync", "pause", "a", code=1), "no backup 'a'")
     rig.write("last", b"!")
@@ -162,9 +163,9 @@ def damage(rig):
         rot(rig.file(name, "c"))
     rig.start_node("c")
     rig.whole()  # although no node has a right copy of this file
-    assert rig.run("sync", "status", "--check").returncode != 0 and not os.path.exists(rig.file("c", "c"))
+    assert codes(rig) != ["no_backup"] and not os.path.exists(rig.file("c", "c"))
     rig.write("c", b"new")
-    until(lambda: rig.run("sync", "status", "--check").returncode == 0, "a write mends the file")
+    until(lambda: codes(rig) == ["no_backup"], "a write mends the file")
 
 
 @in_cluster(with_encryption)

@@ -111,7 +111,9 @@ def running(place):
 
 
 def as_text(place):
-    place.configure([])
+    """The backup must be on another disk. Doctor removes its new directory again."""
+    other = "/var/tmp" if place.directory.startswith("/dev/shm") else "/dev/shm"
+    place.configure([backup("b1", os.path.join(other, os.path.basename(place.directory)))])
     out = place.knarr("doctor")
     same(out.split()[0], "Config:")
     has(place.run("doctor", name="openviking-server").stdout.decode(), "\nOpenViking Doctor\n")
@@ -346,16 +348,16 @@ def by_its_server(place):
     place.write("viking://resources/a", "a", "--wait")
     finds(place, "Backup b1", "PASS", "the server says: idle, pending: 0")
     place.knarr("sync", "pause", "b1")
-    finds(place, "Backup b1", "WARN", "the server says: paused")
+    finds(place, "Backup b1", "WARN", "b1 is paused")
     place.knarr("sync", "resume", "b1")
     place.say("control", "put fail refused invalid_path path=refused")
     place.write("viking://resources/refused", "r")
     until(lambda: place.status()["state"] == "stalled", "stalled")
-    same(finds(place, "Backup b1", "FAIL", "the server says: stalled", "was told to fail")["Backups"]["status"], "WARN")
+    finds(place, "Backup b1", "FAIL", "b1 is stalled", "was told to fail")
     place.say("control", "all down")
     place.write("viking://resources/b", "b")
     until(lambda: place.status()["state"] == "down", "the server knows it")
-    finds(place, "Backup b1", "FAIL", "the server says: ")
+    finds(place, "Backup b1", "FAIL", "b1 is ")
     has(place.knarr("verify", code=1), "b1: not seen: ")
 
 
@@ -468,9 +470,9 @@ def few_files(place):
     done = subprocess.run(
         ["sh", "-c", "ulimit -n 64; exec %s/knarrd doctor --json" % place.programs],
         cwd=place.directory, capture_output=True, env=place.environment())
-    same(done.returncode, 0, done.stderr)
+    same(done.returncode, 1, done.stderr)
     status = {c["label"]: c["status"] for c in json.loads(done.stdout)["checks"]}
-    same(status["Open files"], "WARN")
+    same((status["Open files"], status["Server"]), ("WARN", "FAIL"))
 
 
 stories = [
@@ -507,7 +509,7 @@ stories = [
     ("what a crash left behind is a warning", stale_temporaries),
     ("a tree that was set aside goes when the server starts, not before", set_aside),
     ("a place that everybody can change is a warning", world_writable),
-    ("too few open files are a warning", few_files),
+    ("too few open files fail, as the start does", few_files),
 ]
 
 if __name__ == "__main__":

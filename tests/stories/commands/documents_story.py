@@ -116,7 +116,7 @@ def unplugged(place):
             "run: knarr write a --content a --wait && knarr sync wait",
             "run: kill %knarrd; wait; mv /mnt/usb /mnt/away; knarrd 2>log &",
             "run: for n in $(seq 21 32); do head -c 96000 /dev/zero | knarr put - photos/$n.jpg; done",
-            "until: knarr sync status | grep -c '^down  *12 \\|is not found\\|^idle' | grep -x 3"]))
+            "until: knarr sync status | grep -c '^down  *12 \\|reason: .*is not found\\|^idle' | grep -x 3"]))
         shell.compare(document("README.md"))
 
 

@@ -35,14 +35,14 @@ def same_words(place):
     settle(place)
     os.remove(at(place, "b1", "a"))
     edit(at(place, PRIMARY, "b"), b"mine")
-    words = "1 file missing (knarr verify --repair)", "1 file changed by another program (to keep the changes: knarr adopt)"
+    words = "b1: 1 file missing", "knarr verify --repair", "primary: 1 file changed by another program", "to keep the changes: knarr adopt"
     has(place.knarr("verify", code=1), *words)
     place.stop(signal.SIGKILL)
     serve(place)
-    has(check(place), "no backup is complete", *words)
+    has(check(place), *words)
     has(place.knarr("sync", "status", ROOT + "a"), "stalled", "b1: pending", *words)
     has(place.knarr("doctor", code=1), *words)
-    wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_well{place="primary"}': 0, "knarr_complete_backups": 0}
+    wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_well{place="primary"}': 0, "knarr_ok": 0}
     metrics_with(place, lambda told: wanted.items() <= told.items(), wanted)
     for route in "backups", "system":
         has(ask(place, "GET", "/api/v1/observer/" + route).body.decode(), *words)
@@ -106,7 +106,7 @@ def reads(place):
     edit(at(place, PRIMARY, "b"), b"mine")
     place.refused("cat", ROOT + "a.tmp")
     same(place.knarr("cat", ROOT + "b"), "x")
-    await_check(place, "1 file missing (knarr verify --repair), 1 file changed")
+    await_check(place, "1 file missing (knarr verify --repair); primary: 1 file changed")
     put(place, "b", b"new")
     os.rename(place.path("away"), at(place, PRIMARY, "a.tmp"))
     assert "changed" not in check(place)
@@ -166,7 +166,7 @@ def scheduled(place):
     await_check(place, "knarr adopt")
     same((content_of(at(place, PRIMARY, "a")), content_of(at(place, "b1", "a"))), (b"mine", b"good"))
     place.knarr("sync", "pause", "b2")
-    until(lambda: "the scan is overdue" in place.status("b2")["findings"], "the scan is overdue")
+    await_check(place, "b2: the scan is overdue")
     same(place.status("b2")["is_well"], False)
 
 

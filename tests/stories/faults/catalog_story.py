@@ -465,7 +465,7 @@ def edits_are_kept(place):
     shutil.rmtree(place.path("data/.knarr"))
     place.start()
     place.in_sync()
-    has(place.knarr("sync", "status"), "The primary has 1 file set aside", "1 file set aside by a repair: knarr prune b1")
+    has(place.knarr("sync", "status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr prune b1")
     for name, root, content in ("primary", PRIMARY, b"title: MINE"), ("b1", "b1", b"title: OURS"):
         same(set_aside(place, name), [content])
         same(os.stat(place.path(root, ".knarr-aside")).st_mode & 0o777, 0o700)

@@ -75,14 +75,16 @@ def healthchecks(place, receiver):
 def flickers(place, receiver):
     """A script plays the check, so the story knows each look."""
     looks = "+++++" "----" "+++++" "-+-+-+-+-" "++++-" "+++++"
+    problem = {"is_problem": True, "code": "backup_down", "subject": "b1", "example": "", "remedy": "wait"}
     os.mkdir(place.path("bin"))
     for name in "knarrd", "knarr-worker":
         shutil.copy(os.path.join(place.programs, name), place.path("bin"))
-    place.say("looks", "\n".join("%s: %d" % ("OK" if look == "+" else "NOT WELL", n) for n, look in enumerate(looks, 1)))
+    place.say("looks", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
+                                 for n, look in enumerate(looks, 1)))
     os.chmod(place.say("bin/knarr", "#!/bin/sh\nhead -1 looks; sed -i 1d looks"), 0o755)
     place.programs = place.path("bin")
     start(place, receiver.url)
-    same([receiver.next().text for _ in range(3)], ["OK: 5", "NOT WELL: 23", "OK: 33"])
+    same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23 (wait)", "OK: 1 backup, 33 pending"])
 
 
 @with_receiver
@@ -172,7 +174,7 @@ def travels(pauses):
         becomes(place, "away")
         has(place.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
-            'state="away"} 1', 'state="down"} 0', "knarr_complete_backups 0", 'knarr_place_well{place="b1"} 1')), "the metrics")
+            'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
         clock_story.turn(place, "+8d")
         has(place.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
         os.rename(place.path("bag"), place.path("usb"))

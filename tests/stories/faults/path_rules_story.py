@@ -125,7 +125,7 @@ def only_taker_is_paused(place):
     place.write(ROOT + "twice/x", "x")
     until(lambda: place.run("status", "--check").returncode == 0, "b has all files")
     move(place, "at-b", "once")
-    has(place.knarr("status", "--check", code=1), "2 pending files that no active backup gets (knarr sync resume a)")
+    has(place.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
     place.knarr("sync", "resume", "a")
     settles(place, "once", WANTED["once"])
     until(lambda: place.run("status", "--check").returncode == 0, "all is well")

@@ -85,7 +85,7 @@ def requests(place):
 
 def documents(place):
     """Alerts and dashboard use metrics that are there; Prometheus itself finds nothing wrong."""
-    serve(place)
+    one_down(place)
     for file in ("knarr.rules.yml", "grafana.json"):
         text = content_of(os.path.join(MONITORING, file)).decode()
         used = set(re.findall(r"\b(?:knarr|openviking)(?:_[a-z]+)+", text))
@@ -121,11 +121,11 @@ def tables(place):
 
     def told():
         found = ask(place, "GET", "/api/v1/observer/system").result()
-        return found if found["errors"] and "'b2' is down" in found["errors"][0] else None
+        return found if found["errors"] and "b2 is down" in found["errors"][0] else None
 
     system = until(told, "b2 is told")
     same(system["is_healthy"], False)
-    has(system["errors"][0], "backup 'b2' is down")
+    has(system["errors"][0], "b2 is down")
     same((system["components"]["b1"]["is_healthy"], system["components"]["b2"]["has_errors"]), (True, True))
     rows = [[cell.strip() for cell in line.split("|")] for line in system["components"]["queue"]["status"].splitlines()]
     total = dict(zip(rows[1], next(row for row in rows if "TOTAL" in row)))
@@ -136,10 +136,11 @@ def tables(place):
 
 def only_a_cache(place):
     serve(place, items=[{"name": "cache", "backend": "memory"}])
-    until(lambda: ask(place, "GET", "/api/v1/observer/system").result()["errors"] == ["no backup is complete"], "the error")
-    same(metrics(place)["knarr_complete_backups"], 0)
+    until(lambda: ask(place, "GET", "/api/v1/observer/system").result()["errors"] == [
+        "there is no backup: cache is only in memory (knarr backup add disk NAME DIRECTORY, or add s3, or add region)"], "the error")
+    same(metrics(place)["knarr_ok"], 0)
     same(ask(place, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
-    same(ask(place, "GET", "/api/v1/observer/backups").result()["backups"][0]["gap"], "is only in memory")
+    has(ask(place, "GET", "/api/v1/observer/backups").result()["health"]["items"][0]["text"], "is only in memory")
     same(ask(place, "GET", "/ready").status, 200)
 
 

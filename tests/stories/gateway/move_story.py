@@ -187,9 +187,10 @@ def crashed_saver(place):
         has(it.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
 
 
-main([("a move avoids the port of another move, and a crash of the snapshots' process is a finding", crashed_saver),
-      ("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
-      ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
-      ("systemctl stops and starts a service", service),
-      ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
-      ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])
+if __name__ == "__main__":
+    main([("a move avoids the port of another move, and a crash of the snapshots' process is a finding", crashed_saver),
+          ("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
+          ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
+          ("systemctl stops and starts a service", service),
+          ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
+          ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])

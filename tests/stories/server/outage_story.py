@@ -5,6 +5,7 @@ import re
 import signal
 
 import paths  # noqa: F401
+from health_support import expect
 from support import backup, flaky, has, main, same, until
 
 A = "viking://resources/a"
@@ -109,34 +110,6 @@ def monitored(place):
     has(check(place, 2), "NO ANSWER")
 
 
-def incomplete(place, name, gap):
-    """The check, the JSON and doctor agree."""
-    until(lambda: place.status(name)["gap"] == gap, "%s %s" % (name, gap))
-    has(check(place, 1), "NOT WELL", "no backup is complete")
-    has(" ".join(place.run("doctor").stdout.decode().split()), "Backups: WARN no backup is complete", "the backup " + gap)
-
-
-def never_complete(place):
-    place.configure([])
-    place.start()
-    place.write(A, "x")
-    same(check(place, 1), "NOT WELL: there is no backup\n")
-    items = []
-    for item, gap in (
-            ({"name": "cache", "backend": "memory"}, "is only in memory"),
-            (backup("new", place.path("new"), history=False), 'lacks older files ("history": false)'),
-            (backup("read", place.path("read"), operations=[{"operation": "read", "priority": 1}]), "receives no writes")):
-        items.append(item)
-        place.configure(items)
-        place.knarr("reload")
-        incomplete(place, item["name"], gap)
-        has(check(place, 1, "--max-lag", "1h"), "%s %s" % (item["name"], gap))
-    place.configure(items + [backup("b1", place.path("b1"))])
-    place.knarr("reload")
-    until(lambda: place.status()["gap"] == "", "b1 is complete")
-    has(check(place, 0, "--max-lag", "1h"), "OK: 4 backups", "cache is only in memory")
-
-
 def not_complete_yet(place):
     """The first copy counts in every state, and also after a restart."""
     place.configure([])
@@ -144,7 +117,7 @@ def not_complete_yet(place):
     place.write(A, "x")
     place.configure([flaky("b1", place.path("b1"), place.say("control", "put slow 600000"))])
     place.knarr("reload")
-    incomplete(place, "b1", "is not filled yet")
+    expect(place, "first_copy_pending", "b1")
     place.knarr("sync", "pause", "b1")
     check(place, 1, "--max-lag", "1h")
     place.stop(signal.SIGKILL)
@@ -156,7 +129,7 @@ def not_complete_yet(place):
     check(place, 0)
     place.knarr("sync", "pause", "b1")
     place.write(A, "y")
-    incomplete(place, "b1", "is paused and lacks changes")
+    expect(place, "pause_unsafe", "b1")
     check(place, 0, "--max-lag", "1h")
 
 
@@ -180,7 +153,6 @@ def restart_at_the_last_file(place):
 
 stories = [
     ("a restart does not end the first copy", restart_at_the_last_file),
-    ("a check is not OK with backups that are never complete", never_complete),
     ("a check is not OK before the only backup is complete", not_complete_yet),
     ("a monitor hears by the exit status and one line", monitored),
     ("an outage has two lines in the log", in_the_log),

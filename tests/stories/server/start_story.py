@@ -46,7 +46,7 @@ def guide(place):
     place.write_conf(GUIDE)
     said = place.knarr("doctor", name="openviking-server")
     is_port_taken = "Address already in use" in said  # other programs may use the default port
-    has(said, "on the disk of the primary", "%d warning(s)" % (1 + is_port_taken))
+    has(said, "is on the primary's disk", "%d warning(s)" % (1 + is_port_taken))
     place.start("openviking-server")
     place.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
                 "multi-write check", "--wait", name="openviking")
@@ -406,7 +406,7 @@ def without_backups(place):
     place.start()
     place.write("viking://resources/a", "alone", "--wait")
     same(place.knarr("read", "viking://resources/a"), "alone")
-    same(place.knarr("sync", "status"), "There are no backups.\n")
+    has(place.knarr("sync", "status"), "there is no backup")
     same(json.loads(place.knarr("sync", "status", "--json"))["backups"], [])
     place.in_sync()
     place.stop(signal.SIGKILL)

@@ -49,7 +49,7 @@ def disk(place):
     for name, directory in ("early", "early"), ("usb", '$HOME "x"'):
         place.knarr("backup", "remove", name)
         same(content_of(place.path(directory, "default/resources/a")), b"a")
-    has(place.knarr("status"), "no backups")
+    has(place.knarr("status"), "there is no backup")
     same((content_of(place.conf), os.path.islink(place.conf), os.stat(place.conf).st_mode & 0o777), (before, True, 0o640))
     place.knarr("backup", "add", "disk", "early", "early")
     has(place.refused("backup", "add", "disk", "usb", "another"), "cannot use the backup yet", "knarr accept usb")
@@ -80,8 +80,10 @@ def same_disk(place):
     place.start()
     with tempfile.TemporaryDirectory(dir="/var/tmp" if place.directory.startswith("/dev/shm") else "/dev/shm") as other:
         for name, directory in ("far", other), ("near", "near"):
-            for words in ("backup", "add", "disk", name, directory), ("reload",), ("status",):
+            for words in ("backup", "add", "disk", name, directory), ("reload",):
                 same(warnings(place, *words).count(SAME_DISK), int(name == "near"), words[0])
+            place.in_sync()
+            same(place.knarr("status").count(SAME_DISK), int(name == "near"))
         same(place.stop(), 0)
 
 
@@ -208,7 +210,7 @@ def lost_keeper(place):
     same(place.knarr("read", "a.zip"), "zip")
     place.knarr("backup", "remove", "one", "--lost")
     has(place.refused("read", "a.zip"), "kept by one")
-    has(place.knarr("status", "--check", code=1), "a.zip, are only on one")
+    has(place.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
     place.knarr("backup", "add", "disk", "one", "one")
     until(lambda: place.run("read", "a.zip").stdout == b"zip", "the file is back")
     until(lambda: place.run("status", "--check").returncode == 0, "all is well")
@@ -219,7 +221,7 @@ def start_without_keeper(place):
     same(place.stop(), 0)
     place.configure([backup("rest", place.path("rest"))])
     place.start()
-    has(place.knarr("status", "--check", code=1), "a.zip, are only on one")
+    has(place.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
     has(place.knarr("drill", code=1), "a.zip")
     place.knarr("rm", "a.zip")
     until(lambda: place.run("status", "--check").returncode == 0, "all is well")

@@ -76,7 +76,7 @@ def for_restore(place):
 def without_backups(place):
     said = place.knarr(*INIT, "--dir", "files")
     has(said, "no backup yet")
-    has(follow_advice(place, said)[1], "There are no backups.")
+    has(follow_advice(place, said)[1], "there is no backup")
 
 
 def refusals(place):

@@ -1,0 +1,211 @@
+/*
+ * facts - collects the facts of the server, and answers with the verdict.
+ *
+ *     ASSESS ──▶ a test write, if a write has failed ──▶ the facts ──▶ health_assess() ──▶ SURVEYED
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+
+#include <utlist.h>
+
+enum {
+    PROBE_MS = 2000,        /* then the last failure counts; a check has 5 s */
+    PAGE_BYTES = 512 << 10, /* the least urgent items are left out */
+};
+
+struct assessment {
+    struct assessment *next;
+    struct message_assess request;
+    uint64_t deadline_ms;
+};
+
+/* The facts, and the memory to which the facts point. */
+struct collection {
+    struct health_facts facts;
+    struct backup_facts backups[BACKUPS_MAX];
+    struct report reasons[BACKUPS_MAX], absences[BACKUPS_MAX];
+    struct location_facts locations[1 + BACKUPS_MAX];
+    struct folder_facts *folders;
+    struct unreachable unreachable;
+    const char *silent_etcd[ETCD_WATCHED_MAX];
+    char excluded[URI_BYTES_MAX + 1], left_out[URI_BYTES_MAX + 1];
+};
+
+/* ---- collecting ---------------------------------------------------------------------------- */
+
+/* True if the open backup is on the primary's disk. Each session may find another disk mounted. */
+static bool
+shares_disk(struct journal *self, unsigned b)
+{
+    const struct conf *conf = self->conf;
+    struct feed_session *session = &self->feeds[b].session;
+    struct location primary, backup;
+    char disk[DISK_NAME_BYTES];
+
+    if (!session->is_open || !conf->primary.location.name || !conf->backups[b].location.name)
+        return false;
+    if (!session->knows_disk) {
+        location_find(&primary, conf->primary.location.name, conf->workspace);
+        location_find(&backup, conf->backups[b].location.name, conf->workspace);
+        session->shares_disk = location_shares_disk(&primary, &backup, disk);
+        session->knows_disk = true;
+        location_fini(&primary);
+        location_fini(&backup);
+    }
+    return session->shares_disk;
+}
+
+static void
+collect_backup(struct journal *self, unsigned b, struct collection *all)
+{
+    const struct backlog *backlog = feed_backlog(self, b);
+    struct backup_facts *backup = &all->backups[b];
+
+    backup->state = feed_state(self, b, backlog, &all->reasons[b]);
+    backup->reason = all->reasons[b].text;
+    if (backup->state == STATE_AWAY)
+        backup->absence = away_describe(self, b, &all->absences[b]);
+    backup->pending = backlog->rows;
+    backup->lag_ms = feed_lag_ms(self, b, backlog);
+    backup->failing = backlog->quarantined + backlog->dead;
+    backup->unprotected =
+        (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };
+    backup->moved = (struct file_facts){ backlog->moved.count, backlog->moved.example };
+    backup->is_promoted = feed_is_promoted(self, b);
+    backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
+    backup->shares_disk = shares_disk(self, b);
+}
+
+static void
+collect_files(struct journal *self, struct collection *all)
+{
+    struct health_facts *facts = &all->facts;
+    unsigned b;
+
+    facts->has_unlisted_directories = scan_is_incomplete(self->catalog);
+    facts->has_unknown_redirects = self->has_unknown_maps;
+    if (redirected_find_unreachable(self, &all->unreachable)) {
+        facts->unreachable.example = all->unreachable.uri;
+        facts->unreachable.backups = all->unreachable.backups;
+    }
+    if (coverage_find_excluded(self, all->excluded))
+        facts->excluded = all->excluded;
+    if (coverage_find_left_out(self, all->left_out, &b))
+        all->backups[b].left_out = all->left_out;
+    facts->locations = all->locations;
+    facts->location_count = 1 + self->backup_count;
+    for (unsigned place = 0; place < facts->location_count; place++)
+        all->locations[place] = findings_facts(self, place);
+    facts->folders = all->folders = folders_facts(self, &facts->folder_count);
+}
+
+static void
+collect_cluster(const struct journal *self, struct collection *all)
+{
+    char *const *members = self->conf->cluster.etcd;
+
+    all->facts.is_leader_alone = leader_is_alone(self->node.leader);
+    all->facts.silent_etcd = all->silent_etcd;
+    for (unsigned i = 0; i < ETCD_WATCHED_MAX && members[i]; i++)
+        if (self->health.silent_etcd >> i & 1)
+            all->silent_etcd[all->facts.silent_etcd_count++] = members[i];
+}
+
+static struct health
+assess(struct journal *self, uint64_t max_lag_ms)
+{
+    struct collection *all = memory_new(sizeof *all);
+    struct health health;
+
+    all->facts = plan_health_facts(self->conf, all->backups);
+    if (max_lag_ms > 0)
+        all->facts.max_lag_ms = max_lag_ms;
+    writable_add_facts(self, &all->facts);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        collect_backup(self, b, all);
+    collect_files(self, all);
+    if (self->node.leader)
+        collect_cluster(self, all);
+    health = health_assess(&all->facts);
+    free(all->folders);
+    free(all);
+    return health;
+}
+
+/* ---- messages ------------------------------------------------------------------------------ */
+
+static void
+send_verdict(struct journal *self, const struct message_assess *request)
+{
+    struct health health = assess(self, request->max_lag_ms);
+    struct message_surveyed page = { .request = request->id, .count = 1 };
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    message_append(
+        &(struct message){ .tag = ASSESSED, .assessed = { health.backups, health.pending } },
+        &packed);
+    for (size_t i = 0; i < health.count && packed.length < PAGE_BYTES; i++, page.count++) {
+        const struct health_item *item = &health.items[i];
+
+        message_append(
+            &(struct message){ .tag = HEALTH_ITEM,
+                .health_item = { item->is_problem, view_of(item->code), view_of(item->subject),
+                    view_of(item->text), view_of(item->example), view_of(item->remedy) } },
+            &packed);
+    }
+    health_fini(&health);
+    body_take(&body, &packed);
+    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+}
+
+static void
+drop_oldest(struct journal *self)
+{
+    struct assessment *oldest = self->health.waiting;
+
+    self->health.waiting = oldest->next;
+    free(oldest);
+}
+
+void
+on_assess(void *arg, struct envelope *envelope)
+{
+    struct assessment *assessment = memory_new(sizeof *assessment);
+    struct journal *self = arg;
+
+    assessment->request = envelope_message(envelope)->assess;
+    assessment->deadline_ms = clock_ms() + PROBE_MS;
+    LL_APPEND(self->health.waiting, assessment);
+    writable_probe(self);
+}
+
+uint64_t
+assessments_answer(struct journal *self)
+{
+    for (; self->health.waiting; drop_oldest(self)) {
+        const struct assessment *oldest = self->health.waiting;
+
+        if (self->health.failure.is_probing && clock_ms() < oldest->deadline_ms)
+            return oldest->deadline_ms;
+        send_verdict(self, &oldest->request);
+    }
+    return UINT64_MAX;
+}
+
+void
+assessments_free(struct journal *self)
+{
+    while (self->health.waiting)
+        drop_oldest(self);
+}
+
+void
+on_etcd_state(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    self->health.silent_etcd = envelope_message(envelope)->etcd_state.silent;
+}

@@ -1,0 +1,95 @@
+/*
+ * state - the state and the lag of a backup, for the status and for the verdict.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+
+enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "syncing" */
+
+/* A later change of a path hides the older change, so the rows alone may show too little lag. */
+uint64_t
+feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
+{
+    const struct feed *feed = &self->feeds[b];
+    const uint64_t now_ns = clock_wall_ns();
+    const bool knows_begin = feed->behind_ms > 0 && feed->failed == 0;
+    const bool is_clock_set_back = now_ns < backlog->oldest_ns;
+
+    if (!backlog->oldest[0])
+        return 0;
+    if (knows_begin && (!feed->session.is_open || is_clock_set_back))
+        return 1 + clock_ms() - feed->behind_ms;
+    if (is_clock_set_back)
+        return 1 + (clock_ns() - self->recovery_began_ns) / 1000000;
+    return 1 + (now_ns - backlog->oldest_ns) / 1000000;
+}
+
+const char *
+feed_gap(struct journal *self, unsigned b)
+{
+    if (!self->backups[b].receives)
+        return "receives no writes";
+    if (feed_is_filling(self, b))
+        return "is not filled yet";
+    if (findings_spoil_copy(self, b))
+        return "has missing or wrong copies";
+    if (self->feeds[b].standing.older_files > 0)
+        return "lacks older files (\"history\": false)";
+    return "";
+}
+
+/* The state of an absent disk with away_days. */
+static enum backup_state
+absent_state(struct journal *self, unsigned b, struct report *reason)
+{
+    const char *gap = feed_gap(self, b);
+    struct report dates, limited;
+    const char *cause =
+        limits_is_paused(self, b) ? limits_reason(self, b, &limited) : self->feeds[b].down.text;
+
+    away_describe(self, b, &dates);
+    if (*gap)
+        report_set(reason, RETRY, CAUSE_NONE,
+            "away_days do not count, because the backup %s; %s; %s", gap, dates.text, cause);
+    else
+        report_set(reason, RETRY, CAUSE_NONE, "%s; %s", dates.text, cause);
+    return *gap || away_is_overdue(self, b) ? STATE_DOWN : STATE_AWAY;
+}
+
+/* The state of a backup that is neither down nor paused. */
+static enum backup_state
+open_state(struct journal *self, unsigned b, const struct backlog *backlog)
+{
+    if (feed_is_idle(self, b))
+        return findings_spoil_copy(self, b) ? STATE_STALLED : STATE_IDLE;
+    if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
+        return STATE_STALLED;
+    if (feed_is_filling(self, b) || leader_lacks(self, b))
+        return STATE_FILLING;
+    return feed_lag_ms(self, b, backlog) < BEHIND_MS ? STATE_SYNCING : STATE_BEHIND;
+}
+
+enum backup_state
+feed_state(struct journal *self, unsigned b, const struct backlog *backlog, struct report *reason)
+{
+    const char *down = feed_down_by(self, b);
+    const bool is_paused = limits_is_paused(self, b);
+    struct report limited;
+
+    if (away_is_absent(self, b))
+        return absent_state(self, b, reason);
+    limits_reason(self, b, &limited);
+    if (down && is_paused)
+        report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);
+    else if (down)
+        report_set(reason, RETRY, CAUSE_NONE, "%s", down);
+    else if (is_paused || (backlog->rows > 0 && !backlog->reason[0]))
+        *reason = limited;
+    else
+        report_set(reason, RETRY, CAUSE_NONE, "%s", backlog->reason);
+    if (down)
+        return STATE_DOWN;
+    return is_paused ? STATE_PAUSED : open_state(self, b, backlog);
+}

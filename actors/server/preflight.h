@@ -1,0 +1,20 @@
+#ifndef ACTORS_SERVER_PREFLIGHT_H
+#define ACTORS_SERVER_PREFLIGHT_H
+
+/*
+ * preflight - the verdict about a server that does not serve yet, for a start and for doctor.
+ */
+
+#include "base/health/health.h"
+#include "conf/conf.h"
+
+/*
+ * Runs the checks of serve(), and changes nothing. No server may use the workspace.
+ * REFUSED: a start would end with this report. RETRY: a start would wait for the primary.
+ */
+enum outcome preflight_check(const struct conf *, struct report *);
+
+/* The verdict about the configuration. `refusal` may be NULL. The caller calls health_fini(). */
+struct health preflight_assess(const struct conf *, const char *refusal);
+
+#endif

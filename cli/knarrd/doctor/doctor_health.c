@@ -1,0 +1,119 @@
+/*
+ * Prints the verdict: the running server's verdict, or the verdict about a start.
+ *
+ * A problem is a FAIL, and a note is a WARN. The exception is `no_backup`: the guide runs doctor
+ * before a backup is configured.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "actors/server/places/child.h"
+#include "actors/server/preflight.h"
+#include "cli/knarrd/ask.h"
+
+#include <stdio.h>
+
+enum { START_MS = 10000 };
+
+static const char *
+label_item(const struct health_item *item, char label[CHECK_LABEL_BYTES])
+{
+    const enum health_code code = health_code_find(view_of(item->code));
+
+    switch (code < HEALTH_CODES ? health_kinds[code].scope : SCOPE_SERVER) {
+    case SCOPE_SERVER: return "Server";
+    case SCOPE_BACKUPS: return "Backups";
+    case SCOPE_CLUSTER: return "Cluster";
+    case SCOPE_FOLDER: return "Folders";
+    default: break;
+    }
+    if (strcmp(item->subject, "primary") == 0)
+        return "Primary files";
+    snprintf(label, CHECK_LABEL_BYTES, "Backup %s%s", item->subject,
+        code == HEALTH_SAME_DISK ? " disk" : "");
+    return label;
+}
+
+static void
+report_items(struct checks *checks, const struct health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        const struct health_item *item = &health->items[i];
+        const bool is_tolerated = health_code_find(view_of(item->code)) == HEALTH_NO_BACKUP;
+        char label[CHECK_LABEL_BYTES], *sentence = health_sentence(item);
+
+        if (item->is_problem && !is_tolerated)
+            check_fail(checks, label_item(item, label), item->remedy, "%s", sentence);
+        else
+            check_warn(checks, label_item(item, label), item->remedy, "%s", sentence);
+        free(sentence);
+    }
+}
+
+/* ---- a running server ---------------------------------------------------------------------- */
+
+/* Prints the state of each configured backup that has no problem. */
+static void
+report_backups(const struct conf *conf, struct checks *checks, const struct health *health)
+{
+    json_t *status = ask_status(conf);
+
+    for (size_t b = 0; status && b < conf->backup_count; b++) {
+        const char *name = conf->backups[b].name, *state;
+        char label[CHECK_LABEL_BYTES];
+        json_int_t pending;
+
+        label_place(conf, 1 + b, label);
+        if (json_unpack(ask_backup(status, name), "{s:s, s:I}", "state", &state, "pending",
+                &pending) != 0)
+            check_warn(checks, label, "knarr reload",
+                "the running server does not have this backup");
+        else if (health_is_well(health, name))
+            check_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,
+                pending);
+    }
+    json_decref(status);
+}
+
+void
+look_at_health(const struct conf *conf, struct checks *checks)
+{
+    struct health health = ask_health(conf);
+
+    if (!health_has(&health, HEALTH_NO_ANSWER) && !health_has(&health, HEALTH_NO_LEADER))
+        report_backups(conf, checks, &health);
+    report_items(checks, &health);
+    health_fini(&health);
+}
+
+/* ---- a start ------------------------------------------------------------------------------- */
+
+/* Runs in a child process, because the primary may hang. Its own check then fails. */
+static bool
+assess_start(void *context)
+{
+    const struct patient *patient = context;
+    struct report refusal;
+    const bool is_refused = preflight_check(patient->conf, &refusal) == REFUSED;
+    struct health health = preflight_assess(patient->conf, is_refused ? refusal.text : NULL);
+
+    patient->checks->is_child = true;
+    report_items(patient->checks, &health);
+    health_fini(&health);
+    return true;
+}
+
+void
+look_at_start(struct patient *self)
+{
+    struct child child = { .patience_ms = START_MS };
+
+    child_start(&child, assess_start, self);
+    children_receive(&child, 1, checks_on_line, self->checks);
+    if (child.end == CHILD_LEFT)
+        check_warn(self->checks, "Server",
+            "start the server; the first start reads all existing files",
+            "the checks of a start have not ended after %d s", START_MS / 1000);
+    else if (child.end == CHILD_CRASHED)
+        check_fail(self->checks, "Server", "please report this", "the check crashed");
+}
