@@ -158,5 +158,7 @@ life_run(void)
     sim_trace("the server ended: %s", outcome == DONE ? "as told" : report.text);
     if (outcome != DONE && !may_lose_primary())
         world_complain("ended by itself", "%s", report.text);
+    if (outcome == DONE && world->is_at_rest)
+        workers_finish();
     life_end(outcome != DONE ? END_SELF : world->is_at_rest ? END_REST : END_STOP);
 }

@@ -13,7 +13,7 @@
 #include <inttypes.h>
 #include <poll.h>
 
-enum { MS_NS = 1000000, AGAIN_MS = 1000, CHANGES_MAX = 12 };
+enum { MS_NS = 1000000, AGAIN_MS = 1000, FINISH_MS = 500, CHANGES_MAX = 12 };
 
 static struct {
     char name[8], place[16];
@@ -115,6 +115,12 @@ workers_calm(void)
         sim_site_freeze(i, 0);
         workers[i].changes_left = 0;
     }
+}
+
+void
+workers_finish(void)
+{
+    poll(NULL, 0, FINISH_MS);
 }
 
 /* Pick an existing worker; 0: none exists. */

@@ -17,6 +17,12 @@
 void workers_start(void); /* in each life of the server */
 void workers_calm(void);  /* ends the faults of workers */
 
+/*
+ * Let the workers notice the server's stop, and end their sessions. Until then, a worker's newest
+ * whole point may be only in the intake log, and the judge reads whole points from the manifest.
+ */
+void workers_finish(void);
+
 /* Disturb the network or the machine of a worker for `lasts_ms`. `chance` selects the fault. */
 void workers_disturb_network(uint64_t chance, uint64_t lasts_ms);
 void workers_disturb_machine(uint64_t chance, uint64_t lasts_ms);

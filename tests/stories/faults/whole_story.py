@@ -14,7 +14,7 @@ import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import backup, content_of, has, main, needs_no_worker, replace, same, until
+from support import backup, content_of, has, main, replace, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
 
@@ -191,7 +191,6 @@ def without_history(place):
 
 def acknowledged(place):
     """The last changes are only in the intake log, and have left no prior."""
-    needs_no_worker("the worker would outlive the crash")
     place.configure(sync_type="sync")
     place.start()
     for name in "ab":
@@ -200,6 +199,7 @@ def acknowledged(place):
     put(place, "a", b"new")
     place.knarr("rm", "b")
     is_whole(place)
+    place.workers.stop(signal.SIGKILL)  # a worker that outlives the server empties its log
     place.stop(signal.SIGKILL)
     shutil.rmtree(place.path("data"))
     place.knarr("restore", "--whole")
