@@ -137,6 +137,7 @@ open_writer(struct backup *self, struct backend **backend, struct report *report
     enum outcome outcome;
 
     args.pool = backup_pool(self);
+    args.must_exist = true;
     outcome = kind->open(backend, &args, report);
     if (outcome != DONE)
         *backend = NULL;
@@ -205,6 +206,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     (void) arg;
     if (outcome == DONE)
         outcome = open_writer(self, &self->backend, report);
+    if (outcome == DONE)
+        outcome = claim_check_writer(self, report);
     if (outcome == DONE)
         outcome = open_manifest(self, fiber, report);
     if (outcome != DONE) {

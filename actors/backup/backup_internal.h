@@ -236,6 +236,8 @@ void backup_settle(struct backup *);
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);
 void claim_free(struct claim **);
 enum outcome claim_check(struct backup *, struct fiber *, struct report *); /* before the open */
+/* Check that the new handle has the judged place: the disk may have gone since claim_check(). */
+enum outcome claim_check_writer(struct backup *, struct report *);
 enum outcome claim_check_reader(struct backup *, struct fiber *,
     struct report *); /* while CLOSED */
 bool claim_has_account(const struct claim *, const char *name);

@@ -149,6 +149,7 @@ static enum outcome
 take_place(struct backup *self, struct place *place, struct report *report)
 {
     const struct claim *claim = self->claim;
+    struct backend_args args = self->args.backend;
     struct marker wanted = claim->places.primary;
     const struct place found = *place;
     const bool is_new = found.is_empty && !claim->places.backups[claim->index].id[0];
@@ -163,7 +164,8 @@ take_place(struct backup *self, struct place *place, struct report *report)
     wanted.seq = found.marker.seq;
     wanted.used_s = clock_wall_ns() / 1000000000;
     log_name(&found.marker, wanted.name);
-    outcome = place_mark(self->args.kind, &self->args.backend, &wanted, place, report);
+    args.must_exist = found.marker.id[0] != '\0';
+    outcome = place_mark(self->args.kind, &args, &wanted, place, report);
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;
         place->marker = wanted;
@@ -240,6 +242,20 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     claim->marker = found;
     claim->is_foreign = claim->is_promoted = false;
     return DONE;
+}
+
+enum outcome
+claim_check_writer(struct backup *self, struct report *report)
+{
+    struct marker found;
+    enum outcome outcome;
+
+    if (!self->args.kind->directory || !self->claim->marker.id[0])
+        return DONE;
+    outcome = marker_read(self->args.kind, self->backend, &found, report);
+    if (outcome == DONE && strcmp(found.id, self->claim->marker.id) != 0)
+        return place_report_replaced(&self->args.backend, report);
+    return outcome;
 }
 
 enum outcome
@@ -362,8 +378,7 @@ claim_tend(struct fiber *fiber, void *owner, void *arg, struct report *report)
         return RETRY; /* no verdict */
     marker_parse(&found, (struct view){ text, reading.got });
     if (outcome == DONE && !is_our_marker(self->claim, &found))
-        outcome = report_set(report, RETRY, CAUSE_IO,
-            "%s: the marker at %.200s is gone or replaced", args->name, args->place);
+        outcome = place_report_replaced(args, report);
     if (outcome != DONE)
         backup_fail(self, report);
     else if (has_news(self->claim))

@@ -140,10 +140,11 @@ close_if_new(int root, mode_t mode)
 static enum outcome
 open_root(struct backend *self, const struct backend_args *args, struct report *report)
 {
+    const bool may_create = !args->is_reader && !args->must_exist;
     struct stat found;
 
     self->root = open_place(self->place);
-    if (self->root < 0 && errno == ENOENT && !args->is_reader && make_place(self->place) == 0)
+    if (self->root < 0 && errno == ENOENT && may_create && make_place(self->place) == 0)
         self->root = open_place(self->place);
     self->top->fd = self->root;
     if (self->root < 0 || disk->stat(self->root, &found) != 0) {

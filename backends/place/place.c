@@ -287,6 +287,13 @@ place_lock(const struct backend_kind *kind, struct backend *backend,
         args->place);
 }
 
+enum outcome
+place_report_replaced(const struct backend_args *args, struct report *report)
+{
+    return report_set(report, RETRY, CAUSE_IO, "%s: the marker at %.200s is gone or replaced",
+        args->name, args->place);
+}
+
 static enum outcome
 write_marks(const struct backend_kind *kind, struct backend *backend,
     const struct backend_args *args, struct place *place, struct report *report)
@@ -323,6 +330,10 @@ mark(const struct backend_kind *kind, struct backend *backend, const struct back
         outcome = look(kind, backend, args, place, report);
     if (outcome != DONE)
         return outcome;
+    if (args->must_exist && strcmp(place->marker.id, wanted->id) != 0) {
+        place->marker.id[0] = '\0';
+        return place_report_replaced(args, report);
+    }
     memcpy(id, wanted && wanted->id[0] ? wanted->id : place->marker.id, sizeof id);
     if (wanted)
         place->marker = *wanted;

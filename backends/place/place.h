@@ -56,13 +56,17 @@ enum outcome place_try_keys(const struct encrypted_args *, const char *path, str
 /*
  * Write the marker with the fields of `wanted`. If `wanted` has no id, the place keeps its id or
  * gets a new id. If `wanted` is NULL, the place only needs an id. RETRY if another process uses the
- * directory. After a failure, `place` has no id.
+ * directory. After a failure, `place` has no id. With `must_exist`, the place must already have
+ * the id of `wanted`.
  *
  * If the guard is missing or differs from the configuration, all files are inspected. The place
  * gets the configured guard only if the files match the configuration, or no file shows a shape.
  */
 enum outcome place_mark(const struct backend_kind *, const struct backend_args *,
     const struct marker *wanted, struct place *, struct report *);
+
+/* Report that the place no longer has the expected marker. Returns RETRY. */
+enum outcome place_report_replaced(const struct backend_args *, struct report *);
 
 /* True for a name that systems or knarr put at the top of every place. */
 bool place_is_own_name(const char *name);

@@ -5,6 +5,7 @@
 #include "base/fault/fault.h"
 #include "tests/check.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 static char directory[64], flaky_place[256], control[96];
@@ -114,7 +115,30 @@ a_mark_is_durable_even_where_files_are_not(void)
     clean_up();
 }
 
+static void
+a_mount_point_does_not_get_the_marker_of_its_disk(void)
+{
+    const struct backend_kind *kind = backend_kind_find("flaky");
+    const struct backend_args args = { .name = "b1", .place = flaky_place, .must_exist = true };
+    char mount_point[96], unmounted[96];
+    struct place judged, place;
+
+    set_up();
+    snprintf(mount_point, sizeof mount_point, "%s/place", directory);
+    snprintf(unmounted, sizeof unmounted, "%s/unmounted", directory);
+    check(mark(&judged) == DONE);
+    check(place_mark(kind, &args, &judged.marker, &place, &report) == DONE);
+    check(rename(mount_point, unmounted) == 0);
+    check(place_mark(kind, &args, &judged.marker, &place, &report) != DONE);
+    check(mkdir(mount_point, 0700) == 0);
+    check(place_mark(kind, &args, &judged.marker, &place, &report) == RETRY);
+    check(place_look(kind, &args, &place, &report) == DONE && !place.marker.id[0]);
+    clean_up();
+}
+
 static const struct test tests[] = {
+    { "a mount point does not get the marker of its disk",
+        a_mount_point_does_not_get_the_marker_of_its_disk },
     { "a mark is made once and found again", a_mark_is_kept },
     { "the guard of OpenViking is kept, and put back", openvikings_guard_is_kept_and_put_back },
     { "a mark is durable even where files are not", a_mark_is_durable_even_where_files_are_not },

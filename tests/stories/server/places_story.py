@@ -701,6 +701,24 @@ def earlier_build(place):
     place.knarr("verify", "--content")
 
 
+def unmounted_during_the_open(place, has_mount_point):
+    """The disk goes after the check of its marker, and before the backup opens the disk for changes."""
+    needs_no_worker("the story freezes the server")
+    with_one_write(place, backup("b1", place.path("b1")))
+    place.server_environment = {"KNARR_FAULT": "call=rename path=/b1/.knarr-place when=1 do=freeze"}
+    server = place.spawn()
+    until(lambda: os.waitid(os.P_PID, server.pid, os.WSTOPPED | os.WNOHANG), "the backup writes its marker")
+    os.rename(place.path("b1"), place.path("unmounted"))
+    if has_mount_point:
+        os.mkdir(place.path("b1"))
+    server.send_signal(signal.SIGCONT)
+    has(server.stdout.readline(), b"ready")
+    place.write(ROOT + "b", "two")
+    is_down(place, "b1", "Is the disk mounted?")
+    same(os.path.exists(place.path("b1")), has_mount_point)
+    assert not files_in(place.path("b1")) and not os.path.exists(place.path("b1/.knarr-manifest"))
+
+
 stories = [
     ("a workspace that is not there stops the start, and no backup is emptied", workspace_is_away),
     ("a backup that hangs does not hide the files of the next backup", first_backup_hangs),
@@ -741,6 +759,8 @@ stories = [
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),
     ("the state of an earlier build is refused, and the advice loses nothing", earlier_build),
+    ("a disk that goes during the open gets no new directory", lambda place: unmounted_during_the_open(place, False)),
+    ("a disk that goes during the open leaves no copies on its mount point", lambda place: unmounted_during_the_open(place, True)),
 ]
 
 if __name__ == "__main__":
