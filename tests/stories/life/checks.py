@@ -1,0 +1,90 @@
+"""checks - compare the installation with the model.
+
+A check judges exit statuses and files, never the time that something takes.
+"""
+
+import shutil
+
+from installation import files_below, poll
+from model import ROOT
+
+BUSY_STATES = {"filling", "syncing", "behind"}
+
+
+def compare(life, kind, expected, found, optional=(), **details):
+    for path, difference in expected.differences(found).items():
+        if path not in optional:
+            life.fail(kind, "%s is %s" % (path, difference), path=path, **details)
+
+
+def clients_see_the_model(life):
+    compare(life, "present differs", life.model.files, life.real.files())
+
+
+def backups_restore_the_model(life):
+    optional = life.model.excluded_everywhere()
+    with life.real.clone() as clone:
+        code, text = clone.run("restore")
+        clone.start()
+        compare(life, "restore differs", life.model.files, clone.files(), optional)
+    if code != 0 and not optional:
+        life.fail("complete restore fails", text)
+
+
+def ok_means_protected(life):
+    """If `status --check` ends with 0 at rest, a backup has every file that is not excluded everywhere."""
+    def states_at_rest():
+        states = life.real.states()
+        return BUSY_STATES.isdisjoint(states.values()) and states
+
+    states = poll(states_at_rest, "the backups come to rest")
+    if life.has_damage or "stalled" in states.values():  # a path between two tries is within the allowed lag
+        return
+    if life.real.succeeds("status", "--check") and life.real.states() == states:
+        backups_restore_the_model(life)
+
+
+def copies_follow_the_rules(life):
+    """Each backup has its files at their paths, and encrypted if the settings say so."""
+    model = life.model
+    for name in sorted(model.backups):
+        copies = files_below(life.real.stored_path(name))
+        for path, content in model.files.items():
+            is_plain = copies.get(path) == content
+            if model.is_encrypted and is_plain and content:
+                life.fail("copy is not encrypted", "%s on %s" % (path, name), path=path)
+            has_copy = path in copies if model.is_encrypted else is_plain
+            if name in model.holders(path) and not has_copy:
+                life.fail("copy differs", "%s on %s" % (path, name), path=path)
+
+
+def verify_finds_nothing(life):
+    code, text = life.real.run("verify", "--content")
+    if code != 0:
+        life.fail("verify fails", text)
+
+
+def loss_is_within_the_lag(life, found):
+    """After a restore, each path has a state from the time since all backups were last complete."""
+    for path, difference in life.model.files.differences(found).items():
+        if all(files.get(path) != found.get(path) for files in life.recent):
+            life.fail("loss exceeds the lag", "%s is %s" % (path, difference), path=path)
+
+
+def past_is_right_or_refused(life, mark, result, expected, found):
+    """A command with --at gives the files of that time. If the backups have not seen all files, the command may fail."""
+    code, text = result
+    if not mark.witnesses & life.model.backups:
+        return
+    unrecoverable = mark.unrecoverable(life.model.backups)
+    if code == 0:
+        compare(life, "past differs", expected, found, unrecoverable, mark=mark)
+    elif not unrecoverable:
+        life.fail("past is refused", text, mark=mark)
+
+
+def past_is_readable(life, mark):
+    target = life.real.place.path("past")
+    result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
+    past_is_right_or_refused(life, mark, result, mark.model.files, files_below(target))
+    shutil.rmtree(target, ignore_errors=True)

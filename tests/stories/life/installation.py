@@ -1,0 +1,204 @@
+"""installation - the real side of a life: a server, a worker, the backups' disks, and a transcript.
+
+Each backup is the directory with the backup's name. The backup WORKER is at a worker, which outlives the server.
+"""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import time
+
+from model import ROOT, Files
+from support import PATIENCE_SECONDS, Place, backup, content_of, replace, same, tree, until
+
+import knarr
+
+WORKER = "w"
+POLL_SECONDS_MAX = 2
+
+
+def poll(condition, what):
+    """As until(), but with growing pauses, because each try starts a program."""
+    def attempt():
+        found = condition()
+        if not found:
+            time.sleep(min(0.1 + (time.monotonic() - began) / 2, POLL_SECONDS_MAX))
+        return found
+
+    began = time.monotonic()
+    return until(attempt, what)
+
+
+def files_below(directory):
+    return Files({os.fsdecode(path): content for path, content in tree(directory).items() if content is not None})
+
+
+class Installation:
+    def __init__(self, place, transcript):
+        self.place = place
+        self.transcript = transcript  # a list of lines
+        self.worker = None
+        self.is_promoted = False  # the worker's backup has become a disk of the server
+        self.detached = set()  # backups whose disk is unmounted, or whose worker is down
+
+    # ---- the configuration -----------------------------------------------------------------
+
+    def disk_item(self, name):
+        return backup(name, self.place.path(name), keep_days=30)
+
+    def item(self, name):
+        return {"name": name, "backend": "remote"} if self.is_remote(name) else self.disk_item(name)
+
+    def is_remote(self, name):
+        return name == WORKER and not self.is_promoted
+
+    def conf(self):
+        return json.loads(content_of(self.place.conf))
+
+    def create(self, names, is_encrypted):
+        place = self.place
+        endpoint = "ipc://" + place.path("workers.sock")
+        os.mkdir(place.path("keys"))
+        place.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
+        encryption = {"enabled": is_encrypted, "local": {"key_file": place.path("keys/root")}}
+        place.write_conf(json.dumps({**self.conf(), "encryption": encryption}, indent=1))
+        replace(place.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER)}))
+        self.start()
+        if WORKER in names:
+            self.start_worker()
+
+    # ---- processes -------------------------------------------------------------------------
+
+    def start(self):
+        self.place.start()
+
+    def stop(self):
+        same(self.place.stop(), 0, "the server's exit status")
+
+    def kill(self):
+        same(self.place.stop(signal.SIGKILL), -signal.SIGKILL, "the server's exit status")
+
+    def start_worker(self):
+        place = self.place
+        self.worker = subprocess.Popen(
+            [os.path.join(place.programs, "knarr-worker"), "--config", place.path("worker.conf")],
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=place.log, env=place.environment())
+        place.clients.append(self.worker)
+
+    def kill_worker(self):
+        self.worker.kill()
+        same(self.worker.wait(), -signal.SIGKILL, "the worker's exit status")
+        self.worker = None
+
+    def processes(self):
+        return self.place.servers + ([self.worker] if self.worker else [])
+
+    def assert_running(self):
+        for process in self.processes():
+            same(process.poll(), None, "the exit status of " + process.args[0])
+
+    @contextlib.contextmanager
+    def frozen(self):
+        try:
+            for process in self.processes():
+                process.send_signal(signal.SIGSTOP)
+                os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            yield
+        finally:
+            for process in self.processes():
+                process.send_signal(signal.SIGCONT)
+
+    # ---- clients ---------------------------------------------------------------------------
+
+    def run(self, *words):
+        """Runs a command that may fail. Returns the exit status, and the text of both outputs."""
+        done = self.place.run(*words)
+        text = (done.stdout + done.stderr).decode(errors="replace")
+        entry = "\n        ".join(["    knarr %s: %d" % (" ".join(words), done.returncode), *text.splitlines()])
+        if entry not in self.transcript[-1:]:
+            self.transcript.append(entry)
+        assert done.returncode in (0, 1), entry
+        return done.returncode, text
+
+    def succeeds(self, *words):
+        return self.run(*words)[0] == 0
+
+    def knarr(self, *words):
+        assert self.succeeds(*words), self.transcript[-1]
+
+    def states(self):
+        return {entry["name"]: entry["state"] for entry in json.loads(self.place.knarr("status", "--json"))["backups"]}
+
+    def free_versions(self, name):
+        if self.is_remote(name):
+            self.place.knarr("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker")
+        else:
+            self.knarr("prune", name, "--versions-before", "0s", "--yes")
+
+    def client(self):
+        return knarr.Client(self.place.endpoint(), timeout=PATIENCE_SECONDS)
+
+    def is_directory(self, path):
+        with self.client() as client, contextlib.suppress(FileNotFoundError):
+            return client.stat(path).is_directory
+        return False
+
+    def files(self):
+        """Reads all files through the server. An unreadable file has the error as its content."""
+        found = Files()
+        with self.client() as client:
+            for uri in [entry.uri for entry in client.ls(recursive=True) if not entry.is_directory]:
+                path = uri.removeprefix(ROOT + "/")
+                try:
+                    with client.open(uri) as file:
+                        found[path] = file.read()
+                except knarr.Error as error:
+                    found[path] = error
+                    self.transcript.append("    read %s: %s" % (path, error))
+        return found
+
+    # ---- disks -----------------------------------------------------------------------------
+
+    def disk(self, name):
+        """Returns the directory of "primary" or of a backup, also while the backup is detached."""
+        if name in self.detached and not self.is_remote(name):
+            return self.place.path(name + ".detached")
+        return self.place.path("data/viking" if name == "primary" else name)
+
+    def stored_path(self, name, path=""):
+        return os.path.join(self.disk(name), "default/resources", path)
+
+    def detach(self, name):
+        self.detached.add(name)
+        if self.is_remote(name):
+            self.kill_worker()
+        else:
+            os.rename(self.place.path(name), self.disk(name))
+
+    def attach(self, name):
+        if self.is_remote(name):
+            self.start_worker()
+        else:
+            assert not os.path.exists(self.place.path(name)), "the server has written to the mount point of " + name
+            os.rename(self.disk(name), self.place.path(name))
+        self.detached.remove(name)
+
+    @contextlib.contextmanager
+    def clone(self):
+        """Yields another installation with copies of the backups, the keys and the settings, but without a primary."""
+        directory = self.place.path("clone")
+        os.mkdir(directory)
+        conf = self.conf()
+        shutil.copytree(self.place.path("keys"), os.path.join(directory, "keys"))
+        with self.frozen():
+            for item in conf["storage"]["agfs"]["backups"]["items"]:
+                item.update(self.disk_item(item["name"]))
+                subprocess.run(["cp", "-a", self.disk(item["name"]), os.path.join(directory, item["name"])], check=True)
+        with contextlib.closing(Place(self.place.programs, directory)) as place:
+            place.write_conf(json.dumps(conf).replace(self.place.directory, directory))
+            self.transcript.append("    with copies of the backups:")
+            yield Installation(place, self.transcript)
+        shutil.rmtree(directory)

@@ -1,0 +1,54 @@
+"""known - the failures that knarr still has. Every other failure fails the test.
+
+A row names a defect, the kind of failure, and the narrowest condition that explains the failure. Delete the row together
+with the defect.
+"""
+
+from installation import WORKER
+
+
+def has_uninformed_backup(life, failure):
+    """Some backup had not caught up at that time, or has started later."""
+    return not life.model.backups <= failure.mark.witnesses
+
+
+def is_kept_from_a_backup(life, failure):
+    then = failure.mark.model
+    return failure.path in then.files and then.holders(failure.path) != then.backups
+
+
+def had_damaged_copy(life, failure):
+    return life.has_done("damage", failure.backup)
+
+
+def was_added_again(life, failure):
+    return life.has_done("remove_backup", failure.backup)
+
+
+def has_redirected_to_the_worker(life, _):
+    return any(step[0] == "redirect" and WORKER in step[2] for step in life.done)
+
+
+def has_excludes(life, _):
+    return any(rule != "none" for rule in life.model.excludes.values())
+
+
+def has_replaced_the_other_target(life, failure):
+    targets = life.model.targets
+    return failure.backup in targets and any(life.has_done("replace_disk", name) for name in targets - {failure.backup})
+
+
+KNOWN = [
+    ("the new disk of a redirect's target does not count as a target", "new disk is refused", has_replaced_the_other_target),
+    ("a start without a catalog cannot ask a worker for redirected files", "restarts do not help", has_redirected_to_the_worker),
+    ("a damaged copy becomes a kept version, which no repair reaches", "remedy costs versions", had_damaged_copy),
+    ("a returning backup has files that clients have removed", "files are reported as lost", was_added_again),
+    ("--at asks one backup, which may have missed that time", "past differs", has_uninformed_backup),
+    ("--at asks one backup, and a rule has kept the file from that backup", "past differs", is_kept_from_a_backup),
+    ("--at asks one backup, and fails if that backup has excludes", "past is refused", has_excludes),
+]
+
+
+def find(life, failure):
+    """Returns the defect that explains the failure, or None."""
+    return next((defect for defect, kind, applies in KNOWN if kind == failure.kind and applies(life, failure)), None)

@@ -1,0 +1,58 @@
+"""life - the state of one life: the installation, the model, and the faults in force."""
+
+import collections
+import dataclasses
+
+import known
+from installation import Installation
+from model import Mark, Model
+
+
+@dataclasses.dataclass
+class Failure:
+    kind: str
+    text: str
+    path: str = None
+    backup: str = None
+    mark: Mark = None
+
+
+class Abandoned(Exception):
+    """After a known failure, the life cannot continue."""
+
+
+class Life:
+    def __init__(self, place):
+        self.transcript = []
+        self.real = Installation(place, self.transcript)
+        self.model = Model()
+        self.done = []  # the words of each step so far, without skipped steps
+        self.marks = []
+        self.recent = []  # each state of the files since all backups were last complete
+        self.paused = set()
+        self.remedies = set()  # the commands that the faults so far may require
+        self.has_damage = False  # a stored file is damaged, and the server may not know
+        self.is_rearranged = False  # backups or rules have changed since all backups were last complete
+        self.needs_plan = False  # existing files await `plan --apply`
+        self.known_failures = collections.Counter()
+
+    def available(self):
+        return self.model.backups - self.paused - self.real.detached
+
+    def has_outage(self):
+        return self.available() != self.model.backups
+
+    def has_done(self, *words):
+        """Has a step begun with these words?"""
+        return any(step[:len(words)] == words for step in self.done)
+
+    def forget_past_of(self, name):
+        for mark in self.marks:
+            mark.witnesses.discard(name)
+
+    def fail(self, kind, text, **details):
+        """Fails the test, unless known.py lists the failure."""
+        defect = known.find(self, Failure(kind, text, **details))
+        assert defect, "%s: %s" % (kind, text)
+        self.transcript.append("    known (%s): %s: %s" % (defect, kind, text))
+        self.known_failures[defect] += 1

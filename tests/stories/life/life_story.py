@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+"""The life of an installation: clients, operators and faults in random order, against a model.
+
+    script.py ──▶ steps.py ──▶ installation.py ──┐
+     (a seed)         └──────▶ model.py ─────────┴──▶ checks.py ──▶ known.py
+
+A seed fixes the steps, but not their timing. A life that fails prints its transcript, and the command that repeats the life.
+"""
+
+import argparse
+import collections
+import concurrent.futures
+import contextlib
+import io
+import os
+import shlex
+import sys
+
+import paths  # noqa: F401
+import steps
+from life import Abandoned, Life
+from model import Files
+from script import THEMES, TOUR, parse, script_of
+from support import SEED, tell
+
+Result = collections.namedtuple("Result", "failure report done known_failures")
+
+
+def take_step(life, line):
+    name, *words = line.split()
+    life.transcript.append(line)
+    life.done.append((name, *words))
+    try:
+        steps.BY_NAME[name](life, *words)
+    except steps.Skipped:
+        life.done.pop()
+        life.transcript.append("    skipped")
+    life.recent.append(Files(life.model.files))
+    life.real.assert_running()
+
+
+def live(options, title, script):
+    """Runs a script in a new installation."""
+    life = failure = None
+
+    def story(place):
+        nonlocal life, failure
+        life = Life(place)
+        try:
+            for line in [*script, "end"]:
+                take_step(life, line)
+        except Abandoned:
+            life.transcript.append("    abandoned")
+        except Exception as error:
+            failure = "%s: %s" % (type(error).__name__, str(error).partition(":")[0])
+            raise
+
+    with contextlib.redirect_stdout(io.StringIO()) as report:
+        tell(os.path.abspath(options.programs), title, story)
+        if failure or options.script:
+            print("\n".join(life.transcript))
+        if failure:
+            print("To repeat %s:" % title, shlex.join([sys.argv[0], options.programs, "--script", "; ".join(script)]))
+    return Result(failure, report.getvalue(), life.done, life.known_failures)
+
+
+def shrink(options, script, result):
+    """Drops steps while the same kind of failure remains. Returns the result of the shortest script."""
+    count = len(script) // 2
+    while count > 0:
+        for first in reversed(range(1, len(script), count)):
+            shorter = script[:first] + script[first + count:]
+            trial = live(options, "the shortest script", shorter)
+            if trial.failure == result.failure:
+                script, result = shorter, trial
+        count //= 2
+    return result
+
+
+def run_script(options):
+    script = parse(options.script)
+    result = live(options, "the script", script)
+    if result.failure and options.shrink:
+        result = shrink(options, script, result)
+    print(result.report, end="")
+    return not result.failure
+
+
+def run_seeds(options):
+    scripts = {} if options.themes else {"the tour": parse(TOUR)}
+    scripts.update({"life %d" % seed: script_of(seed, options.themes) for seed in range(SEED, SEED + options.lives)})
+    done, known_failures, failed = collections.Counter(), collections.Counter(), 0
+    with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
+        futures = [pool.submit(live, options, title, script) for title, script in scripts.items()]
+        for future in futures:
+            result = future.result()
+            print(result.report, end="", flush=True)
+            done.update(name for name, *_ in result.done)
+            known_failures.update(result.known_failures.keys())
+            failed += bool(result.failure)
+    print("steps:", ", ".join("%s %d" % (name, done[name]) for name in steps.BY_NAME))
+    for defect, count in known_failures.most_common():
+        print("known, in %d lives: %s" % (count, defect))
+    print("%d lives, %d failed" % (len(scripts), failed))
+    unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name]]
+    if unused:
+        print("NOT SO every step has run. The tour lacks:", ", ".join(unused))
+    return not failed and not unused
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("programs")
+    parser.add_argument("--lives", type=int, default=8, help="the number of random lives; KNARR_SEED is the first seed")
+    parser.add_argument("--jobs", type=int, default=4, help="lives at the same time")
+    parser.add_argument("--themes", nargs="+", choices=THEMES, help="the themes of every life, instead of random themes")
+    parser.add_argument("--script", help="run these steps, separated by semicolons, and print the transcript")
+    parser.add_argument("--shrink", action="store_true", help="with --script: drop the steps that the failure does not need")
+    options = parser.parse_args()
+    has_passed = run_script(options) if options.script else run_seeds(options)
+    sys.exit(0 if has_passed else 1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,98 @@
+"""script - turn a seed into a list of steps, such as ["begin ab plain", "write mail/1.txt 200", "pause a"].
+
+The script depends only on the seed and on the table of steps, never on the answers of the installation.
+"""
+
+import os
+import random
+
+from model import MIB, RULES, Files
+from steps import STEPS
+
+DIRECTORIES = ["home", "mail", "work", "home/x", "mail/x"]
+NEW_DIRECTORIES = ["old", "work/y"]
+NAMES = ["1.txt", "2.txt", "3.zip", "4.zip", "5.tmp", "x"]  # "x" is a file or a directory
+SIZES = [0, 10, 10, 300, 300, 5000, 70000, 200000, MIB + 1000]
+THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
+SHARES = {"clients": 52, "checks": 8, "later": 12, "themes": 28}
+FIRST_WRITES = 5
+
+# One life with every step, so that a short run does not depend on luck.
+TOUR = """
+    begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; mark;
+    pause a; remove mail; check; resume a; undo 0; detach b; move home old; kill_server; attach b; kill_worker;
+    add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
+    promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
+    restore_whole settled; lose_in_outage a all
+"""
+
+
+def parse(text):
+    return [line.strip() for line in text.split(";")]
+
+
+def draw_themes(chance, seed):
+    """Consecutive seeds cover all themes. Rules meet outages in every third life, because that mix is the hardest."""
+    themes = [THEMES[seed % len(THEMES)], *chance.sample(THEMES, chance.randint(1, 4))]
+    if seed % 3 == 0:
+        themes += [chance.choice(["redirects", "excludes"]), chance.choice(["pauses", "outages"])]
+    return themes
+
+
+def draw_values(chance, backups, files):
+    """Returns a value for each {name} in the table of steps."""
+    path = chance.choice(DIRECTORIES) + "/" + chance.choice(NAMES)
+    file = chance.choice(sorted(files) or [path])
+    return {
+        "path": path,
+        "file": file,
+        "parent": os.path.dirname(file) or file,
+        "directory": chance.choice(DIRECTORIES + NEW_DIRECTORIES),
+        "size": chance.choice(SIZES),
+        "backup": chance.choice(backups),
+        "backups": "".join(chance.sample(backups, chance.randint(1, 2))),
+        "location": chance.choice(["primary", chance.choice(backups)]),
+        "rule": chance.choice(["none", *RULES]),
+        "timing": chance.choice(["settled", "lagging"]),
+        "number": chance.randrange(10),
+    }
+
+
+def predict(files, name, *words):
+    """Tracks the files that probably exist, so that few steps are skipped."""
+    if name in ("write", "append"):
+        files[words[0]] = b""
+    if name in ("move", "copy") and (words[0] in files or not files.within(words[1])):
+        files.copy_tree(*words)
+        if name == "move":
+            files.remove_tree(words[0])
+    if name == "remove":
+        files.remove_tree(words[0])
+
+
+def script_of(seed, themes=None):
+    def add(line):
+        script.append(line.strip())
+        predict(files, *line.split())
+
+    def add_from(theme):
+        rows = [row for row in STEPS if row.theme == theme]
+        row, = chance.choices(rows, [row.weight for row in rows])
+        values = draw_values(chance, backups, files)
+        add(row.step.__name__ + " " + row.words.format(**values))
+        if row.later:
+            later.append(row.later.format(**values))
+
+    chance = random.Random(seed)
+    themes = themes or draw_themes(chance, seed)
+    backups = chance.choice(["ab", "aw", "abw"])  # a letter for each backup
+    script, later, files = [], [], Files()
+    add("begin %s %s" % (backups, "encrypted" if chance.random() < 0.2 else "plain"))
+    for _ in range(FIRST_WRITES):
+        add("write {path} {size}".format(**draw_values(chance, backups, files)))
+    for source in chance.choices(list(SHARES), SHARES.values(), k=chance.randint(20, 45)):
+        if source == "later" and later:
+            add(later.pop(chance.randrange(len(later))))
+        else:
+            add_from(chance.choice(themes) if source in ("later", "themes") else source)
+    return script

@@ -1,0 +1,439 @@
+"""steps - what clients, operators and faults do to an installation and its model.
+
+A step is a function of the life and of some words. A step that makes no sense in the present state is skipped, so any
+part of a script is a script, too. To add a step, write the function, add a row to STEPS at the end, and use the step in
+TOUR (script.py).
+"""
+
+import dataclasses
+import datetime
+import json
+import os
+import random
+import shutil
+
+import checks
+import recovery
+from installation import poll
+from life import Abandoned
+from model import RULES, Files, Mark, is_within
+from recovery import recover, recover_and_apply_plan, restart
+
+import knarr
+
+LOST_DIRECTORIES = {"all": "data", "files": "data/viking", "catalog": "data/.knarr"}
+CHECKED_MARKS = 3
+
+
+class Skipped(Exception):
+    """The step makes no sense in the present state."""
+
+
+def require(condition):
+    if not condition:
+        raise Skipped
+
+
+# ---- the first and the last step -------------------------------------------------------------
+
+
+def begin(life, names, form):
+    life.model.backups = set(names)
+    life.model.is_encrypted = form == "encrypted"
+    life.real.create(names, life.model.is_encrypted)
+    write(life, "note", "5")
+    recover(life)
+
+
+def end(life):
+    recover(life)
+    checks.backups_restore_the_model(life)
+    if life.needs_plan:
+        recover_and_apply_plan(life)
+        checks.backups_restore_the_model(life)
+    checks.verify_finds_nothing(life)
+    checks.copies_follow_the_rules(life)
+    for past in life.marks[-CHECKED_MARKS:]:
+        checks.past_is_readable(life, past)
+
+
+# ---- clients ---------------------------------------------------------------------------------
+
+
+def judge_refusal(life, reason):
+    """A change may fail only if the change needs content that is damaged, or is redirected to an absent backup."""
+    life.transcript.append("    refused: " + reason)
+    if not life.has_damage and not (life.has_done("redirect") and "kept elsewhere" in reason):
+        life.fail("change is refused", reason)
+
+
+def is_accepted(life, request):
+    try:
+        with life.real.client() as client:
+            request(client)
+    except knarr.Error as error:
+        judge_refusal(life, str(error))
+        return False
+    return True
+
+
+def require_target(life, path):
+    require(not life.model.files.has_file_above(path) and not life.real.is_directory(path))
+
+
+def require_source_and_target(life, source, target):
+    files = life.model.files
+    require(files.within(source) and not is_within(target, source))
+    require(source in files or target not in files)  # a directory replaces no file
+    require_target(life, target)
+
+
+def write(life, path, size, mode="wb"):
+    def request(client):
+        with client.open(path, mode) as file:
+            file.write(content)
+
+    require_target(life, path)
+    files = life.model.files
+    content = random.Random(len(life.done)).randbytes(int(size))
+    if is_accepted(life, request):
+        files[path] = files.get(path, b"") + content if mode == "ab" else content
+
+
+def append(life, path, size):
+    write(life, path, size, "ab")
+
+
+def move(life, source, target):
+    require_source_and_target(life, source, target)
+    if is_accepted(life, lambda client: client.mv(source, target)):
+        life.model.files.copy_tree(source, target)
+        life.model.files.remove_tree(source)
+
+
+def copy(life, source, target):
+    require_source_and_target(life, source, target)
+    code, text = life.real.run("cp", "-r", source, target)
+    if code == 0:
+        life.model.files.copy_tree(source, target)
+        return
+    judge_refusal(life, text)
+    if source not in life.model.files:  # some files of the directory may have arrived
+        life.model.files.copy_tree(source, target)
+        life.recent.append(Files(life.model.files))
+        remove(life, target)
+
+
+def remove(life, path):
+    require(life.model.files.within(path))
+    with life.real.client() as client:
+        client.rm(path, recursive=True)
+    life.model.files.remove_tree(path)
+
+
+# ---- operators -------------------------------------------------------------------------------
+
+
+def check(life):
+    checks.ok_means_protected(life)
+
+
+def pause(life, name):
+    require(name in life.model.backups)
+    life.real.knarr("sync", "pause", name)
+    life.paused.add(name)
+
+
+def resume(life, name):
+    require(name in life.paused & life.model.backups)
+    recovery.resume(life, name)
+
+
+def remove_backup(life, name):
+    """The command refuses to take the last backup or the content from a file."""
+    model = life.model
+    require(name in model.backups and len(model.backups) > 1 and not life.has_damage)
+    require(life.real.succeeds("backup", "remove", name))
+    model.backups.remove(name)
+    model.excludes.pop(name, None)
+    life.is_rearranged = True
+
+
+def add_backup(life, name):
+    real = life.real
+    require(name not in life.model.backups)
+    if name in real.detached:
+        real.attach(name)
+    if os.path.exists(real.disk(name)):  # with files that clients have removed since
+        life.remedies.add("prune " + name)
+    if real.is_remote(name):
+        real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
+        kill_worker(life)
+    else:
+        real.knarr("backup", "add", "disk", name, real.disk(name))
+    life.model.backups.add(name)
+
+
+def set_rule(life, setting, rule, **more):
+    """The command refuses rules that contradict each other."""
+    rules = [] if rule == "none" else [{**RULES[rule].setting, **more}]
+    require(life.real.succeeds("config", "set", setting, json.dumps(rules)))
+    life.needs_plan = life.is_rearranged = True
+
+
+def exclude(life, name, rule):
+    require(name in life.model.backups)
+    set_rule(life, "backup.%s.excludes" % name, rule)
+    life.model.excludes[name] = rule
+
+
+def redirect(life, rule, targets):
+    set_rule(life, "storage.agfs.redirects", rule, target=list(targets))
+    life.model.redirect, life.model.targets = rule, frozenset(targets)
+
+
+def apply_plan(life):
+    if life.has_outage() or life.has_damage:
+        life.real.run("plan", "--apply")
+    else:
+        recover_and_apply_plan(life)
+
+
+def new_key(life):
+    """Turns encryption on, or rotates the root key."""
+    if life.model.is_encrypted:
+        life.real.knarr("key", "rotate")
+        restart(life)
+    else:
+        life.real.stop()
+        life.real.knarr("config", "set", "encryption.enabled", "true", "knarr.legacy_plaintext", "allow")
+        life.real.start()
+    life.model.is_encrypted = life.needs_plan = True
+
+
+def repair(life):
+    life.real.run("verify", "--repair")
+
+
+def prune(life, name):
+    require(name in life.model.backups)
+    life.real.run("prune", name, "--yes")
+
+
+def mark(life):
+    """Notes the time and the files, for --at. An outage continues, unless the other backups may depend on its end."""
+    def have_caught_up():
+        states = life.real.states()
+        return all(states[name] == "idle" for name in life.available())
+
+    may_be_blocked = life.remedies or life.has_done("redirect")
+    if may_be_blocked or not life.available():
+        recover(life)
+    poll(have_caught_up, "the available backups catch up")
+    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    life.marks.append(Mark(now, life.model.snapshot(), life.available()))
+
+
+def undo(life, number):
+    """Restores the files of a mark. Newer files stay."""
+    require(life.marks)
+    past = life.marks[int(number) % len(life.marks)]
+    require(not any(life.model.files.has_file_above(path) or life.real.is_directory(path) for path in past.model.files))
+    recover(life)
+    result = life.real.run("restore", "--at", past.time, "--overwrite")
+    expected = Files({**life.model.files, **past.model.files})
+    life.model.files = life.real.files()
+    checks.past_is_right_or_refused(life, past, result, expected, life.model.files)
+
+
+# ---- faults ----------------------------------------------------------------------------------
+
+
+def kill_server(life):
+    life.real.kill()
+    life.real.start()
+
+
+def kill_worker(life):
+    require(life.real.worker)
+    life.real.kill_worker()
+    life.real.start_worker()
+
+
+def detach(life, name):
+    require(name in life.model.backups - life.real.detached)
+    life.real.detach(name)
+
+
+def attach(life, name):
+    require(name in life.real.detached)
+    life.real.attach(name)
+
+
+def locations_of(model, path):
+    return model.holders(path) if model.is_redirected(path) else model.holders(path) | {"primary"}
+
+
+def replace_disk(life, name):
+    model, real = life.model, life.real
+    require(name in model.backups and all(locations_of(model, path) != {name} for path in model.files))
+    recover_and_apply_plan(life)
+    real.detach(name)
+    shutil.rmtree(real.disk(name))
+    os.mkdir(real.disk(name))
+    real.attach(name)
+    write(life, "note", "6")
+    poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
+    code, text = real.run("accept", name)
+    if code != 0:
+        life.fail("new disk is refused", text, backup=name)
+        raise Abandoned
+    life.forget_past_of(name)
+    life.is_rearranged = True
+
+
+def flip_last_bit(path):
+    """The file keeps its size and its times."""
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        last = file.read()[-1]
+        file.seek(-1, os.SEEK_END)
+        file.write(bytes([last ^ 1]))
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def damage(life, location, path, how):
+    """Damages one of at least two copies."""
+    require(life.model.files.get(path) and locations_of(life.model, path) > {location})
+    recover_and_apply_plan(life)
+    {"flip": flip_last_bit, "delete": os.unlink}[how](life.real.stored_path(location, path))
+    life.has_damage = True
+    life.remedies.add("verify --repair")
+
+
+def lose(life, part, timing, command):
+    """Loses a part of the workspace, runs the command, and continues with the files that come back."""
+    real = life.real
+    require(not life.model.excluded_everywhere())
+    if timing == "settled" or life.has_damage or life.is_rearranged or life.has_done("exclude"):
+        recover(life)
+    is_lagging = any(files != life.model.files for files in life.recent)
+    real.kill()
+    for name in sorted(real.detached):
+        real.attach(name)
+    shutil.rmtree(real.place.path(LOST_DIRECTORIES[part]))
+    code, text = command()
+    if code != 0 and not is_lagging:
+        life.fail("complete restore fails", text)
+    real.start()
+    life.paused -= {name for name, state in real.states().items() if state != "paused"}  # a pause is in the workspace
+    if life.has_done("redirect"):  # reads need the targets
+        recovery.end_outages(life)
+        poll(lambda: set(real.states().values()) <= {"idle", "stalled"}, "all backups answer")
+    found = real.files()
+    checks.loss_is_within_the_lag(life, found)
+    life.model.files, life.is_rearranged = found, True
+    if is_lagging:  # a backup may have files that the restore has left out
+        life.remedies.update(verb + name for verb in ("prune ", "accept ") for name in life.model.backups)
+
+
+def restore(life, part, timing):
+    lose(life, part, timing, lambda: life.real.run("restore"))
+
+
+def restore_whole(life, timing):
+    lose(life, "all", timing, lambda: life.real.run("restore", "--whole"))
+
+
+def promote(life, name, timing):
+    def command():
+        if not life.real.is_remote(name):
+            return life.real.run("promote", name)
+        life.real.kill_worker()
+        life.real.is_promoted = True
+        return life.real.run("promote", name, "worker.conf")
+
+    require(name in life.model.backups)
+    lose(life, "all", timing, command)
+
+
+def lose_catalog(life):
+    recover(life)
+    life.real.stop()
+    shutil.rmtree(life.real.place.path(LOST_DIRECTORIES["catalog"]))
+    life.real.start()
+    if life.has_done("redirect"):  # the start may not have reached a target
+        life.remedies.add("start")
+    recover(life)
+
+
+def lose_in_outage(life, name, part):
+    """Loses a part of the workspace while a backup is detached. The backup returns after the start, and no file is lost."""
+    real = life.real
+    require(life.model.backups > {name} and not life.model.excluded_everywhere())
+    recover(life)
+    real.stop()
+    real.detach(name)
+    shutil.rmtree(real.place.path(LOST_DIRECTORIES[part]))
+    if part != "catalog":
+        real.run("restore")
+    real.start()
+    write(life, "note", "7")
+    life.remedies.update(["start", "restore", "restore --unlisted", "verify --repair"])
+    recover(life)
+
+
+# ---- the table -------------------------------------------------------------------------------
+
+
+@dataclasses.dataclass
+class Row:
+    theme: str  # every life has "clients" and "checks", and a few other themes
+    weight: int  # within the theme; 0: only after another step
+    step: object
+    words: str = ""  # script.py draws a value for each {name}
+    later: str = ""  # a step that may follow at some time, with the same values
+
+
+STEPS = [
+    Row("clients", 3, write, "{path} {size}"),
+    Row("clients", 1, write, "{file} {size}"),
+    Row("clients", 2, append, "{file} {size}"),
+    Row("clients", 2, move, "{file} {path}"),
+    Row("clients", 2, move, "{parent} {directory}"),
+    Row("clients", 1, copy, "{file} {path}"),
+    Row("clients", 1, copy, "{parent} {directory}"),
+    Row("clients", 1, remove, "{file}"),
+    Row("clients", 1, remove, "{parent}"),
+    Row("checks", 1, mark),
+    Row("checks", 1, check),
+    Row("crashes", 2, kill_server),
+    Row("crashes", 2, kill_worker),
+    Row("crashes", 1, restart),
+    Row("pauses", 1, pause, "{backup}", later="resume {backup}"),
+    Row("pauses", 0, resume),
+    Row("outages", 1, detach, "{backup}", later="attach {backup}"),
+    Row("outages", 0, attach),
+    Row("backups", 1, remove_backup, "{backup}", later="add_backup {backup}"),
+    Row("backups", 1, add_backup, "c", later="remove_backup {backup}"),
+    Row("disks", 1, replace_disk, "{backup}"),
+    Row("excludes", 1, exclude, "{backup} {rule}", later="apply_plan"),
+    Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),
+    Row("keys", 1, new_key, later="apply_plan"),
+    Row("keys", 0, apply_plan),
+    Row("damage", 2, damage, "{location} {file} flip", later="repair"),
+    Row("damage", 1, damage, "{location} {file} delete", later="repair"),
+    Row("maintenance", 1, repair),
+    Row("maintenance", 1, prune, "{backup}"),
+    Row("mistakes", 1, mark, later="undo {number}"),
+    Row("mistakes", 0, undo),
+    Row("losses", 1, restore, "all {timing}"),
+    Row("losses", 1, restore, "files {timing}"),
+    Row("losses", 1, restore_whole, "{timing}"),
+    Row("losses", 1, lose_catalog),
+    Row("promotions", 1, promote, "{backup} {timing}"),
+    Row("disasters", 2, lose_in_outage, "{backup} all"),
+    Row("disasters", 1, lose_in_outage, "{backup} files"),
+    Row("disasters", 1, lose_in_outage, "{backup} catalog"),
+]
+BY_NAME = {step.__name__: step for step in [begin, end, *(row.step for row in STEPS)]}
