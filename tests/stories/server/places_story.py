@@ -398,10 +398,11 @@ def filling_is_counted(place):
     place.start()
     place.write(ROOT + "old", "x")
     same(place.stop(), 0)
-    control = place.say("b.control", "put fail retry io path=old")
+    control = place.say("b.control", "put slow %d path=old" % (PATIENCE_SECONDS * 1000))  # a failure would end the fill
     place.configure([flaky("b", place.path("b"), control)], knarr=QUICK)
     place.start()
     until(lambda: "of 3 older files and directories are left" in place.knarr("sync", "status"), "all are counted")
+    place.say("b.control", "")
 
 
 def photos(place):
