@@ -250,6 +250,7 @@ void catalog_change_end(struct catalog *);
 void catalog_hide_lost(struct catalog *, uint64_t position);
 
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
+uint64_t catalog_renamed_seq(const struct catalog *); /* of the newest rename; or 0 */
 /* Undo the newest rename of `path` before `*seq`: set both to the former values. False: none. */
 bool catalog_former_path(struct catalog *, char path[PATH_BYTES_MAX + 1], uint64_t *seq);
 /* True if a change after `seq` has renamed the path or a parent. */

@@ -441,6 +441,12 @@ catalog_rename_put(struct catalog *self, const char *source, const char *target,
     catalog_run_untold(self, statement);
 }
 
+uint64_t
+catalog_renamed_seq(const struct catalog *self)
+{
+    return self->renamed_seq;
+}
+
 bool
 catalog_former_path(struct catalog *self, char path[PATH_BYTES_MAX + 1], uint64_t *seq)
 {

@@ -14,7 +14,7 @@ import paths  # noqa: F401
 import knarr
 from cluster_support import NAMES, in_cluster, with_encryption, with_worker
 from repair_story import rot
-from health_support import codes
+from health_support import problems
 from support import backup, content_of, has, main, replace, same, until
 
 LARGE = 3 << 20
@@ -45,7 +45,7 @@ def from_a_single_server(rig):
     same((rig.whole(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
     rig.start_node("a")
     until(lambda: "not from this cluster" in rig.knarr("cluster"), "a node with other files stays out")
-    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is missing")
+    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
     same(os.listdir(rig.file("a", "")), ["of-a"])
     rig.stop("a")
     shutil.rmtree(rig.path("a/data"))
@@ -54,7 +54,7 @@ def from_a_single_server(rig):
     for name in "ab":
         has(rig.knarr("doctor", at=name), "'b' is the leader")
         rig.knarr("reload", at=name)
-    same(codes(rig), ["no_backup"])
+    same(problems(rig), ["no_backup"])
     rig.knarr("explain", "of-b")
     has(rig.knarr("sync", "pause", "a", code=1), "no backup 'a'")
     rig.write("last", b"!")
@@ -163,9 +163,9 @@ def damage(rig):
         rot(rig.file(name, "c"))
     rig.start_node("c")
     rig.whole()  # although no node has a right copy of this file
-    assert codes(rig) != ["no_backup"] and not os.path.exists(rig.file("c", "c"))
+    assert problems(rig) != ["no_backup"] and not os.path.exists(rig.file("c", "c"))
     rig.write("c", b"new")
-    until(lambda: codes(rig) == ["no_backup"], "a write mends the file")
+    until(lambda: problems(rig) == ["no_backup"], "a write mends the file")
 
 
 @in_cluster(with_encryption)
@@ -230,15 +230,14 @@ def with_notifications(rig, name, conf):
 
 @in_cluster(with_notifications)
 def notifications(rig):
-    def notifiers():
-        return [name for name in NAMES
-                if subprocess.run(["pgrep", "-f", "notify run .* " + rig.path(name) + "/"], capture_output=True).stdout]
+    def attempts(names):
+        return sum(rig.log(name).count("notify_failed") for name in names)
 
     for _ in range(2):
-        rig.whole()
-        leader = rig.leader()
-        until(lambda: "notify_failed" in rig.log(leader), "the leader tries to send")
-        same(notifiers(), [leader])
+        leader = rig.whole()
+        of_leader, of_standbys = attempts([leader]), attempts(rig.others(leader))
+        until(lambda: attempts([leader]) >= of_leader + 2, "the leader tries to send")
+        same(attempts(rig.others(leader)), of_standbys)
         has(rig.knarr("backup", "remove", rig.others(leader)[0], "--lost", at=leader, code=1), "has no backup")
         rig.knarr("cluster", "switch", rig.others(leader)[0])
 

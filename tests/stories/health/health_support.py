@@ -24,6 +24,10 @@ def codes(place):
     return [item["code"] for item in verdict(place)["items"] if item["code"] != "same_disk"]
 
 
+def problems(place):
+    return [item["code"] for item in verdict(place)["items"] if item["is_problem"]]
+
+
 def poll(place, condition, what):
     try:
         return until(lambda: condition() or time.sleep(POLL_SECONDS), what)
