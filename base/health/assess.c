@@ -194,8 +194,8 @@ assess_failures(const struct backup_facts *backup, struct health *health)
         add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,
             "writes are refused: %s was promoted to replace this server", backup->name);
     else if (backup->purpose == PURPOSE_STANDBY && (backup->is_incomplete || is_down))
-        add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL, "the node '%s' is incomplete%s", backup->name,
-            is_down ? ", and does not answer" : "");
+        add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL, "the node '%s' is incomplete%s",
+            backup->name, is_down ? ", and does not answer" : "");
     else if (is_down)
         add_state(health, HEALTH_BACKUP_DOWN, backup);
     else if (backup->failing > 0 || is_stuck)

@@ -52,13 +52,19 @@ function ofActivity({ backups, health, has_rules }) {
     return ["well", "Everything is everywhere", `${all} every change.`];
 }
 
+function titleOf(problems, backups) {
+    const backup = backups.find(({ name }) => problems.every(({ subject }) => subject === name));
+
+    return backup && backup.state !== "idle" ? `${backup.name} is ${backup.state}` : count(problems.length, "problem");
+}
+
 /* The look, the title and the detail.  The server decides whether all is well. */
 function summary(state) {
     const problems = state.health.items.filter((item) => item.is_problem);
 
     if (!state.is_up)
         return ["bad", "The server does not answer", sentence(problems[0])];
-    return problems.length > 0 ? ["bad", count(problems.length, "problem"), sentence(problems[0])] : ofActivity(state);
+    return problems.length > 0 ? ["bad", titleOf(problems, state.backups), sentence(problems[0])] : ofActivity(state);
 }
 
 /* ---- rows --------------------------------------------------------------------------------- */

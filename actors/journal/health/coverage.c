@@ -42,7 +42,8 @@ has_left_a_backup(struct journal *self, const struct catalog_row *row)
     struct catalog_redirected redirected;
     uint64_t seq = row->seq + 1;
 
-    if (targets == conf_durable_receivers(self->conf) || row->seq > catalog_renamed_seq(self->catalog))
+    if (targets == conf_durable_receivers(self->conf) ||
+        row->seq > catalog_renamed_seq(self->catalog))
         return false;
     if (!catalog_former_path(self->catalog, strcpy(path, row->path), &seq) || seq != row->seq)
         return false; /* the last change was no rename */

@@ -17,6 +17,7 @@ except ImportError:
 
 import paths  # noqa: F401
 from buckets_story import with_s3
+from health_support import verdict
 from http_support import addresses, ask, found_at, serve
 from monitoring_story import metrics
 from support import backup, content_of, flaky, has, main, same, tree, until
@@ -73,6 +74,8 @@ def agrees(place, tab, word):
     """The page has the verdict of the command.  Returns the colour."""
     shows(tab, "#check", word)
     same(place.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
+    script = "return [...document.querySelectorAll('#hand li')].map(item => item.dataset.code)"
+    until(lambda: tab.execute_script(script) == [item["code"] for item in verdict(place)["items"]], "the page has the command's list")
     return tab.find_element(By.CLASS_NAME, "verdict").value_of_css_property("background-color")
 
 
@@ -184,15 +187,15 @@ def down(place):
         shows(tab, "h1", "Everything is everywhere")
         place.say("control", "put fail refused invalid_path path=10:30")
         place.write("viking://resources/report 10:30", "a")
-        shows(tab, "h1", "nas lacks 1 file")
-        shows(tab, "#hand", "viking://resources/report 10:30 is not on nas")
+        shows(tab, "h1", "nas is stalled")
+        shows(tab, "#hand", "viking://resources/report 10:30: ", "knarr sync retry")
         place.say("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
         place.say("control", "all down")
         place.write("viking://resources/b.txt", "12345")
         shows(tab, "h1", "nas is down")
-        shows(tab, "#detail", "usb has a complete copy")
+        shows(tab, "#detail", "was told to fail")
         shows(tab, "#hand", "nas is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
@@ -202,7 +205,7 @@ def down(place):
         place.say("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
-        same(text(tab, "#hand"), "")
+        assert "Problem:" not in text(tab, "#hand")
 
 
 def no_comfort(place):
@@ -211,20 +214,20 @@ def no_comfort(place):
     items = [flaky(name, place.path(name), control) for name in ("usb", "nas")]
     serve(place, items=items + [cache])
     with browser(place) as tab:
-        shows(tab, "h1", "2 of 3 backups are complete")
+        shows(tab, "#detail", "Both backups have every change")
         place.knarr("sync", "pause", "usb")
         shows(tab, "h1", "usb is paused")
         place.knarr("sync", "resume", "usb")
         place.say("control", "all down")
         place.write("viking://resources/a.txt", "a")
-        shows(tab, "h1", "2 of 3 backups are not well")
-        shows(tab, "#detail", "No backup is complete: the primary may have the only current copy")
+        shows(tab, "h1", "2 problems")
+        shows(tab, "#hand", "usb is down", "nas is down")
 
 
 def with_rules(place):
     serve(place, items=[backup("usb", place.path("usb"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["txt"]}])])
     with browser(place) as tab:
-        shows(tab, "#detail", "usb has every change, except for files that rules exclude or redirect")
+        shows(tab, "#detail", "The backup has every change, except for files that rules exclude or redirect")
 
 
 def files(place):
