@@ -3,9 +3,11 @@
 A check judges exit statuses and files, never the time that something takes.
 """
 
+import os
 import shutil
 
 from installation import files_below, poll
+from life import Abandoned
 from model import ROOT
 
 BUSY_STATES = {"filling", "syncing", "behind"}
@@ -31,6 +33,14 @@ def backups_restore_the_model(life):
         life.fail("complete restore fails", text)
 
 
+def mount_points_are_unused(life):
+    real = life.real
+    for name in sorted(real.detached):
+        if not real.is_remote(name) and os.path.exists(real.place.path(name)):
+            life.fail("mount point is used", "the server has created the directory of " + name, backup=name)
+            raise Abandoned
+
+
 def ok_means_protected(life):
     """If `status --check` ends with 0 at rest, a backup has every file that is not excluded everywhere."""
     def states_at_rest():
@@ -38,6 +48,7 @@ def ok_means_protected(life):
         return BUSY_STATES.isdisjoint(states.values()) and states
 
     states = poll(states_at_rest, "the backups come to rest")
+    mount_points_are_unused(life)
     if life.has_damage or "stalled" in states.values():  # a path between two tries is within the allowed lag
         return
     if life.real.succeeds("status", "--check") and life.real.states() == states:

@@ -182,7 +182,6 @@ class Installation:
         if self.is_remote(name):
             self.start_worker()
         else:
-            assert not os.path.exists(self.place.path(name)), "the server has written to the mount point of " + name
             os.rename(self.disk(name), self.place.path(name))
         self.detached.remove(name)
 

@@ -38,7 +38,12 @@ def has_replaced_the_other_target(life, failure):
     return failure.backup in targets and any(life.has_done("replace_disk", name) for name in targets - {failure.backup})
 
 
+def had_crash(life, _):
+    return life.has_done("kill_server")
+
+
 KNOWN = [
+    ("a crash before the next checkpoint forgets the id of a new backup", "mount point is used", had_crash),
     ("the new disk of a redirect's target does not count as a target", "new disk is refused", has_replaced_the_other_target),
     ("a start without a catalog cannot ask a worker for redirected files", "restarts do not help", has_redirected_to_the_worker),
     ("a damaged copy becomes a kept version, which no repair reaches", "remedy costs versions", had_damaged_copy),

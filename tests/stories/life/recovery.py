@@ -80,6 +80,11 @@ def await_ok(life):
     poll(is_ok, "status --check ends with 0 after all faults are undone")
 
 
+def attach(life, name):
+    checks.mount_points_are_unused(life)
+    life.real.attach(name)
+
+
 def resume(life, name):
     life.real.knarr("sync", "resume", name)
     life.paused.remove(name)
@@ -87,7 +92,7 @@ def resume(life, name):
 
 def end_outages(life):
     for name in sorted(life.real.detached):
-        life.real.attach(name)
+        attach(life, name)
     for name in sorted(life.paused & life.model.backups):
         resume(life, name)
 

@@ -150,10 +150,11 @@ def resume(life, name):
 
 
 def remove_backup(life, name):
-    """The command refuses to take the last backup or the content from a file."""
+    """Files may lose their last backup. The command still refuses to remove the target of a redirect."""
     model = life.model
     require(name in model.backups and len(model.backups) > 1 and not life.has_damage)
-    require(life.real.succeeds("backup", "remove", name))
+    is_last_backup = any(model.holders(path) == {name} for path in model.files)
+    require(life.real.succeeds("backup", "remove", name, *(["--force"] if is_last_backup else [])))
     model.backups.remove(name)
     model.excludes.pop(name, None)
     life.is_rearranged = True
@@ -163,7 +164,7 @@ def add_backup(life, name):
     real = life.real
     require(name not in life.model.backups)
     if name in real.detached:
-        real.attach(name)
+        recovery.attach(life, name)
     if os.path.exists(real.disk(name)):  # with files that clients have removed since
         life.remedies.add("prune " + name)
     if real.is_remote(name):
@@ -267,7 +268,7 @@ def detach(life, name):
 
 def attach(life, name):
     require(name in life.real.detached)
-    life.real.attach(name)
+    recovery.attach(life, name)
 
 
 def locations_of(model, path):
@@ -281,7 +282,7 @@ def replace_disk(life, name):
     real.detach(name)
     shutil.rmtree(real.disk(name))
     os.mkdir(real.disk(name))
-    real.attach(name)
+    recovery.attach(life, name)
     write(life, "note", "6")
     poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
     code, text = real.run("accept", name)
@@ -320,7 +321,7 @@ def lose(life, part, timing, command):
     is_lagging = any(files != life.model.files for files in life.recent)
     real.kill()
     for name in sorted(real.detached):
-        real.attach(name)
+        recovery.attach(life, name)
     shutil.rmtree(real.place.path(LOST_DIRECTORIES[part]))
     code, text = command()
     if code != 0 and not is_lagging:
