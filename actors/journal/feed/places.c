@@ -567,6 +567,8 @@ note_place(struct journal *self, unsigned b, struct view place)
     memcpy(row.place_id, id, sizeof id);
     if (catalog_backup_note(self->catalog, &row, &report) != DONE)
         journal_break(self, &report);
+    if (!self->is_finishing) /* without the id, a start takes an empty mount point for a new disk */
+        journal_commit_soon(self);
 }
 
 static void

@@ -43,7 +43,7 @@ def had_crash(life, _):
 
 
 KNOWN = [
-    ("a crash before the next checkpoint forgets the id of a new backup", "mount point is used", had_crash),
+    ("a crash during the checkpoint that saves the id of a new backup forgets the id", "mount point is used", had_crash),
     ("the new disk of a redirect's target does not count as a target", "new disk is refused", has_replaced_the_other_target),
     ("a start without a catalog cannot ask a worker for redirected files", "restarts do not help", has_redirected_to_the_worker),
     ("a damaged copy becomes a kept version, which no repair reaches", "remedy costs versions", had_damaged_copy),

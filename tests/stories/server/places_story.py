@@ -720,6 +720,17 @@ def unmounted_during_the_open(place, has_mount_point):
     assert not files_in(place.path("b1")) and not os.path.exists(place.path("b1/.knarr-manifest"))
 
 
+def crash_after_the_first_open(place):
+    needs_no_worker("the story kills the server at a fault point")
+    place.configure(knarr={**QUICK, "checkpoint_interval_ms": 3600000})
+    place.server_environment = {"KNARR_FAULT": "call=point:checkpointed when=2 do=kill"}  # the start has the first
+    same(place.spawn().wait(PATIENCE_SECONDS), -signal.SIGKILL)
+    place.server_environment = {}
+    os.rename(place.path("b1"), place.path("unmounted"))
+    place.start()
+    is_down(place, "b1", "Is the disk mounted?")
+
+
 stories = [
     ("a workspace that is not there stops the start, and no backup is emptied", workspace_is_away),
     ("a backup that hangs does not hide the files of the next backup", first_backup_hangs),
@@ -760,6 +771,7 @@ stories = [
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),
     ("the state of an earlier build is refused, and the advice loses nothing", earlier_build),
+    ("a crash soon after the first open does not make a backup new again", crash_after_the_first_open),
     ("a disk that goes during the open gets no new directory", lambda place: unmounted_during_the_open(place, False)),
     ("a disk that goes during the open leaves no copies on its mount point", lambda place: unmounted_during_the_open(place, True)),
 ]
