@@ -533,12 +533,15 @@ an_item_without_its_file_keeps_no_content(void)
 static void
 needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
 {
+    struct message_item replacement = row_at(3, "/a", PUT);
+
+    replacement.seq = 1; /* with a higher number, the whole point would keep the content anyway */
     begin();
     stop();
     series++;
     start();
     check(!pulls(2, "/a/blocked", "old") && result_of(2) == RETRY);
-    offer(3, "/a", "new", inlined);
+    offer_row(replacement, "new", inlined);
     check(result_of(3) == DONE && shell("grep -qx old .knarr-prior/*"));
     end();
 }
