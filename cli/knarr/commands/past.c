@@ -93,7 +93,7 @@ add_keeper(void *context, const struct knarr_lag *lag)
         add_other(lag->backup);
         return true;
     }
-    keeper.has_excludes = lag->has_excludes;
+    keeper.has_excludes = lag->has_excludes || lag->left_out > 0;
     snprintf(keeper.name, sizeof keeper.name, "%s", lag->backup);
     snprintf(keeper.lack, sizeof keeper.lack, "%s",
         lag->has_excludes ? "excludes some files" : lag->gap);
