@@ -203,6 +203,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->host = host;
     self->conf = a->conf;
     self->marker = a->marker;
+    self->health.primary_directory = a->primary_directory;
     self->primary.kind = a->primary_kind;
     self->primary.args = a->primary;
     self->catalog = a->catalog;

@@ -58,8 +58,9 @@ struct journal_args {
     const char *directory; /* {workspace}/.knarr */
     const struct backend_kind *primary_kind;
     struct backend_args primary;
-    struct catalog *catalog;     /* open; the caller closes the catalog after the actor */
-    const struct marker *marker; /* of the primary, kept by the caller; or NULL */
+    struct catalog *catalog;      /* open; the caller closes the catalog after the actor */
+    const struct marker *marker;  /* of the primary, kept by the caller; or NULL */
+    const int *primary_directory; /* its open descriptor, kept by the caller; or NULL */
     struct journal_backup {
         const char *name;
         const struct backend_kind *kind;
@@ -107,6 +108,7 @@ enum outcome journal_note_accepted(struct catalog *, const char *backup, struct 
 /* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */
 bool journal_is_pending(struct catalog *, const char *backup, const char *path,
     struct catalog_row *);
+uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unknown backup */
 uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);

@@ -7,6 +7,53 @@
 #include "actors/server/server.h"
 #include "base/memory.h"
 
+#include <errno.h>
+#include <unistd.h>
+
+/* Checks that the server may create files in a directory. Takes the path. */
+static enum outcome
+check_directory(char *take_path, bool is_made_by_start, struct report *report)
+{
+    const bool is_usable =
+        access(take_path, W_OK | X_OK) == 0 || (errno == ENOENT && is_made_by_start);
+
+    if (!is_usable)
+        report_errno_at(report, errno, take_path, "cannot create files in %.200s", take_path);
+    free(take_path);
+    return is_usable ? DONE : REFUSED;
+}
+
+/* Checks the directory of a Unix socket. A start makes only the directories up to `own`. */
+static enum outcome
+check_socket(const char *endpoint, const char *own, struct report *report)
+{
+    struct view parent;
+
+    if (!endpoint || !view_begins(view_of(endpoint), "ipc:///"))
+        return DONE;
+    parent = path_parent(view_of(endpoint + strlen("ipc://")));
+    return check_directory(view_dup(parent),
+        view_is(parent, own) || path_is_under(view_of(own), parent), report);
+}
+
+/* Checks the permissions that a start finds out by trying. `own` is {workspace}/.knarr. */
+static enum outcome
+check_permissions(const struct conf *conf, const char *own, struct report *report)
+{
+    enum outcome outcome;
+
+    if (access(conf->file, R_OK) != 0)
+        return report_errno_at(report, errno, conf->file, "cannot read %.200s", conf->file);
+    outcome = check_directory(memory_print("%s", own), true, report);
+    if (outcome == DONE)
+        outcome = check_directory(memory_print("%s/journal", own), true, report);
+    if (outcome == DONE)
+        outcome = check_socket(conf->endpoint, own, report);
+    if (outcome == DONE && workers_are_expected(conf))
+        outcome = check_socket(conf->worker_endpoint, own, report);
+    return outcome;
+}
+
 enum outcome
 preflight_check(const struct conf *conf, struct report *report)
 {
@@ -14,6 +61,8 @@ preflight_check(const struct conf *conf, struct report *report)
         .primary = -1, .is_read_only = true };
     enum outcome outcome = server_check_descriptors(conf, report);
 
+    if (outcome == DONE)
+        outcome = check_permissions(conf, workspace.directory, report);
     if (outcome == DONE)
         outcome = keyring_check(conf, report);
     if (outcome == DONE)

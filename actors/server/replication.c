@@ -139,6 +139,7 @@ start_journal(struct server *s, struct report *report)
     args->catalog = s->catalog;
     args->primary = s->primary;
     args->marker = &s->places.primary;
+    args->primary_directory = s->workspace.primary >= 0 ? &s->workspace.primary : NULL;
     args->backup_count = (unsigned) s->conf->backup_count;
     args->takes_over = s->primary_kind->traits & KEEPS_OVER_RESTART;
     args->since = s->since;

@@ -92,7 +92,10 @@ assess_server(const struct health_facts *facts, struct health *health)
 static void
 assess_primary(const struct health_facts *facts, struct health *health)
 {
-    if (facts->is_full)
+    if (facts->detached_primary)
+        add(health, HEALTH_PRIMARY_DETACHED, "primary", NULL,
+            "the primary's directory %s was unmounted, moved or removed", facts->detached_primary);
+    else if (facts->is_full)
         add(health, HEALTH_PRIMARY_FULL, "primary", NULL,
             "the primary is full: writes are refused for lack of space");
     else if (facts->write_error)
@@ -212,6 +215,8 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     health->backups++;
     health->pending += backup->pending;
     assess_progress(facts, backup, health);
+    if (backup->is_paused && backup->state == STATE_DOWN)
+        add(health, HEALTH_BACKUP_PAUSED, backup->name, NULL, "%s is also paused", backup->name);
     if (backup->left_out)
         add(health, HEALTH_OLDER_FILES_LEFT_OUT, backup->name, backup->left_out,
             "%s lacks older files (\"history\": false) that no other backup has", backup->name);
@@ -254,16 +259,22 @@ can_acknowledge(const struct backup_facts *backup)
 static void
 assess_backups(const struct health_facts *facts, struct health *health)
 {
+    const char *blocker = NULL;
     uint64_t available = 0;
 
     for (size_t b = 0; b < facts->backup_count; b++) {
         assess_backup(facts, &facts->backups[b], health);
         available += can_acknowledge(&facts->backups[b]);
+        if (facts->backups[b].blocks_writes && !can_acknowledge(&facts->backups[b]))
+            blocker = facts->backups[b].name;
     }
     if (available < facts->required_acks)
         add(health, HEALTH_QUORUM_UNREACHABLE, "", NULL,
             "sync writes fail: %" PRIu64 " of %" PRIu64 " required backups can acknowledge",
             available, facts->required_acks);
+    else if (blocker)
+        add(health, HEALTH_QUORUM_UNREACHABLE, "", NULL,
+            "sync writes fail for files that need the backup %s", blocker);
     if (facts->is_quorum_reduced)
         add(health, HEALTH_QUORUM_REDUCED, "", NULL,
             "sync writes wait for fewer backups than configured, because memory does not count");

@@ -48,11 +48,13 @@ struct backup_facts {
     uint64_t pending, lag_ms;
     uint64_t failing; /* pending paths that have failed often, or were refused */
     uint64_t away_ms; /* away_days */
-    /* Pending files that no other backup has, or is about to get. */
+    /* Pending files that no other backup has. */
     struct file_facts unprotected;
     /* The same, for files that had a backup before a rename. */
     struct file_facts moved;
     const char *left_out; /* the URI of a file that has no backup because of "history": false */
+    bool blocks_writes;   /* without this backup, a pending file has too few acknowledgements */
+    bool is_paused;       /* also in the states down and away */
     bool is_promoted;     /* the backup has become the primary of a new server */
     bool is_incomplete;   /* a backup that is not filled yet; a standby that cannot lead */
     bool shares_disk;     /* with the primary */
@@ -77,6 +79,7 @@ struct health_facts {
     /* The reason why no server can be asked. */
     const char *no_answer, *no_leader, *start_refusal;
 
+    const char *detached_primary; /* the path, which no longer leads to the open directory */
     bool is_full;
     const char *write_error;
     bool has_unlisted_directories, has_unknown_redirects;

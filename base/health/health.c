@@ -92,6 +92,41 @@ health_fini(struct health *self)
     *self = (struct health){ .count = 0 };
 }
 
+static void
+add_redacted(struct health *self, const struct health_item *item, enum health_code code)
+{
+    const struct health_kind *kind = &health_kinds[code];
+    const char *subject = kind->scope == SCOPE_FOLDER ? "" : item->subject;
+    char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject);
+    char *text = memory_print("%s%s%.*s", subject, *subject ? ": " : "",
+        (int) strlen(kind->meaning) - 1, kind->meaning);
+
+    if (*subject || !health_has(self, code))
+        health_add(self,
+            &(struct health_item){ item->is_problem, item->code, subject, text, "", remedy });
+    free(text);
+    free(remedy);
+}
+
+struct health
+health_redact(const struct health *self)
+{
+    struct health copy = { .backups = self->backups, .pending = self->pending };
+
+    for (size_t i = 0; i < self->count; i++) {
+        const struct health_item *item = &self->items[i];
+        const enum health_code code = health_code_find(view_of(item->code));
+
+        if (code < HEALTH_CODES)
+            add_redacted(&copy, item, code);
+        else
+            health_add(&copy,
+                &(struct health_item){ item->is_problem, item->code, "", item->code, "",
+                    "see knarr status" });
+    }
+    return copy;
+}
+
 bool
 health_is_ok(const struct health *self)
 {

@@ -68,6 +68,12 @@ struct health {
 void health_add(struct health *, const struct health_item *); /* copies the texts */
 void health_fini(struct health *);
 
+/*
+ * Copies the list for a user who may not see the names of other users' files. The copy has the
+ * meanings instead of the sentences, and no folder's URI. The caller calls health_fini().
+ */
+struct health health_redact(const struct health *);
+
 bool health_is_ok(const struct health *);
 bool health_has(const struct health *, enum health_code);
 bool health_is_well(const struct health *, const char *subject); /* no problem has this subject */

@@ -293,7 +293,7 @@ metrics(struct request *request)
 
     if (is_up) {
         print_states(&out, view);
-        print_health(&out, &view->health);
+        print_health(&out, watch_health(view, request->identity.role == ROLE_ROOT));
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);

@@ -57,7 +57,7 @@ address_json(const struct conf_backend *backend)
     return text_json(at && strstr(place, "://") ? at + 1 : strchr(place, '/') ? place : "");
 }
 
-/* The oldest change may belong to any account, so only the role root sees the URI. */
+/* The oldest change may belong to any account, so only the role root sees URI and reason. */
 static json_t *
 backup_json(const struct watched *backup, const struct health *health, enum role role)
 {
@@ -69,7 +69,7 @@ backup_json(const struct watched *backup, const struct health *health, enum role
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
             text_json(lag->backup), "kind", lag->kind, "state", lag->state, "is_well",
             health_is_well(health, lag->backup), "lag_s", (double) lag->lag_ms / 1000, "reason",
-            text_json(lag->reason), "oldest_uri",
+            text_json(role == ROLE_ROOT ? lag->reason : ""), "oldest_uri",
             text_json(role == ROLE_ROOT ? lag->oldest_uri : ""), "next_try_s",
             (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
             pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
@@ -84,9 +84,9 @@ backup_json(const struct watched *backup, const struct health *health, enum role
     return json;
 }
 
-/* The verdict, as in `knarr status --check --json`. Only the role root sees the examples. */
+/* The verdict, as in `knarr status --check --json`. */
 static json_t *
-health_json(const struct health *health, enum role role)
+health_json(const struct health *health)
 {
     json_t *items = json_array();
 
@@ -95,8 +95,8 @@ health_json(const struct health *health, enum role role)
 
         json_array_append_new(items,
             json_pack("{s:b, s:s, s:s, s:s, s:s, s:s}", "is_problem", item->is_problem, "code",
-                item->code, "subject", item->subject, "text", item->text, "example",
-                role == ROLE_ROOT ? item->example : "", "remedy", item->remedy));
+                item->code, "subject", item->subject, "text", item->text, "example", item->example,
+                "remedy", item->remedy));
     }
     return json_pack("{s:b, s:I, s:I, s:o}", "ok", health_is_ok(health), "backups",
         (json_int_t) health->backups, "pending", (json_int_t) health->pending, "items", items);
@@ -140,8 +140,8 @@ observer_backups(struct request *request)
             backup_json(view->backups[i], &view->health, request->identity.role));
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
         has_rules(request->gateway->conf), "health",
-        health_json(&view->health, request->identity.role), "server", view->server, "primary",
-        room_json(view->primary), "backups", backups);
+        health_json(watch_health(view, request->identity.role == ROLE_ROOT)), "server",
+        view->server, "primary", room_json(view->primary), "backups", backups);
     json_object_set_new(all, "primary_faults", json_integer((json_int_t) view->tally.faults));
     json_object_set_new(all, "primary_scanned_s", json_integer((json_int_t) view->tally.scanned_s));
     if (request->identity.role >= ROLE_ADMIN)

@@ -100,20 +100,18 @@ print(char *take_text)
     return text;
 }
 
-/* The state of the backup, with the reason for a problem. */
 static json_t *
 backup_text(const struct knarr_lag *lag)
 {
-    return print(
-        memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s", lag->backup,
-            lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "", lag->reason));
+    return print(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s",
+        lag->backup, lag->state, lag->pending, lag->lag_ms / 1000));
 }
 
 static json_t *
-components(const struct gateway *gateway, const struct watch_view *view, json_t *errors)
+components(const struct request *request, const struct watch_view *view, json_t *errors)
 {
     json_t *all = json_object();
-    const struct health *health = &view->health;
+    const struct health *health = watch_health(view, request->identity.role == ROLE_ROOT);
 
     for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
         json_array_append_new(errors,
@@ -128,7 +126,7 @@ components(const struct gateway *gateway, const struct watch_view *view, json_t 
         component("queue", json_array_size(errors) == 0, queue_text(view)));
     json_object_set_new(all, "filesystem",
         component("filesystem", view->is_up,
-            print(memory_print("Mount: %s", gateway->conf->primary.place))));
+            print(memory_print("Mount: %s", request->gateway->conf->primary.place))));
     json_object_set_new(all, "lock", component("lock", true, json_string("No active locks")));
     return all;
 }
@@ -137,7 +135,7 @@ void
 observer_system(struct request *request)
 {
     const struct watch_view *view = watch_open(request->gateway->watch);
-    json_t *errors = json_array(), *all = components(request->gateway, view, errors);
+    json_t *errors = json_array(), *all = components(request, view, errors);
 
     watch_close(request->gateway->watch);
     answer_result(request,
@@ -149,7 +147,7 @@ void
 observer_component(struct request *request)
 {
     const struct watch_view *view = watch_open(request->gateway->watch);
-    json_t *errors = json_array(), *all = components(request->gateway, view, errors);
+    json_t *errors = json_array(), *all = components(request, view, errors);
 
     watch_close(request->gateway->watch);
     answer_result(request, json_incref(json_object_get(all, request->text)));

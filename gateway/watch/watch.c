@@ -188,9 +188,11 @@ look(struct watch *self, struct knarr **knarr)
     pthread_mutex_lock(&self->mutex);
     counters_fini(&self->view.counters);
     health_fini(&self->view.health);
+    health_fini(&self->view.redacted);
     health_fini(&self->ready_health);
     self->view.counters = answer.counters;
     self->view.health = answer.health;
+    self->view.redacted = health_redact(&answer.health);
     self->ready_health = answer.ready_health;
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
     if (self->view.is_up) {
@@ -256,6 +258,7 @@ watch_start(const struct conf *conf, const struct knarr_identity *identity, stru
         .server = self->server,
         .primary = &self->primary,
         .backups = self->backups };
+    self->view.redacted = health_redact(&self->view.health);
     room_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)
         room_init(&self->rooms[i], &conf->backups[i]);
@@ -279,6 +282,12 @@ void
 watch_close(struct watch *self)
 {
     pthread_mutex_unlock(&self->mutex);
+}
+
+const struct health *
+watch_health(const struct watch_view *view, bool is_operator)
+{
+    return is_operator ? &view->health : &view->redacted;
 }
 
 bool

@@ -30,9 +30,10 @@ struct counters {
 };
 
 struct watch_view {
-    bool is_up;           /* the server has answered the last request */
-    const char *server;   /* the server's program and version, or "" */
-    struct health health; /* the verdict, also if the server is not up */
+    bool is_up;             /* the server has answered the last request */
+    const char *server;     /* the server's program and version, or "" */
+    struct health health;   /* the verdict, also if the server is not up */
+    struct health redacted; /* the same, without the names of files */
     struct knarr_tally tally;
     struct counters counters; /* empty if the server has not told them */
     const struct room *primary;
@@ -46,6 +47,9 @@ struct watch *watch_start(const struct conf *, const struct knarr_identity *, st
 /* Locks the last answer until watch_close(): do not block before that call. */
 const struct watch_view *watch_open(struct watch *);
 void watch_close(struct watch *);
+
+/* The verdict for a user. Only the operator sees the names of all accounts. */
+const struct health *watch_health(const struct watch_view *, bool is_operator);
 
 /* True if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup. */
 bool watch_is_late(struct watch *, char reason[REPORT_TEXT_BYTES]);

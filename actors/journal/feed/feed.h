@@ -70,6 +70,8 @@ struct file_count {
 struct backlog {
     uint64_t rows, bytes, faults, quarantined, dead;
     struct file_count unprotected, moved; /* as in struct backup_facts */
+    bool blocks_writes;                   /* the same */
+    bool hides_change; /* the oldest row has replaced a change that the backup never got */
     uint64_t oldest_ns;
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
     uint64_t valid_ms; /* a long count is used again until then */

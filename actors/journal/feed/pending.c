@@ -130,6 +130,7 @@ count_row(void *context, const struct catalog_row *row)
     if (feed->backlog.rows++ == 0) {
         catalog_row_get(self->catalog, row->path, &whole);
         note_oldest(&feed->backlog, row->path, whole.changed_ns);
+        feed->backlog.hides_change = whole.previous_seq > feed->standing.complete_seq;
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
     coverage_count(self, count->backup, row);

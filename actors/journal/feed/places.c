@@ -79,6 +79,14 @@ load_standing(struct catalog *catalog, uint32_t id)
     return standing;
 }
 
+uint64_t
+journal_cursor(struct catalog *catalog, const char *backup)
+{
+    struct catalog_backup row;
+
+    return catalog_backup_find(catalog, backup, &row) ? load_standing(catalog, row.id).cursor : 0;
+}
+
 static void
 save_standing(struct journal *self, unsigned b)
 {

@@ -23,7 +23,7 @@ enum folder_standing { FORGOTTEN, EXPECTED, HOLDING };
 struct watched_folder {
     struct watched_folder *next;
     char *key; /* PREFIX and the path */
-    char uri[URI_BYTES_MAX + 1];
+    char *uri; /* with the option --account, if a command needs the option */
     char trouble[FOLDER_TROUBLE_BYTES];
     enum health_code code; /* of the trouble */
     uint64_t alive_until_ms;
@@ -34,6 +34,18 @@ static const char *
 path_of(const struct watched_folder *folder)
 {
     return folder->key + strlen(PREFIX);
+}
+
+static char *
+uri_for_commands(const struct conf *conf, const char *path)
+{
+    const struct view account = { path + 1, strcspn(path + 1, "/") };
+    char uri[URI_BYTES_MAX + 1] = "viking://";
+
+    path_to_uri(view_of(path), uri);
+    if (view_is(account, conf->default_account))
+        return memory_print("%s", uri);
+    return memory_print("%s --account %.*s", uri, VIEW(account));
 }
 
 /* Adds an unknown folder. NULL: there are too many. */
@@ -49,8 +61,7 @@ find(struct journal *self, struct view path)
         return folder;
     folder = memory_new(sizeof *folder);
     folder->key = memory_print(PREFIX "%.*s", VIEW(path));
-    if (!path_to_uri(path, folder->uri))
-        strcpy(folder->uri, "viking://");
+    folder->uri = uri_for_commands(self->conf, path_of(folder));
     LL_APPEND(self->folders, folder);
     return folder;
 }
@@ -198,6 +209,7 @@ folders_close(struct journal *self)
 
         self->folders = folder->next;
         free(folder->key);
+        free(folder->uri);
         free(folder);
     }
 }

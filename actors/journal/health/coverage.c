@@ -33,26 +33,42 @@ is_following(const struct journal *self, unsigned b)
         !feed_is_filling(self, b);
 }
 
-/* True if a rename has taken the file from a backup. Released content stays on its old target. */
+/*
+ * True if a rename has taken the file from a backup, and the backup `b` may lack that rename.
+ * Released content stays on its old target.
+ */
 static bool
-has_left_a_backup(struct journal *self, const struct catalog_row *row)
+has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const uint64_t targets = plan_backups(self->conf, row->path, row->size);
+    const uint64_t applied_seq = self->feeds[b].standing.complete_seq;
     char path[PATH_BYTES_MAX + 1];
     struct catalog_redirected redirected;
-    uint64_t seq = row->seq + 1;
+    uint64_t others, seq = row->seq + 1;
 
-    if (targets == conf_durable_receivers(self->conf) ||
-        row->seq > catalog_renamed_seq(self->catalog))
+    if (catalog_renamed_seq(self->catalog) <= applied_seq)
         return false;
-    if (!catalog_former_path(self->catalog, strcpy(path, row->path), &seq) || seq != row->seq)
-        return false; /* the last change was no rename */
-    if (catalog_redirected_get(self->catalog, row->path, &redirected) && redirected.is_released)
-        return false;
-    for (unsigned renames = 1; !(plan_backups(self->conf, path, row->size) & ~targets); renames++)
-        if (renames == RENAMES_MAX || !catalog_former_path(self->catalog, path, &seq))
+    others = conf_durable_receivers(self->conf) & ~plan_backups(self->conf, row->path, row->size);
+    strcpy(path, row->path);
+    for (unsigned renames = 0; others && renames < RENAMES_MAX; renames++) {
+        if (!catalog_former_path(self->catalog, path, &seq) || seq <= applied_seq)
             return false;
-    return true;
+        if (plan_backups(self->conf, path, row->size) & others)
+            return !catalog_redirected_get(self->catalog, row->path, &redirected) ||
+                !redirected.is_released;
+    }
+    return false;
+}
+
+/* True if a sync write of this file fails now, because too few of its backups are open. */
+static bool
+misses_quorum(const struct journal *self, const struct catalog_row *row)
+{
+    const uint64_t targets = plan_backups(self->conf, row->path, row->size);
+    uint64_t open = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        open += (targets >> b & 1) && self->feeds[b].session.is_open;
+    return open < plan_quorum(self->conf, targets);
 }
 
 static void
@@ -65,22 +81,28 @@ add_file(struct file_count *files, const char *path)
 void
 coverage_count(struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const uint64_t others = conf_durable_receivers(self->conf) & ~(UINT64_C(1) << b);
+    const uint64_t backups = conf_durable_receivers(self->conf);
     struct backlog *backlog = &self->feeds[b].backlog;
-    bool is_excused = false; /* by the away_days of another backup */
+    bool is_on_its_way = false; /* to another backup */
+    bool is_excused = false;    /* by the away_days of another backup */
 
-    if (!is_file(row))
+    if (!is_file(row) || !(backups >> b & 1))
         return;
+    if (self->conf->sync_type == SYNC_SYNC && !self->feeds[b].session.is_open)
+        backlog->blocks_writes |= misses_quorum(self, row);
     for (unsigned other = 0; other < self->backup_count; other++) {
-        if (!(others >> other & 1) || feed_excludes(self, other, row))
+        if (other == b || !(backups >> other & 1) || feed_excludes(self, other, row))
             continue;
-        if (is_following(self, other) || !feed_lacks(self, other, row))
+        if (!feed_lacks(self, other, row))
             return;
+        is_on_its_way |= is_following(self, other);
         is_excused |= away_is_absent(self, other);
     }
+    if (is_on_its_way && !is_following(self, b))
+        return; /* the backup at work counts the file */
     if (!is_excused)
         add_file(&backlog->unprotected, row->path);
-    if (has_left_a_backup(self, row))
+    if (has_left_a_backup(self, b, row))
         add_file(&backlog->moved, row->path);
 }
 

@@ -73,6 +73,8 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->unprotected =
         (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };
     backup->moved = (struct file_facts){ backlog->moved.count, backlog->moved.example };
+    backup->blocks_writes = backlog->blocks_writes;
+    backup->is_paused = limits_is_paused(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
     backup->shares_disk = shares_disk(self, b);

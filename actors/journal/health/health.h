@@ -37,7 +37,8 @@ struct journal_health {
     struct assessment *waiting; /* for the end of a test write */
     struct coverage coverage;
     struct write_failure failure;
-    uint64_t silent_etcd; /* as in ETCD_STATE */
+    const int *primary_directory; /* as in journal_args */
+    uint64_t silent_etcd;         /* as in ETCD_STATE */
 };
 
 /* facts.c */
@@ -53,7 +54,7 @@ uint64_t feed_lag_ms(struct journal *, unsigned backup, const struct backlog *);
 const char *feed_gap(struct journal *, unsigned backup); /* as in LAG */
 
 /* coverage.c */
-/* Adds a pending row to the `unprotected` and `moved` files of the backup's backlog, if due. */
+/* Counts a pending row for `unprotected`, `moved` and `blocks_writes` of the backup's backlog. */
 void coverage_count(struct journal *, unsigned backup, const struct catalog_row *);
 /* Finds a file that every backup excludes. */
 bool coverage_find_excluded(struct journal *, char uri[URI_BYTES_MAX + 1]);

@@ -19,7 +19,7 @@ feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
 
     if (!backlog->oldest[0])
         return 0;
-    if (knows_begin && (!feed->session.is_open || is_clock_set_back))
+    if (knows_begin && (!feed->session.is_open || backlog->hides_change || is_clock_set_back))
         return 1 + clock_ms() - feed->behind_ms;
     if (is_clock_set_back)
         return 1 + (clock_ns() - self->recovery_began_ns) / 1000000;

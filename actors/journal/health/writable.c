@@ -1,8 +1,8 @@
 /*
  * writable - does the primary take writes?
  *
- * The file system tells of a full or read-only disk. Other faults show only in a failed write. But a
- * single failure proves nothing: the file may have been too large, or the fault may be over. So after
+ * The file system tells of a full, read-only or detached disk. Other faults show only in a failed
+ * write. But a single failure proves nothing: the file may have been too large, or the fault may be over. So after
  * a failure, each verdict first tries a small test write, until a test write succeeds.
  */
 
@@ -12,6 +12,8 @@
 #include "base/disk.h"
 #include "base/system/lease.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 
 #define PROBE_NAME ".knarr-probe"
@@ -84,18 +86,34 @@ writable_probe(struct journal *self)
 
 /* ---- the facts ----------------------------------------------------------------------------- */
 
-/* True if the primary's own disk, which may not be the disk of the workspace, takes no new file. */
+/* True if the path is gone, or leads to another directory. An open directory keeps its inode. */
 static bool
-is_primary_full(struct journal *self)
+is_detached(int directory, const char *path)
 {
-    const struct primary *primary = &self->primary;
-    struct report untold;
-    struct space space;
+    const int named = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct stat opened, found;
+    bool is_other;
 
-    if (!(primary->kind->traits & IS_NEAR) ||
-        primary->kind->space(primary->backend, &space, &untold) != DONE)
-        return false;
-    return space.total_bytes > 0 && (space.free_bytes == 0 || space.free_files == 0);
+    if (named < 0)
+        return errno == ENOENT || errno == ENOTDIR;
+    is_other = disk->stat(directory, &opened) == 0 && disk->stat(named, &found) == 0 &&
+        (opened.st_dev != found.st_dev || opened.st_ino != found.st_ino);
+    disk->close(named);
+    return is_other;
+}
+
+/* Adds the state of a directory's file system. Some file systems count no blocks, or no inodes. */
+static void
+add_file_system(int directory, struct health_facts *facts)
+{
+    struct statvfs space;
+
+    if (disk->space(directory, &space) != 0)
+        return;
+    facts->is_full |= space.f_blocks > 0 && space.f_bavail == 0;
+    facts->is_full |= space.f_files > 0 && space.f_favail == 0;
+    if (space.f_flag & ST_RDONLY)
+        facts->write_error = "the file system is read-only";
 }
 
 /* True if the log has failed for lack of space, and its next segment would fail again. */
@@ -110,14 +128,17 @@ void
 writable_add_facts(struct journal *self, struct health_facts *facts)
 {
     const struct report *failure = &self->health.failure.report;
-    struct statvfs space;
+    const int *primary = self->health.primary_directory;
 
     facts->is_full = journal_has_less_room(self, ROOM_LEFT_BYTES) || is_log_full(self) ||
-        is_primary_full(self) || failure->cause == CAUSE_NO_SPACE;
+        failure->cause == CAUSE_NO_SPACE;
     if (self->is_broken)
         facts->write_error = "the journal cannot be written";
-    else if (disk->space(self->directory_fd, &space) == 0 && (space.f_flag & ST_RDONLY))
-        facts->write_error = "the file system of the workspace is read-only";
     else if (failure->text[0])
         facts->write_error = failure->text;
+    add_file_system(self->directory_fd, facts);
+    if (primary)
+        add_file_system(*primary, facts);
+    if (primary && is_detached(*primary, self->conf->primary.place))
+        facts->detached_primary = self->conf->primary.place;
 }

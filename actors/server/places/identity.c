@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 const struct backend_kind *
 backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
@@ -255,11 +256,23 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
 /* The files that would lose their last backup. */
 struct uncovered {
     const struct conf *conf, *next;
-    uint64_t removed; /* a set of backups */
+    uint64_t removed;              /* a set of backups */
+    uint64_t cursors[BACKUPS_MAX]; /* a backup of `next` protects the rows up to here */
     uint64_t count;
     const char *backup; /* of the first file */
     char uri[URI_BYTES_MAX + 1];
 };
+
+static bool
+stays_covered(const struct uncovered *self, const struct catalog_row *row)
+{
+    const uint64_t targets = plan_backups(self->next, row->path, row->size);
+
+    for (size_t b = 0; b < self->next->backup_count; b++)
+        if ((targets >> b & 1) && row->position <= self->cursors[b])
+            return true;
+    return false;
+}
 
 static bool
 count_uncovered(void *context, const struct catalog_row *row)
@@ -267,7 +280,7 @@ count_uncovered(void *context, const struct catalog_row *row)
     struct uncovered *self = context;
     uint64_t lost;
 
-    if (row->kind == MKDIR || row->kind == REMOVE || plan_backups(self->next, row->path, row->size))
+    if (row->kind == MKDIR || row->kind == REMOVE || stays_covered(self, row))
         return true;
     lost = plan_backups(self->conf, row->path, row->size) & self->removed;
     if (lost && self->count++ == 0) {
@@ -277,23 +290,45 @@ count_uncovered(void *context, const struct catalog_row *row)
     return true;
 }
 
+/* The durable backups that `next` lacks, or gives no more writes. */
+static uint64_t
+removed_backups(const struct conf *conf, const struct conf *next)
+{
+    uint64_t removed = 0;
+
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *same = conf_find_backup(next, conf->backups[b].name);
+
+        if (!continues(&conf->backups[b], next) || (same && !same->receives))
+            removed |= UINT64_C(1) << b;
+    }
+    return removed & conf_durable_receivers(conf);
+}
+
+/* A disk that travels may lag for days without a problem, so only its present files count. */
 enum outcome
 places_check_coverage(const struct conf *conf, const struct conf *next, struct catalog *catalog,
     struct report *report)
 {
-    struct uncovered files = { .conf = conf, .next = next };
+    struct uncovered files = { conf, next, .removed = removed_backups(conf, next) };
+    uint64_t covered = 0; /* a backup without rules has all rows up to here */
 
-    for (size_t b = 0; b < conf->backup_count; b++)
-        files.removed |= (uint64_t) !continues(&conf->backups[b], next) << b;
-    files.removed &= conf_durable_receivers(conf);
-    if (files.removed && plan_may_exclude_everywhere(next))
-        catalog_outline_after(catalog, 0, count_uncovered, &files);
+    if (files.removed == 0 || conf_durable_receivers(next) == 0)
+        return DONE;
+    for (unsigned b = 0; b < next->backup_count; b++) {
+        files.cursors[b] = next->backups[b].away_days > 0
+            ? journal_cursor(catalog, next->backups[b].name)
+            : catalog_head(catalog);
+        if ((conf_durable_receivers(next) >> b & 1) && !plan_has_excludes(next, b))
+            covered = MAX(covered, files.cursors[b]);
+    }
+    catalog_outline_after(catalog, covered, count_uncovered, &files);
     if (files.count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "removing '%s' would leave %" PRIu64 " file%s with no backup, such as %s: all other "
-        "backups exclude such files. Change their excludes first, or run: knarr backup remove %s "
-        "--force",
+        "the end of the backup '%s' would leave %" PRIu64 " file%s with no backup, such as %s: the "
+        "other backups exclude such files, or are away. Let another backup get the files first, "
+        "or run: knarr backup remove %s --force",
         files.backup, files.count, files.count == 1 ? "" : "s", path_excerpt(files.uri).text,
         files.backup);
 }

@@ -55,8 +55,8 @@ enum outcome places_check_removed(const struct conf *, const struct conf *next, 
     uint64_t absent, struct catalog *, struct report *);
 
 /*
- * REFUSED: `next` lacks a backup with files that all remaining backups exclude.  Such files would
- * only be a note in the verdict.  The last backup may go, because the check then fails.
+ * REFUSED: `next` ends a backup with files that each remaining backup excludes, or lacks while the
+ * backup is away.  The verdict would stay OK.  The last backup may go, because the check then fails.
  */
 enum outcome places_check_coverage(const struct conf *, const struct conf *next, struct catalog *,
     struct report *);

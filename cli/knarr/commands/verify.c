@@ -257,6 +257,9 @@ await_remedy(struct verify *self, enum verify_work remedy)
         printf("%" PRIu64 " %s, %" PRIu64 " left\n",
             found > self->faults ? found - self->faults : 0,
             remedy == VERIFY_MEND ? "repaired" : "adopted", self->faults);
+    if (!options.json && remedy == VERIFY_MEND && !self->is_restore && self->lacking > 0)
+        call_notice("if no backup has a good copy of a file, write the file again, or give the "
+                    "file up: knarr rm URI");
     return true;
 }
 

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -435,7 +436,10 @@ look_at_one(struct tested *self)
     self->kind = backend_kind_of(self->patient->conf, self->conf);
     backend_args_of(self->patient->conf, self->conf, &self->args);
     self->args.is_trial = true;
-    if (is_directory_of_ours(self))
+    if (is_directory_of_ours(self) && self->patient->is_running &&
+        access(self->conf->place, F_OK) != 0)
+        outcome = report_errno(&report, errno, "cannot find %s", self->conf->place);
+    else if (is_directory_of_ours(self))
         outcome = scaffold_build(scaffold, self->conf->place, &report);
     self->is_new = scaffold->missing[0] != '\0';
     if (outcome == DONE)

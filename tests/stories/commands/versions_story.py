@@ -325,6 +325,10 @@ def best_backup(place):
     place.knarr("sync", "resume", "c")
     place.in_sync()
     same(history(place, "b"), [b"3", b"2", b"1"])
+    place.configure([backup("new", place.path("new"), keep_days=7, history=False)])
+    place.knarr("reload")
+    place.write("late", "1", "--wait")
+    has(place.refused("ls", ".", "--at", moment(place)), "'new' excludes some files")
 
 
 def left_out(place):

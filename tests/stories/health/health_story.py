@@ -2,6 +2,7 @@
 """The verdict about the server, the primary and the backups: each problem, its remedy, and no false alarm."""
 
 import glob
+import json
 import os
 import re
 import shutil
@@ -12,16 +13,17 @@ import paths  # noqa: F401
 import encryption_story
 import promote_story
 from disk_story import Mounted
-from health_support import codes, doctor, ends_ok, expect, follow, restart, verdict
+from health_support import codes, doctor, ends_ok, expect, follow, poll, restart, verdict
 from http_support import ask, serve
 from monitoring_story import metrics_with
 from receiver import Receiver
 from repair_story import PRIMARY, ROOT, at, await_keepers, put
-from support import backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
+from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 MIB = 1 << 20
 CACHE = {"name": "cache", "backend": "memory"}
+READ_ONLY = [{"operation": "read", "priority": 1}]
 ZIP_TO_B1 = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 
 
@@ -92,7 +94,7 @@ def expect_refusal(place, code, *words):
     same(tree(place.directory), before)
     has(content_of(HERE + "/../../../docs/operations/problems.md").decode(), "`%s`" % code, refusal["fix"])
     has(refusal["detail"], *words)
-    same(place.spawn().wait(), 1)
+    same(place.spawn().wait(PATIENCE_SECONDS), 1)
     place.stop()
     has(place.said(), refusal["detail"])
     return refusal["detail"]
@@ -123,6 +125,39 @@ def refused_first_start(place):
         expect_refusal(place, "start_refused", "is not encrypted")
 
 
+def closed_directories(place):
+    needs_root()
+    place.nobody()
+    os.mkdir(place.path("run"))
+    os.chown(place.path("run"), 65534, 65534)
+    begin(place, knarr={"endpoint": "ipc://" + place.path("run/socket")})
+    same(place.stop(), 0)
+    for path in map(place.path, ("run", "ov.conf")):
+        mode = os.stat(path).st_mode
+        os.chmod(path, 0o500)
+        has([check["detail"] for check in doctor(place) if (check["label"], check["status"]) == ("Server", "FAIL")][0], path)
+        assert place.spawn().wait(PATIENCE_SECONDS) != 0
+        place.stop()
+        os.chmod(path, mode)
+
+
+def private_names(place):
+    serve(place, items=[steered(place, "b1", "put fail refused permission_denied path=merger")], server={"root_api_key": "of the operator"})
+    key = {"X-API-Key": place.knarr("access", "add", "eve").strip()}
+    os.mkdir(place.path("merger"))
+    for name in "plan", ".sync_log.json":
+        place.say("merger/" + name, "x")
+    place.begin("--account", "acme", "import", "merger", "merger", "--watch")
+    expect(place, "copies_failing", "b1")
+    expect(place, "folder_failing", ROOT + "merger --account acme")
+    place.knarr("sync", "confirm", ROOT + "merger", "--account", "acme")
+    until(lambda: b"folder_failing" in ask(place, "GET", "/metrics", headers=key).body, "the gateway has the list")
+    for route in "/metrics", "/api/v1/observer/backups", "/api/v1/observer/system":
+        has(ask(place, "GET", route, headers={"X-API-Key": "of the operator"}).body, b"merger")
+        answer = ask(place, "GET", route, headers=key).body
+        assert b"exclude the path" in answer and b"merger" not in answer, answer
+
+
 def replaced(place):
     place.configure([promote_story.EU])
     with promote_story.other_machine(place) as new, promote_story.worker(place) as conf:
@@ -151,6 +186,20 @@ def full(directory):
             os.remove(filler)
             ends_ok(place)
     return story
+
+
+def detached(place):
+    begin(place)
+    put(place, "a", b"x")
+    os.rename(place.path(PRIMARY), place.path("moved"))
+    expect(place, "primary_detached", "primary")
+    subprocess.run(["cp", "-a", place.path("moved"), place.path(PRIMARY)], check=True)
+    remedy = expect(place, "primary_detached", "primary")
+    shutil.rmtree(place.path(PRIMARY))
+    place.stop()
+    follow(place, remedy, "knarr restore")
+    place.start()
+    ends_ok(place)
 
 
 def unwritable(place):
@@ -212,7 +261,7 @@ def lost_target(place):
 
 
 def no_backup(place):
-    begin(place, CACHE, disk(place, "mirror", operations=[{"operation": "read", "priority": 1}]), sync_type="sync", write_ack_count=1)
+    begin(place, CACHE, disk(place, "mirror", operations=READ_ONLY), sync_type="sync", write_ack_count=1)
     place.write("a", "x")
     has(expect(place, "quorum_reduced", "", "memory"), "add a backup")
     same(place.stop(), 0)
@@ -230,6 +279,17 @@ def quorum(place):
     place.refused("write", "a", "--content", "x")
     place.knarr("config", "set", "storage.agfs.backups.write_ack_count", "1")
     ends_ok(place, "backup_paused")
+
+
+def quorum_of_a_folder(place):
+    begin(place, disk(place, "b1", "films"), disk(place, "usb", away_days=7), sync_type="sync", write_ack_count=1)
+    place.knarr("sync", "pause", "usb")
+    place.write("letter", "x")
+    ends_ok(place, "backup_away")
+    place.refused("write", "films/1", "--content", "x")
+    has(expect(place, "quorum_unreachable", "", "usb"), "resume")
+    place.knarr("sync", "resume", "usb")
+    ends_ok(place)
 
 
 def failures(place):
@@ -271,6 +331,17 @@ def lagging(place):
     ends_ok(place)
 
 
+def busy_file(place):
+    """No change of the file is old, but no version arrives."""
+    def is_lagging():
+        place.knarr("put", "-", "dump", stdin=os.urandom(MIB))
+        return codes(place) == ["backup_lagging"]
+
+    begin(place, knarr={"max_lag_s": 4})
+    place.knarr("sync", "limit", "b1", "1K")
+    poll(place, is_lagging, "the backup lags")
+
+
 def filling(place):
     begin(place)
     put(place, "older", b"x")
@@ -296,9 +367,32 @@ def moved(source, target):
         same(codes(place), ["backup_away"], "a new file may wait for the disk")
         place.knarr("mv", source, "films/step")
         place.knarr("mv", "films/step", target)
+        place.write("films/1", "a later change")
         follow(place, expect(place, "moved_without_backup", "usb", "1 renamed file", ROOT + target), "knarr sync resume usb")
         ends_ok(place)
     return story
+
+
+def moved_to_slow_backups(place):
+    begin(place, disk(place, "b1", "films"), disk(place, "b2", "inbox"), disk(place, "b3", "inbox"))
+    put(place, "inbox/1", os.urandom(MIB))
+    for name in "b2", "b3":
+        place.knarr("sync", "limit", name, "1K")
+    place.knarr("mv", "inbox", "films")
+    remedy = expect(place, "moved_without_backup", "b2", "behind")
+    place.knarr("sync", "limit", "b2", "off")
+    follow(place, remedy, "knarr sync wait --on b2")
+    ends_ok(place)
+
+
+def removal_beside_a_travelling_disk(place):
+    begin(place, disk(place, "b1"), disk(place, "usb", away_days=7))
+    place.knarr("sync", "pause", "usb")
+    place.write("a", "x")
+    has(place.refused("backup", "remove", "b1"), "1 file with no backup")
+    place.knarr("sync", "resume", "usb")
+    place.in_sync()
+    place.knarr("backup", "remove", "b1")
 
 
 def older_files(place):
@@ -322,6 +416,8 @@ def last_backup_of_a_folder(is_running):
         conf = content_of(place.conf)
         for words in ("backup", "remove", "b2"), ("config", "unset", "backup.b2"):
             has(place.refused(*words), "2 files with no backup", ROOT + "films/1", "knarr backup remove b2 --force")
+        if is_running:
+            has(place.refused("config", "set", "backup.b2.operations", json.dumps(READ_ONLY)), "2 files with no backup")
         same(content_of(place.conf), conf)
         place.knarr("backup", "remove", "b2", "--force")
         if not is_running:
@@ -356,23 +452,30 @@ if __name__ == "__main__":
         ("without a server, the check has no answer", no_server),
         ("doctor fails whenever the server refuses to start", refused_start),
         ("doctor fails if the first start would refuse the existing files", refused_first_start),
+        ("doctor fails if the server may not use its directories", closed_directories),
+        ("a user sees no name of another account", private_names),
         ("a replaced server is not well", replaced),
         ("a full workspace is a problem, and one large file is not", full("data")),
         ("a full primary on its own disk is a problem", full("data/viking")),
+        ("a moved or replaced primary is a problem", detached),
         ("a primary that refuses writes is a problem until the repair", unwritable),
         ("a directory that the server may not list is a problem", unlisted),
         ("redirected files are unknown while their target is missing", redirects),
         ("redirected files on a removed backup are a problem", lost_target),
         ("memory and read-only locations are no backups", no_backup),
         ("a pause that fails each sync write is a problem", quorum),
+        ("a disk that fails the sync writes of its folder is a problem", quorum_of_a_folder),
         ("a backup that is down or refuses a file is a problem", failures),
         ("a pause is a note until a file has no other backup", paused),
         ("a lag is a problem only above the allowed lag", lagging),
+        ("a file that keeps changing cannot hide its lag", busy_file),
         ("a first copy is a note while another backup has the files", filling),
         ("a file renamed to a disk that is away is a problem", moved("inbox/d/1", "films/1")),
         ("a directory renamed to a disk that is away is a problem", moved("inbox/d", "films/d")),
+        ("two slow backups do not excuse each other", moved_to_slow_backups),
         ("older files without a backup are a problem", older_files),
         ("the last backup of a folder goes only with --force", last_backup_of_a_folder(True)),
         ("the last backup of a folder goes only with --force, also without a server", last_backup_of_a_folder(False)),
+        ("a disk that is away does not replace a removed backup", removal_beside_a_travelling_disk),
         ("a backup on the primary's disk is a note", same_disk),
     ])
