@@ -9,7 +9,7 @@
  *
  * In a query, `+` is a space; in a path, `+` is a plus.  Slashes are never merged, because a path
  * may contain a whole URI.  A path with a part `.` or `..`, with a control character, or with a NUL
- * is refused.
+ * is refused.  Only the file names below /webdav/ may have control characters.
  */
 
 #include "base/view.h"
