@@ -685,7 +685,8 @@ def parts_at_once(place, service):
         def ask_slowly(ask):
             under_way.add(path)
             most[0] = max(most[0], len(under_way))
-            time.sleep(0.3)
+            until(lambda: most[0] >= 4, "four parts are under way")
+            time.sleep(0.3)  # time for a fifth part, which must not come
             under_way.discard(path)
             return ask()
         return ask_slowly if "partNumber" in path else None
