@@ -141,12 +141,11 @@ gateway_leave(struct gateway *self)
     close(self->listener);
 }
 
-bool
+void
 gateway_finish(struct gateway *self, uint64_t by_ms)
 {
     const struct timespec pause = { 0, LOOK_AGAIN_MS * 1000000 };
 
     while (atomic_load(&self->requests) > 0 && clock_ms() < by_ms)
         nanosleep(&pause, NULL);
-    return atomic_load(&self->requests) == 0;
 }

@@ -47,6 +47,7 @@ struct gateway {
     atomic_bool is_leaving;           /* every answer ends its connection */
     size_t connections_max;
     atomic_size_t connections; /* open */
+    atomic_size_t unanswered;  /* open connections without a first answer */
     atomic_size_t requests;    /* under way */
     atomic_size_t waits;       /* requests that wait for backups */
     atomic_size_t buffered;    /* bytes of content in memory, of all requests */
@@ -62,10 +63,10 @@ size_t gateway_buffer_bytes(const struct gateway *);
 enum outcome gateway_start(struct gateway *, const struct conf *, const struct client_key *,
     bool is_s3, int listener, struct report *);
 /*
- * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way;
- * false: `by_ms` came first.
+ * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way,
+ * until `by_ms` at the latest.
  */
 void gateway_leave(struct gateway *);
-bool gateway_finish(struct gateway *, uint64_t by_ms);
+void gateway_finish(struct gateway *, uint64_t by_ms);
 
 #endif

@@ -72,6 +72,16 @@ follow(int server)
 }
 
 /*
+ * True while an exit would fail a request. Clients repeat a request if a used connection ends, but
+ * not if a new connection ends. The lobby limits the wait for a first request.
+ */
+static bool
+has_clients(const struct gateway *gateway)
+{
+    return gateway->unanswered > 0 || gateway->requests > 0;
+}
+
+/*
  * SIGTERM: the requests under way get a few seconds.  SIGHUP: another gateway has taken over, and
  * the requests under way get as long as they need.  The process exits without a stop of the library
  * and its threads.
@@ -84,7 +94,7 @@ wait_for_end(struct gateway *gateway, const sigset_t *ends)
 
     sigwait(ends, &number);
     gateway_leave(gateway);
-    while (number == SIGHUP && !gateway_finish(gateway, clock_ms()))
+    while (number == SIGHUP && has_clients(gateway))
         if (sigtimedwait(ends, NULL, &while_leaving) == SIGTERM)
             number = SIGTERM;
     gateway_finish(gateway, clock_ms() + STOP_MS);

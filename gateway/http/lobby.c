@@ -57,6 +57,9 @@ visitor_is_known(struct visitor *self, bool has_key)
 void
 visitor_is_answered(struct visitor *self)
 {
+    if (!self->was_answered)
+        self->lobby->gateway->unanswered--;
+    self->was_answered = true;
     if (self->has_shown_key)
         become(self, RESTING);
     else if (self->standing == GUEST)
@@ -83,6 +86,7 @@ arrive(struct lobby *self, struct MHD_Connection *connection)
 {
     struct visitor *visitor = memory_new(sizeof *visitor);
 
+    self->gateway->unanswered++;
     visitor->lobby = self;
     visitor->fd =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
@@ -108,6 +112,8 @@ lobby_note(void *lobby, struct MHD_Connection *connection, void **context,
     }
     DL_DELETE(self->visitors, visitor);
     self->gateway->connections--;
+    if (!visitor->was_answered)
+        self->gateway->unanswered--;
     free(visitor);
 }
 

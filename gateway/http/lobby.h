@@ -35,6 +35,7 @@ struct visitor { /* a connection */
     uid_t user;       /* without keys: gateway/users/peer.h */
     enum standing standing;
     bool has_shown_key; /* in any request */
+    bool was_answered;  /* at least once */
     bool is_served;     /* by a job, so the connection cannot end now */
     uint64_t since_ms;  /* the beginning of the standing */
     uint64_t deadline_ms;

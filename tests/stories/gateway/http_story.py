@@ -223,6 +223,23 @@ def other_port(place):
     same(read(place, A), "moves")
 
 
+def new_connection(place):
+    """The old gateway has accepted the connection, but the request comes only after the reload."""
+    serve(place)
+    old, early, unused = gateway_of(place), connect(place), connect(place)
+    early.connect()
+    unused.connect()
+    write(place, A, "accepted after both connections")
+    port, = free_ports(1)
+    place.configure(knarr={"http": True}, server={"port": port})
+    place.knarr("reload")
+    until(lambda: len(addresses(place)) == 2, "the new gateway is ready")
+    early.request("GET", "/health")
+    same(early.getresponse().status, 200)
+    unused.close()
+    until(lambda: gateway_of(place) != old, "the old gateway ends")
+
+
 def nul(place):
     """Content may have a NUL.  A name with a NUL must not become a shorter name."""
     serve(place)
@@ -341,6 +358,7 @@ stories = [
     ("where the port is taken, the server serves without HTTP", taken_port),
     ("a reload moves the gateway to another port", other_port),
     ("a reload cuts no download", long_download),
+    ("a reload cuts no new connection", new_connection),
     ("a server that takes encrypted connections only has a gateway, too", encrypted_endpoint),
     ("a connection is used again", one_connection),
     ("a small write wakes no job thread", no_job),
