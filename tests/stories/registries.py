@@ -22,13 +22,12 @@ SECONDS = 120
 
 
 def fetched(what, command, directory, seconds=SECONDS):
-    try:
-        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds)
-        if done.returncode == 0:
-            return True
-        reason = done.stderr.decode(errors="replace").strip().splitlines()[-1:]
-    except (OSError, subprocess.TimeoutExpired) as failure:
-        reason = [str(failure)]
+    # Unlike Python's timeout, timeout(1) also ends the children of the command.
+    done = subprocess.run(["timeout", "--verbose", str(seconds), *command], cwd=directory, stdin=subprocess.DEVNULL,
+                          capture_output=True)
+    if done.returncode == 0:
+        return True
+    reason = done.stderr.decode(errors="replace").strip().splitlines()[-1:]
     print("left out: %s cannot be fetched: %s" % (what, " ".join(reason)), flush=True)
     return False
 
