@@ -60,7 +60,8 @@ configure(struct conf **into, const struct journal_backup *backups, unsigned cou
     struct conf_problems problems = { 0 };
     char *text = memory_print("{\"storage\": {\"workspace\": \"%s\", \"agfs\": {\"backend\": "
                               "\"local\", \"redirects\": [%s], "
-                              "\"knarr\": {\"journal_segment_bytes\": 1048576}, "
+                              "\"knarr\": {\"journal_segment_bytes\": 1048576, "
+                              "\"checkpoint_interval_ms\": 3600000}, "
                               "\"backups\": {\"write_concurrency\": %u, \"items\": [",
         journal_place, journal_redirects, concurrency);
 
