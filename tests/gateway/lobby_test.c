@@ -1,3 +1,4 @@
+#include "gateway/gateway.h"
 #include "gateway/http/lobby.h"
 #include "tests/check.h"
 
@@ -15,17 +16,22 @@ after_request(struct visitor *visitor, bool has_key)
 static void
 a_connection_rests_only_after_a_key(void)
 {
-    struct visitor visitor = { .standing = STRANGER };
+    struct gateway gateway = { .unanswered = 1 };
+    struct lobby lobby = { .gateway = &gateway };
+    struct visitor visitor = { .lobby = &lobby, .standing = STRANGER };
 
     check(after_request(&visitor, false) == STRANGER);
     check(after_request(&visitor, true) == RESTING);
     check(after_request(&visitor, false) == RESTING);
+    check(gateway.unanswered == 0); /* only the first answer counts */
 }
 
 static void
 a_public_read_renews_no_grace(void)
 {
-    struct visitor visitor = { .standing = STRANGER, .since_ms = 1 };
+    struct gateway gateway = { .unanswered = 1 };
+    struct lobby lobby = { .gateway = &gateway };
+    struct visitor visitor = { .lobby = &lobby, .standing = STRANGER, .since_ms = 1 };
 
     visitor_is_known(&visitor, false);
     check(visitor.standing == GUEST);
