@@ -30,7 +30,9 @@ def has_redirected_to_the_worker(life, _):
 
 
 def has_excludes(life, _):
-    return any(rule != "none" for rule in life.model.excludes.values())
+    """A redirect excludes its files from the backups that are no targets."""
+    model = life.model
+    return any(rule != "none" for rule in model.excludes.values()) or bool(model.targets and model.backups - model.targets)
 
 
 def has_replaced_the_other_target(life, failure):
