@@ -28,7 +28,11 @@ def backups_restore_the_model(life):
     with life.real.clone() as clone:
         code, text = clone.run("restore")
         clone.start()
-        compare(life, "restore differs", life.model.files, clone.files(), optional)
+        found = clone.files()
+    # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
+    returned = text.partition("removed after the last whole point")[2].split()
+    extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
+    compare(life, "restore differs", life.model.files, found, {*optional, *extra})
     if code != 0 and not optional:
         life.fail("complete restore fails", text)
 

@@ -280,7 +280,8 @@ def replace_disk(life, name):
     require(name in model.backups and all(locations_of(model, path) != {name} for path in model.files))
     recover_and_apply_plan(life)
     real.detach(name)
-    shutil.rmtree(real.disk(name))
+    with real.frozen():  # the server still writes through its open directory
+        shutil.rmtree(real.disk(name))
     os.mkdir(real.disk(name))
     recovery.attach(life, name)
     write(life, "note", "6")
