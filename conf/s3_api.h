@@ -7,7 +7,7 @@
 
 #include "base/outcome.h"
 #include "base/view.h"
-#include "conf/gateway/door.h"
+#include "conf/gateway/listener.h"
 
 #include <stddef.h>
 #include <stdint.h>

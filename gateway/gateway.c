@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "gateway/http/loop.h"
 #include "gateway/http/protocol.h"
-#include "gateway/pack/kept.h"
+#include "gateway/ovpack/kept.h"
 #include "gateway/s3/service.h"
 #include "gateway/server/plain.h"
 #include "gateway/server/sandbox.h"

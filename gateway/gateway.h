@@ -19,8 +19,8 @@
 #include "base/system/listener.h"
 #include "conf/gateway/excerpt.h"
 #include "gateway/http/jobs.h"
+#include "gateway/monitor/monitor.h"
 #include "gateway/server/sessions.h"
-#include "gateway/watch/watch.h"
 
 #include <stdatomic.h>
 
@@ -39,7 +39,7 @@ struct gateway {
     struct sessions *sessions;
     char *uploads;       /* directory for bodies that are too large for memory */
     struct watch *watch; /* the state of the backups */
-    struct kept *kept;   /* gateway/pack/kept.h */
+    struct kept *kept;   /* gateway/ovpack/kept.h */
     int root;            /* the primary's directory, or -1: gateway/server/plain.h */
     char url[LISTENER_URL_BYTES];
     int listener;

@@ -1,5 +1,5 @@
 /*
- * access - lookups, reads and listings of the stored files, for a proxy (actors/reader/prover/proxy.h).
+ * access - lookups, reads and listings of the stored files, for a proxy (actors/verifier/proxy.h).
  *
  * A backup that is paused or down opens its place only for the moment of a request. So a disk can
  * be unmounted during a pause, and a read-only disk still answers.

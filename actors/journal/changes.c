@@ -10,7 +10,7 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/disk.h"

@@ -7,7 +7,7 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/disk.h"

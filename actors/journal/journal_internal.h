@@ -29,7 +29,7 @@
 #include "actors/journal/health/health.h"
 #include "actors/journal/journal.h"
 #include "actors/journal/primary/primary.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "actors/runtime/durations.h"
 #include "base/rate.h"
 #include "base/wal/wal.h"

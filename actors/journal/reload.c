@@ -20,7 +20,7 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "conf/changes.h"

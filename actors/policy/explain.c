@@ -1,6 +1,6 @@
 #include "actors/policy/explain.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "conf/policy.h"

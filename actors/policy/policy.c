@@ -1,7 +1,7 @@
 #include "actors/policy/policy.h"
 
 #include "actors/policy/explain.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "transport/commit.h"
 
 #include <stdlib.h>

@@ -19,7 +19,7 @@
 
 #include "actors/catalog/files.h"
 #include "actors/runtime/actor.h"
-#include "backends/place/proved.h"
+#include "backends/place/verified_read.h"
 
 /* The reader's view of the files. Set the first four fields, and call sources_renew(). */
 struct sources {

@@ -3,7 +3,7 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
 #include "actors/encryption/form.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "actors/reader/content.h"
 #include "actors/reader/source.h"
 #include "backends/backend.h"

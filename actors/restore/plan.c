@@ -6,7 +6,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 
 #include <sqlite3.h>
 

@@ -8,7 +8,7 @@
 #include "actors/backup/manifest.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"

@@ -9,14 +9,14 @@
  *     a file that no row knows            stays, and is named; with --whole, is set aside
  *     nothing, and the file is redirected the content is proved, and stays on its backup
  *
- * The next start scans the primary, and hides the rows without a file (journal/recovery/scan.c).
+ * The next start scans the primary, and hides the rows without a file (journal/recovery/rebuild.c).
  */
 #include "actors/restore/restore_internal.h"
 
 #include "actors/journal/journal.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/place/aside.h"
-#include "backends/place/proof.h"
+#include "backends/place/verification.h"
 #include "backends/place/walk.h"
 #include "base/mtime.h"
 

@@ -1,9 +1,9 @@
 #include "actors/server/keyring.h"
 
-#include "actors/reader/prover/proxy.h"
 #include "actors/server/places/identity.h"
-#include "actors/server/places/patience.h"
+#include "actors/server/places/timed_look.h"
 #include "actors/server/places/workers.h"
+#include "actors/verifier/proxy.h"
 #include "base/log.h"
 #include "base/memory.h"
 

@@ -1,6 +1,6 @@
 #include "actors/server/preflight.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"

@@ -9,9 +9,9 @@
 
 #include "actors/backup/backup.h"
 #include "actors/journal/journal.h"
-#include "actors/reader/prover/prover.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/server/server.h"
+#include "actors/verifier/verifier.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -15,11 +15,11 @@
 
 #include "actors/journal/journal.h"
 #include "actors/router/router.h"
-#include "actors/server/http.h"
+#include "actors/server/gateways.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
-#include "actors/server/remarks.h"
+#include "actors/server/reload_report.h"
 
 struct server {
     struct conf *conf; /* in use; during a reload, with `next` */

@@ -1,6 +1,6 @@
 #include "cli/knarrd/plan.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "actors/server/places/identity.h"
 #include "backends/place/walk.h"
 #include "base/memory.h"

@@ -9,12 +9,12 @@
 #include "gateway/answer.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
-#include "gateway/pack/manifest.h"
-#include "gateway/patience.h"
+#include "gateway/ovpack/manifest.h"
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
+#include "gateway/wait.h"
 
 #include <openssl/evp.h>
 

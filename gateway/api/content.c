@@ -9,11 +9,11 @@
 #include "gateway/api/summary.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
-#include "gateway/patience.h"
 #include "gateway/quick.h"
 #include "gateway/routes.h"
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
+#include "gateway/wait.h"
 
 #include <inttypes.h>
 #include <stdio.h>

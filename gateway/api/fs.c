@@ -8,11 +8,11 @@
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
 #include "gateway/copy.h"
-#include "gateway/patience.h"
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
+#include "gateway/wait.h"
 
 #include <string.h>
 

@@ -6,9 +6,9 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/patience.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/wait.h"
 
 #include <inttypes.h>
 #include <string.h>

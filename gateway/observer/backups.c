@@ -5,10 +5,10 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
+#include "gateway/monitor/scan.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
-#include "gateway/watch/scan.h"
 
 #include <string.h>
 

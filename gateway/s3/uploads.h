@@ -8,7 +8,7 @@
  *     s3://.uploads/BUCKET_ID/00001     a part; attributes: etag, checksum, began
  *
  * These are ordinary files, so they survive a restart and are encrypted like all others.  No backup
- * gets the files (actors/policy/plan.h).  The ID has 32 hexadecimal digits: the time of the start
+ * gets the files (actors/policy/rules.h).  The ID has 32 hexadecimal digits: the time of the start
  * in nanoseconds, and a random number.
  *
  * The finished object has two more attributes.  `upload` is the ID, so a repeated request succeeds

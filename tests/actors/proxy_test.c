@@ -1,6 +1,6 @@
 /* A proxy believes only answers that fit the request. The test acts as a worker that lies. */
 
-#include "actors/reader/prover/proxy.h"
+#include "actors/verifier/proxy.h"
 
 #include "tests/check.h"
 

@@ -7,8 +7,8 @@
  */
 
 #include "base/names/path.h"
-#include "gateway/pack/multipart.h"
-#include "gateway/pack/package.h"
+#include "gateway/ovpack/multipart.h"
+#include "gateway/ovpack/package.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

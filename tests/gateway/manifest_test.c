@@ -1,4 +1,4 @@
-#include "gateway/pack/manifest.h"
+#include "gateway/ovpack/manifest.h"
 #include "tests/check.h"
 
 #define HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"

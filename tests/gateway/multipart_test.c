@@ -1,4 +1,4 @@
-#include "gateway/pack/multipart.h"
+#include "gateway/ovpack/multipart.h"
 #include "tests/check.h"
 
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "gateway/watch/pace.h"
+#include "gateway/monitor/pace.h"
 #include "tests/check.h"
 
 #include <math.h>

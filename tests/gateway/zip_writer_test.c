@@ -1,4 +1,4 @@
-#include "gateway/pack/zip_writer.h"
+#include "gateway/ovpack/zip_writer.h"
 #include "tests/check.h"
 
 #include <stdlib.h>

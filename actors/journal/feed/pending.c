@@ -6,7 +6,7 @@
  */
 #include "actors/journal/journal_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/place/judge.h"
 #include "base/clock.h"
 

@@ -14,7 +14,7 @@
  * follows later renames.
  */
 #include "actors/journal/redirect/offload_internal.h"
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/request.h"
 #include "base/memory.h"
 

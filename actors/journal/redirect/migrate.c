@@ -25,7 +25,7 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -19,7 +19,7 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "actors/policy/plan.h"
+#include "actors/policy/rules.h"
 #include "backends/place/place.h"
 #include "base/bytes.h"
 #include "base/clock.h"

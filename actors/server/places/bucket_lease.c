@@ -1,8 +1,8 @@
 #include "actors/server/places/bucket_lease.h"
 
-#include "actors/reader/prover/proxy.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
+#include "actors/verifier/proxy.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"

@@ -1,10 +1,10 @@
 #include "actors/server/places/identity.h"
 
 #include "actors/journal/journal.h"
-#include "actors/policy/plan.h"
-#include "actors/reader/prover/proxy.h"
-#include "actors/server/places/patience.h"
+#include "actors/policy/rules.h"
 #include "actors/server/places/primary.h"
+#include "actors/server/places/timed_look.h"
+#include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/request.h"

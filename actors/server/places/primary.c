@@ -1,10 +1,10 @@
 #include "actors/server/places/primary.h"
 
 #include "actors/journal/journal.h"
-#include "actors/reader/prover/proxy.h"
 #include "actors/restore/restore.h"
 #include "actors/server/places/identity.h"
-#include "actors/server/places/patience.h"
+#include "actors/server/places/timed_look.h"
+#include "actors/verifier/proxy.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"

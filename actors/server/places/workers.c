@@ -1,6 +1,6 @@
 #include "actors/server/places/workers.h"
 
-#include "actors/reader/prover/proxy.h"
+#include "actors/verifier/proxy.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/memory.h"

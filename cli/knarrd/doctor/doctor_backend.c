@@ -4,9 +4,9 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/policy/plan.h"
-#include "actors/reader/prover/proxy.h"
+#include "actors/policy/rules.h"
 #include "actors/server/places/identity.h"
+#include "actors/verifier/proxy.h"
 #include "backends/openviking/metafile.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/place/walk.h"

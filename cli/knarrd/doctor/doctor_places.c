@@ -4,10 +4,10 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/reader/prover/proxy.h"
 #include "actors/server/places/child.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
+#include "actors/verifier/proxy.h"
 #include "base/memory.h"
 
 #include <inttypes.h>

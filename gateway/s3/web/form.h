@@ -11,7 +11,7 @@
  * Source: "Browser-based uploads using POST", Amazon S3 API Reference.
  */
 
-#include "gateway/pack/multipart.h"
+#include "gateway/ovpack/multipart.h"
 #include "gateway/s3/wire/document.h"
 #include "gateway/s3/wire/head.h"
 

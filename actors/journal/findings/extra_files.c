@@ -1,0 +1,175 @@
+/*
+ * extra_files - files that a backup has and the primary does not, though no recorded change removed
+ * them.
+ *
+ *     recorded as written    lost: the removal from the primary bypassed the server
+ *     not recorded           held: the origin of the file is unknown
+ *
+ * After a restore or the loss of the catalog, the records are incomplete. Then every extra file
+ * counts as lost, until the operator accepts the backup.
+ *
+ * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
+ * Files in the root belong to no account, and are never held.
+ *
+ * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the primary, too.
+ */
+
+#include "actors/journal/redirect/offload_internal.h"
+
+#include "backends/place/aside.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <string.h>
+
+#define RESTORES "restores"
+
+enum { ACCEPTED_NAME_BYTES = 160 };
+
+/* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
+static void
+name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
+{
+    snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
+}
+
+void
+journal_note_restore(struct catalog *catalog)
+{
+    catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
+}
+
+void
+journal_note_judged(struct catalog *catalog, const char *place_id)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(place_id, name);
+    catalog_note_number(catalog, name, catalog_number(catalog, RESTORES));
+}
+
+enum outcome
+journal_note_accepted(struct catalog *catalog, const char *backup, struct report *report)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(backup, name);
+    return catalog_set_number(catalog, name, catalog_number(catalog, RESTORES), report);
+}
+
+static bool
+is_accepted(struct journal *self, const char *backup_or_place)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(backup_or_place, name);
+    return catalog_number(self->catalog, name) >= catalog_number(self->catalog, RESTORES);
+}
+
+/* The first comparison after a restore meets the files that the restore has left out. */
+static enum finding_kind
+kind_without_row(struct journal *self, unsigned backup, const char *path)
+{
+    const struct standing *standing = &self->feeds[backup].standing;
+    const bool is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
+        catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE;
+    struct catalog_backup row = { .place_id = "" };
+
+    if (is_accepted(self, self->backups[backup].name))
+        return is_aside ? FINDING_ASIDE : FINDING_HELD;
+    catalog_backup_find(self->catalog, self->backups[backup].name, &row);
+    if (!is_accepted(self, row.place_id))
+        return FINDING_LOST;
+    return is_aside || standing->listed != standing->series ? FINDING_ASIDE : FINDING_HELD;
+}
+
+bool
+journal_is_changing(const struct journal *self, const char *path)
+{
+    const struct view at = view_of(path);
+
+    for (const struct op *op = self->ops; op; op = op->hh.next)
+        if (path_overlaps(view_of(op->path), at) || (op->to && path_overlaps(view_of(op->to), at)))
+            return true;
+    return false;
+}
+
+static bool
+is_aside(struct view path)
+{
+    return path.length > 0 && path_is_under(path, view_of(ASIDE_DIRECTORY));
+}
+
+void
+extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    struct catalog_row row;
+    const bool is_recorded = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
+
+    if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
+        return;
+    finding_note(self, 1 + backup, path,
+        is_recorded ? FINDING_LOST : kind_without_row(self, backup, path), size);
+    if (is_recorded && row.position > self->lost_position)
+        finding_note(self, 0, path, FINDING_MISSING, size);
+}
+
+/* A path with a row is no extra: the row is on its way. An empty directory holds no bytes. */
+void
+extras_found(struct journal *self, unsigned backup, const char *path, uint64_t size,
+    bool is_directory)
+{
+    struct catalog_row row;
+
+    if (is_aside(view_of(path)))
+        finding_note(self, 1 + backup, path, FINDING_ASIDE, size);
+    else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
+        scan_is_incomplete(self->catalog))
+        return;
+    else if (is_directory)
+        offload_task_order(self, PRUNING, backup, TASK_REMOVE_EMPTY, &row, 0);
+    else
+        extras_hold(self, backup, path, size);
+}
+
+/* ---- prune ---------------------------------------------------------------------------------- */
+
+/* A file that is aside has a directory of its own. */
+static enum outcome
+remove_aside(struct journal *self, struct step *step)
+{
+    (void) self;
+    step->text = memory_copy(step->path,
+        sizeof ASIDE_DIRECTORY + strcspn(step->path + sizeof ASIDE_DIRECTORY, "/"));
+    return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->text }, NULL);
+}
+
+/* A finding goes when the place has answered. */
+enum outcome
+extras_prune(struct journal *self, struct view name, uint64_t *count, struct report *report)
+{
+    struct catalog_finding file = { .path = "" };
+    struct catalog_row row;
+    unsigned place;
+
+    while (place_find(self, name, &place) &&
+        catalog_finding_next(self->catalog, place_id(self, place), &file)) {
+        if (file.kind != FINDING_HELD && file.kind != FINDING_ASIDE)
+            continue;
+        if (catalog_row_get(self->catalog, file.path, &row)) { /* no extra file any more */
+            finding_clear(self, place, file.path);
+            continue;
+        }
+        if (place > 0 && !self->feeds[place - 1].session.is_open)
+            return report_set(report, RETRY, CAUSE_NETWORK,
+                "'%.*s' is not open now, so nothing was removed. See knarr sync status",
+                VIEW(name));
+        ++*count;
+        if (place > 0)
+            offload_task_order(self, PRUNING, place - 1, TASK_REMOVE, &row, 0);
+        else
+            offload_task_start(self, PRUNING,
+                (struct step){ .run = remove_aside, .path = file.path });
+    }
+    return DONE;
+}

@@ -1,0 +1,432 @@
+/*
+ * status - the status for operators.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "actors/policy/rules.h"
+#include "backends/place/place.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/uri.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+enum {
+    PACKED_MAX = 512 << 10,
+    TARGETS_MAX = 1000,
+};
+
+/* A sequence of packed messages. */
+struct packing {
+    struct journal *journal;
+    char *at;
+    size_t used, room;
+    uint64_t count;
+    unsigned backup; /* for the TARGETs of removed paths */
+    size_t left;
+    struct view reads; /* the SURVEY's body */
+    char last[PATH_BYTES_MAX + 1];
+};
+
+static bool
+pack(struct packing *p, const struct message *message)
+{
+    size_t length = message_pack(message, p->at + p->used, p->room - p->used);
+
+    p->used += length;
+    p->count += length > 0;
+    return length > 0;
+}
+
+/* ---- retries ------------------------------------------------------------------- */
+
+static bool
+add_path(void *paths, const struct catalog_failed *failed)
+{
+    bytes_add(paths, (struct view){ failed->path, strlen(failed->path) + 1 });
+    return true;
+}
+
+/* The cause of an old refusal would end a wait before the new attempt. Counts the failed paths. */
+static uint64_t
+forget_refusals(struct journal *self, unsigned b, const char *path)
+{
+    struct bytes paths = { NULL, 0, 0 };
+    struct catalog_failed failed;
+    uint64_t count = 0;
+
+    catalog_failed_each(self->catalog, self->ids[b], path, add_path, &paths);
+    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1, count++)
+        if (catalog_failed_get(self->catalog, self->ids[b], paths.at + at, &failed) &&
+            failed.is_refused) {
+            failed.cause = CAUSE_NONE;
+            catalog_failed_put(self->catalog, &failed);
+        }
+    bytes_free(&paths);
+    return count;
+}
+
+void
+on_retry_paths(void *arg, struct envelope *envelope)
+{
+    const struct message_retry_paths *m = &envelope_message(envelope)->retry_paths;
+    struct journal *self = arg;
+    struct report report = { .cause = CAUSE_NONE };
+    uint64_t count = 0;
+    const enum outcome outcome =
+        m->holder.length > 0 ? extras_prune(self, m->holder, &count, &report) : DONE;
+    char *path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
+
+    for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++) {
+        if (!self->feeds[b].scanning.wanted)
+            self->feeds[b].scanning.wanted = OWN_REMEDIES;
+        if (feed_down_by(self, b))
+            count += feed_backlog(self, b)->rows;
+        else
+            count += forget_refusals(self, b, path);
+        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
+            NULL);
+    }
+    free(path);
+    host_post(self->host, "router",
+        &(struct message){ .tag = COMMITTED,
+            .committed = { .request = m->request,
+                .outcome = outcome,
+                .cause = report.cause,
+                .reason = view_of(report.text),
+                .is_final = true,
+                .acked = count } },
+        NULL);
+}
+
+/* ---- status ----------------------------------------------------------------------- */
+
+static struct message_reads
+reads_of(struct view reads, const char *backup)
+{
+    struct message message;
+
+    while (message_next(&reads, &message))
+        if (message.tag == READS && view_is(message.reads.backup, backup))
+            return message.reads;
+    return (struct message_reads){ 0 };
+}
+
+/* A change that is neither applied nor pending was superseded. */
+static void
+add_counts(struct journal *self, unsigned b, struct message_lag *lag)
+{
+    struct feed *feed = &self->feeds[b];
+    const uint64_t known = feed->counts.applied + lag->pending;
+
+    if (feed->counts.changes > known + feed->counts.superseded)
+        feed->counts.superseded = feed->counts.changes - known;
+    if (lag->pending > feed->counts.older)
+        feed->counts.older = known;
+    lag->older = feed_is_filling(self, b) ? feed->counts.older : 0;
+    lag->applied = feed->counts.applied;
+    lag->superseded = feed->counts.superseded;
+    lag->excluded = feed->counts.excluded;
+    lag->promised = known + lag->superseded + lag->excluded;
+    lag->failures = feed->counts.failures;
+    lag->whole_ms = feed_whole_age_ms(self, b);
+    lag->probe_ms =
+        feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
+    lag->address = view_of(feed->address);
+    lag->keep_days = feed->keep_days;
+    lag->versions_bytes = feed->versions_bytes;
+    lag->has_excludes = plan_has_excludes(self->conf, b);
+    lag->left_out = feed->standing.older_files;
+    lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
+    lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
+    lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);
+    lag->scanned_s = scan_ended_s(self, 1 + b);
+}
+
+static void
+pack_lag(struct packing *p, unsigned b)
+{
+    struct journal *self = p->journal;
+    const struct message_reads reads = reads_of(p->reads, self->backups[b].name);
+    const struct backlog *backlog = feed_backlog(self, b);
+    struct report reason;
+    const enum backup_state state = feed_state(self, b, backlog, &reason);
+    char uri[URI_BYTES_MAX + 1] = "";
+    struct message message = { .tag = LAG,
+        .lag = { .backup = view_of(self->backups[b].name),
+            .kind = view_of(
+                self->conf->backups[b].is_standby ? "standby" : self->backups[b].kind->name),
+            .state = view_of(backup_state_name(state)),
+            .pending = backlog->rows,
+            .pending_bytes = backlog->bytes,
+            .lag_ms = feed_lag_ms(self, b, backlog),
+            .oldest_uri =
+                view_of(backlog->oldest[0] ? path_to_uri_or_path(backlog->oldest, uri) : ""),
+            .reason = view_of(reason.text),
+            .quarantined = backlog->quarantined,
+            .dead = backlog->dead,
+            .read_hits = reads.hits,
+            .read_misses = reads.misses,
+            .read_failures = reads.failures,
+            .read_stale = reads.stale,
+            .read_rested = reads.rested,
+            .gap = view_of(feed_gap(self, b)),
+            .is_paused = limits_is_paused(self, b) } };
+
+    add_counts(self, b, &message.lag);
+    message.lag.faults = findings_count_faults(self, 1 + b);
+    pack(p, &message);
+}
+
+static void
+pack_tally(struct packing *p)
+{
+    struct view reads = p->reads;
+    struct message message;
+
+    while (message_next(&reads, &message))
+        if (message.tag == TALLY) {
+            message.tally.set_aside = catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
+            message.tally.faults = findings_count_faults(p->journal, 0);
+            message.tally.scanned_s = scan_ended_s(p->journal, 0);
+            pack(p, &message);
+        }
+}
+
+/* The rule that excludes a path from a backup, or "". */
+static const char *
+rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const char *rule = plan_rule(self->conf, b, row->path, row->size);
+
+    if (row->kind == MKDIR || row->kind == REMOVE)
+        return "";
+    return rule ? rule
+        : !self->backups[b].is_fresh && row->seq < self->feeds[b].standing.older_seq
+        ? "\"history\": false"
+        : "";
+}
+
+/* Pack one path of one backup. false: no room. */
+static bool
+pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
+{
+    struct journal *self = p->journal;
+    const bool is_wrong =
+        finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
+    const bool lacks =
+        is_wrong || (row->seq >= self->feeds[b].standing.older_seq && feed_lacks(self, b, row));
+    struct catalog_failed failed = { .reason = is_wrong
+            ? "the copy is missing or wrong; see knarr verify"
+            : lacks ? self->feeds[b].down.text
+                    : "" };
+    char uri[URI_BYTES_MAX + 1] = "";
+
+    if (lacks)
+        catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
+    return pack(p,
+        &(struct message){ .tag = TARGET,
+            .target = { .uri = view_of(path_to_uri_or_path(row->path, uri)),
+                .path = view_of(row->path),
+                .latest_seq = row->seq,
+                .op = view_of(lacks && row->seq == 0 ? "compare" : change_name(row->kind)),
+                .size = row->size,
+                .backup = view_of(self->backups[b].name),
+                .acked_seq = lacks ? 0 : row->seq,
+                .failures = failed.failures,
+                .quarantined = failed.is_quarantined || failed.is_refused,
+                .in_sync = !lacks,
+                .reason = view_of(failed.reason),
+                .excluded = view_of(rule_of(self, b, row)) } });
+}
+
+/* Like OpenViking, the status names a directory only if a client's request has named it. */
+static bool
+is_listed(const struct catalog_row *row)
+{
+    return row->kind != MKDIR || row->mtime_ns != 0;
+}
+
+/* Pack the state of one of the primary's paths on every backup. false: no room. */
+static bool
+pack_path(struct packing *p, const struct catalog_row *version)
+{
+    struct journal *self = p->journal;
+    size_t used = p->used;
+    uint64_t count = p->count;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!self->backups[b].receives || pack_target(p, b, version))
+            continue;
+        p->used = used; /* all backups of a path, or none */
+        p->count = count;
+        return false;
+    }
+    return true;
+}
+
+/* Rows are copied, because other lookups run while the rows are used. */
+struct version_row {
+    struct version_row *next;
+    struct catalog_row version;
+    char path[];
+};
+
+struct version_rows {
+    struct version_row *first;
+    size_t count;
+};
+
+static void
+keep_version(void *context, const struct catalog_row *version)
+{
+    struct version_rows *rows = context;
+    size_t length = strlen(version->path);
+    struct version_row *row = memory_new(sizeof *row + length + 1);
+
+    memcpy(row->path, version->path, length);
+    row->version = *version;
+    row->version.path = row->path;
+    LL_APPEND(rows->first, row);
+    rows->count++;
+}
+
+/* Pack the paths after `after`, in path order. true: there are more paths. */
+static bool
+pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
+{
+    struct version_rows rows = { NULL, 0 };
+    bool has_room = true;
+
+    catalog_rows(p->journal->catalog, path, after, limit, keep_version, &rows);
+    while (rows.first) {
+        struct version_row *row = rows.first;
+
+        has_room = has_room && (!is_listed(&row->version) || pack_path(p, &row->version));
+        if (has_room)
+            snprintf(p->last, sizeof p->last, "%s", row->path);
+        rows.first = row->next;
+        free(row);
+    }
+    return !has_room || rows.count == limit;
+}
+
+/* Pack a pending tombstone. Half of the page stays free for other paths. */
+static bool
+pack_gone(void *context, const struct catalog_row *row)
+{
+    struct packing *p = context;
+
+    if (row->kind == REMOVE && row->seq > 0 && p->left > 0 &&
+        feed_lacks(p->journal, p->backup, row))
+        p->left -= pack_target(p, p->backup, row);
+    return p->left > 0 && p->used < p->room / 2;
+}
+
+static void
+pack_all_gone(struct packing *p, unsigned b, const char *path, size_t limit)
+{
+    struct journal *self = p->journal;
+    struct catalog_row top;
+
+    p->backup = b;
+    p->left = limit;
+    catalog_row_get(self->catalog, path, &top);
+    if (!feed_is_idle(self, b) && pack_gone(p, &top))
+        catalog_tombstones(self->catalog, path, pack_gone, p);
+}
+
+static bool
+pack_targets(struct packing *p, const struct message_survey *m)
+{
+    size_t limit = m->limit < TARGETS_MAX ? (size_t) m->limit : TARGETS_MAX;
+    char *path = view_dup(m->path), *after = view_dup(m->after);
+    bool has_more;
+
+    for (unsigned b = 0; b < p->journal->backup_count && m->after.length == 0; b++)
+        pack_all_gone(p, b, path, limit);
+    has_more = limit > 0 && pack_paths(p, path, after, limit);
+    free(path);
+    free(after);
+    return has_more && p->last[0];
+}
+
+static void
+pack_counter(struct packing *p, const char *name, const char *subject, uint64_t value)
+{
+    pack(p,
+        &(struct message){
+            .tag = COUNTER,
+            .counter = { view_of(name), view_of(subject), view_of(""), value },
+        });
+}
+
+void
+on_gather(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
+    struct bytes packed = { NULL, 0, 0 };
+    struct message counter;
+    struct body body;
+
+    bytes_add(&packed, body_view(envelope_body(envelope)));
+    durations_pack(&self->sync_times, "journal_sync", "", &packed);
+    durations_pack(&self->checkpoint_times, "checkpoint", "", &packed);
+    for (struct view rest = { packed.at, packed.length }; message_next(&rest, &counter);)
+        pack(&p, &counter);
+    bytes_free(&packed);
+    pack_counter(&p, "recovery_ns", "", self->recovery_ns);
+    pack_counter(&p, "files", "", catalog_totals(self->catalog).files);
+    pack_counter(&p, "file_bytes", "", catalog_totals(self->catalog).bytes);
+    pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
+    pack_counter(&p, "journal_seq", "", self->next_seq - 1);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        pack_counter(&p, "sent_bytes", self->backups[b].name, self->feeds[b].counts.bytes);
+        pack_counter(&p, "rate_limit", self->backups[b].name, self->feeds[b].rate);
+    }
+    body_copy(&body, (struct view){ p.at, p.used });
+    free(p.at);
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = SURVEYED,
+            .surveyed = { .request = envelope_message(envelope)->measure.id, .count = p.count },
+        },
+        &body);
+}
+
+void
+on_survey(void *arg, struct envelope *envelope)
+{
+    const struct message_survey *m = &envelope_message(envelope)->survey;
+    struct journal *self = arg;
+    struct packing p = { .journal = self,
+        .at = memory_new(PACKED_MAX),
+        .room = PACKED_MAX,
+        .reads = body_view(envelope_body(envelope)) };
+    bool has_more = false;
+    struct body body;
+
+    if (m->after.length == 0) {
+        pack_tally(&p);
+        for (unsigned b = 0; b < self->backup_count; b++)
+            pack_lag(&p, b);
+    }
+    if (m->path.length > 0)
+        has_more = pack_targets(&p, m);
+    body_copy(&body, (struct view){ p.at, p.used });
+    free(p.at);
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = SURVEYED,
+            .surveyed = { .request = m->request,
+                .count = p.count,
+                .more = has_more,
+                .next = view_of(has_more ? p.last : "") },
+        },
+        &body);
+}

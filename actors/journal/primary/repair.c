@@ -1,0 +1,321 @@
+/*
+ * repair - proves a file of the primary, and writes a file again without a change of its row.
+ *
+ * The content comes through the reader. Bytes with the size and time of the recorded version must
+ * have its hash, or the file never gets its last bytes. Wrong bytes are set aside first
+ * (backends/place/aside.h). The log has no record of such a write, so the step also flushes.
+ */
+
+#include "actors/journal/journal_internal.h"
+#include "actors/reader/reader.h"
+#include "backends/encrypted/encrypted.h"
+#include "backends/place/aside.h"
+#include "backends/place/verification.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { FETCH_TRIES = 16 };
+
+/* Content on its way from the reader. */
+struct fetch {
+    struct fetch *prev, *next;
+    struct step *step;
+    struct message_read_request asked; /* for the following bytes */
+    struct envelope *answer;
+    bool is_answered;
+    uint64_t version; /* of the first answer */
+    struct fingerprint wanted;
+    uint32_t mode;
+    struct attributes attributes;
+    struct upload upload;
+};
+
+/* ---- setting aside -------------------------------------------------------------------------- */
+
+static void
+note_aside(void *journal, const char *name, uint64_t size)
+{
+    finding_note(journal, 0, name, FINDING_ASIDE, size);
+}
+
+/* No other program can change a place in memory. */
+static enum outcome
+set_aside(struct journal *self, struct step *step, const struct proof *wrong)
+{
+    enum outcome outcome;
+    char *name;
+
+    if (!(self->primary.kind->traits & KEEPS_OVER_RESTART))
+        return DONE;
+    name = aside_name_of(wrong);
+    outcome = aside_link(step->place, "primary", primary_number(self), wrong, name, &step->report);
+    if (outcome == DONE)
+        note_aside(self, name, wrong->entry.size);
+    free(name);
+    return outcome == DONE ? step_flush(self, step) : outcome;
+}
+
+enum outcome
+step_list_asides(struct journal *self, struct step *step)
+{
+    asides_list(step->place, note_aside, self);
+    return DONE;
+}
+
+/* ---- content from the reader ---------------------------------------------------------------- */
+
+void
+on_fetched(void *journal, struct envelope *envelope)
+{
+    const struct journal *self = journal;
+    struct fetch *fetch;
+
+    DL_SEARCH_SCALAR(self->primary.fetches, fetch, asked.request,
+        envelope_message(envelope)->read_response.request);
+    if (!fetch)
+        return;
+    fetch->answer = envelope_make(envelope_message(envelope), envelope_body(envelope));
+    fetch->is_answered = true;
+    fiber_wake_later(fetch->step->place.fiber);
+}
+
+static enum outcome
+fetch_next(struct fetch *self)
+{
+    struct step *step = self->step;
+    const struct message_read_response *m;
+
+    envelope_close(&self->answer);
+    self->is_answered = false;
+    if (!fiber_is_cancelled(step->place.fiber))
+        host_post(step->journal->host, "reader",
+            &(struct message){ .tag = READ_REQUEST, .read_request = self->asked }, NULL);
+    if (!fiber_wait(step->place.fiber, &self->is_answered))
+        return report_set(&step->report, RETRY, CAUSE_BUSY, "the server stops");
+    m = &envelope_message(self->answer)->read_response;
+    if (m->outcome == DONE && self->asked.offset > 0 && m->version != self->version)
+        return report_set(&step->report, RETRY, CAUSE_CONFLICT, "the file was replaced");
+    self->version = m->version;
+    self->asked.offset += body_view(envelope_body(self->answer)).length;
+    return report_set(&step->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+}
+
+static enum outcome
+write_fetched(struct fetch *self)
+{
+    const struct message_read_response *first = &envelope_message(self->answer)->read_response;
+    const bool is_copy = self->asked.kind == READER_FETCH_COPY;
+    const uint64_t size = first->size, mtime_ns = is_copy ? self->wanted.mtime_ns : first->mtime_ns;
+    const bool is_recorded = fingerprint_fits(&self->wanted, size, mtime_ns);
+    struct content_hash *hash = content_hash_new();
+    struct step *step = self->step;
+    enum outcome outcome = DONE;
+
+    self->upload = (struct upload){ .change = { .kind = PUT,
+                                        .path = step->path,
+                                        .seq = self->asked.request,
+                                        .size = size,
+                                        .mode = self->mode,
+                                        .mtime_ns = copy_mtime_ns(mtime_ns),
+                                        .is_durable = step->content_id ==
+                                            0, /* the old file may be the only copy */
+                                        .hash = is_recorded ? self->wanted.hash : NULL,
+                                        .attributes = attributes_view(&self->attributes) } };
+    upload_start(&self->upload, step->place);
+    while (outcome == DONE) {
+        const struct view bytes = body_view(envelope_body(self->answer));
+
+        content_hash_add(hash, bytes.at, bytes.length);
+        if (self->asked.offset < size ? bytes.length == 0
+                                      : is_recorded && !content_hash_is(hash, self->wanted.hash))
+            outcome = report_set(&step->report, REFUSED, CAUSE_DAMAGED,
+                "primary: %.200s is damaged. Run knarr verify --repair", step->path);
+        else if (upload_write(&self->upload, bytes))
+            outcome = fetch_next(self);
+        else
+            break;
+    }
+    content_hash_free(&hash);
+    return upload_end(&self->upload, outcome, &step->report);
+}
+
+/* A row without a hash has no attributes yet, and the reader must guess the right copy. */
+static void
+fetch_init(struct fetch *self, struct step *step, bool wants_copy)
+{
+    struct lookup stored = { .path = step->path, .attributes = &self->attributes };
+    struct catalog_row row;
+
+    catalog_row_get(step->journal->catalog, step->path, &row);
+    *self = (struct fetch){ .step = step,
+        .wanted = row_fingerprint(&row),
+        .mode = row.mode,
+        .asked = { .request = primary_number(step->journal),
+            .path = view_of(step->path),
+            .limit = UINT64_MAX } };
+    self->asked.kind =
+        wants_copy && fingerprint_is_known(&self->wanted) ? READER_FETCH_COPY : READER_FETCH;
+    attributes_fill(&self->attributes, row.attributes);
+    if (step->content_id == 0 && !fingerprint_is_known(&self->wanted) &&
+        blocking_lookup(step->place, &stored, &step->report) == DONE)
+        self->mode = stored.entry.mode;
+}
+
+/* A large copy may turn out to be wrong at its end. The reader then takes another copy. */
+static enum outcome
+write_again(struct journal *self, struct step *step, bool wants_copy, const struct proof *wrong)
+{
+    struct fetch fetch;
+    enum outcome outcome;
+    unsigned tries = 0;
+
+    fetch_init(&fetch, step, wants_copy);
+    DL_APPEND(self->primary.fetches, &fetch);
+    prefixes_forget(&self->primary.prefixes, step->path);
+    do {
+        fetch.asked.offset = 0;
+        outcome = fetch_next(&fetch);
+        if (outcome == DONE && wrong)
+            outcome = set_aside(self, step, wrong);
+        if (outcome == DONE)
+            outcome = write_fetched(&fetch);
+    } while (outcome != DONE && step->report.cause == CAUSE_CONFLICT && ++tries < FETCH_TRIES);
+    DL_DELETE(self->primary.fetches, &fetch);
+    envelope_close(&fetch.answer);
+    return outcome == DONE ? step_flush(self, step) : outcome;
+}
+
+/* ---- steps ---------------------------------------------------------------------------------- */
+
+/* As prove_copy(). CONFLICT: the file is not damaged, but a client or another program wrote it. */
+static enum outcome
+prove_primary(struct journal *self, struct step *step, struct proof *copy)
+{
+    struct fingerprint wanted;
+    struct catalog_row row;
+    enum outcome outcome;
+
+    catalog_row_get(self->catalog, step->path, &row);
+    wanted = row_fingerprint(&row);
+    outcome = prove_copy(step->place, copy, &wanted, &step->report);
+    if (!copy->hash || !fingerprint_is_known(&wanted) ||
+        fingerprint_covers(&wanted, copy->entry.size, copy->entry.mtime_ns))
+        return outcome;
+    if (outcome == DONE)
+        rows_note_touched(self, step->path, row.seq, copy->entry.mtime_ns);
+    else if (is_wrong_copy(outcome, &step->report))
+        step->report.cause = CAUSE_CONFLICT;
+    return outcome;
+}
+
+enum outcome
+step_prove(struct journal *self, struct step *step)
+{
+    struct proof copy = { .path = step->path };
+    const enum outcome outcome = prove_primary(self, step, &copy);
+
+    if (is_wrong_copy(outcome, &step->report))
+        set_aside(self, step, &copy); /* a failure replaces the report */
+    proof_fini(&copy);
+    return outcome;
+}
+
+/* In a bucket, such a file is the late result of a failed write. */
+enum outcome
+step_keep_unknown(struct journal *self, struct step *step)
+{
+    const struct fingerprint wanted = rows_wanted(self, step->path);
+    struct proof copy = { .path = step->path };
+    enum outcome outcome =
+        primary_is_atomic(self) ? prove_copy(step->place, &copy, &wanted, &step->report) : DONE;
+
+    if (is_wrong_copy(outcome, &step->report))
+        outcome = set_aside(self, step, &copy);
+    else if (is_absent(outcome, &step->report))
+        outcome = step_check_parents(step, step->path);
+    proof_fini(&copy);
+    return outcome;
+}
+
+enum outcome
+step_recall(struct journal *self, struct step *step)
+{
+    const enum outcome outcome = step_keep_unknown(self, step);
+
+    return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
+}
+
+/* A copy by hand can lose the attributes of a right file. */
+static bool
+lacks_attributes(struct journal *self, struct step *step)
+{
+    struct attributes stored = { .length = 0 };
+    struct catalog_row row;
+
+    return catalog_finding_at(self->catalog, 0, step->path) == FINDING_DAMAGED &&
+        blocking_lookup(step->place, &(struct lookup){ .path = step->path, .attributes = &stored },
+            &step->report) == DONE &&
+        catalog_row_get(self->catalog, step->path, &row) &&
+        !view_equal(row.attributes, attributes_view(&stored));
+}
+
+static void
+note_fault(struct journal *self, const struct step *step)
+{
+    const enum cause cause = step->report.cause;
+    const enum finding_kind kind = cause == CAUSE_CONFLICT ? FINDING_CHANGED
+        : cause == CAUSE_DAMAGED                           ? FINDING_DAMAGED
+        : cause == CAUSE_IS_A_DIRECTORY                    ? FINDING_BLOCKED
+                                                           : FINDING_MISSING;
+    struct catalog_row row;
+
+    if ((kind != FINDING_MISSING || cause_is_absent(cause)) &&
+        catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR && !row.is_doubted &&
+        row.position > self->lost_position)
+        finding_note(self, 0, step->path, kind, row.size);
+}
+
+enum outcome
+step_mend(struct journal *self, struct step *step)
+{
+    struct proof copy = { .path = step->path };
+    enum outcome outcome = prove_primary(self, step, &copy);
+    const bool stays =
+        outcome == DONE ? !lacks_attributes(self, step) : step->report.cause == CAUSE_CONFLICT;
+
+    if (outcome != DONE)
+        note_fault(self, step);
+    if (outcome == DONE && !stays)
+        outcome = write_again(self, step, false, NULL);
+    else if (is_wrong_copy(outcome, &step->report))
+        outcome = write_again(self, step, true, &copy);
+    else if (is_absent(outcome, &step->report) && step_check_parents(step, step->path) == DONE)
+        outcome = write_again(self, step, true, NULL);
+    proof_fini(&copy);
+    if (outcome == DONE)
+        finding_clear(self, 0, step->path);
+    return stays
+        ? report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged")
+        : outcome;
+}
+
+/* A client may have written the file since the request. */
+enum outcome
+step_rewrite(struct journal *self, struct step *step)
+{
+    struct lookup stored = { .path = step->path };
+    enum outcome outcome =
+        encrypted_examine(step->place, &stored, &step->is_outdated, &step->report);
+
+    if (outcome == DONE && !step->is_outdated)
+        return report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS,
+            "the file has its encryption");
+    if (outcome == DONE)
+        outcome = step_mend(self, step);
+    return outcome != DONE && step->report.cause == CAUSE_ALREADY_EXISTS
+        ? write_again(self, step, false, NULL)
+        : outcome;
+}

@@ -1,0 +1,229 @@
+/*
+ * import - a start takes over files that the catalog does not know.
+ *
+ * The start lists every directory of the primary, and reads the redirected files from the maps
+ * (takeover_map.c).  Then every backup is compared with the primary.  This happens
+ *
+ *     with a new catalog
+ *     after `knarr export`
+ *     if OpenViking has run, which shows in its state files (backends/openviking/state.h)
+ *     until the content of every redirected file is found
+ *
+ * knarr never reads OpenViking's record of pending changes.  The first change of knarr makes that
+ * record wrong, and OpenViking would still trust it.  So the takeover removes the record.
+ *
+ * The listing takes about a second for a million cached files.
+ */
+
+#include "actors/journal/recovery/recovery_internal.h"
+
+#include "backends/openviking/redirectmap.h"
+#include "backends/openviking/state.h"
+#include "backends/shorthand.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <utlist.h>
+
+/* Numbers in the catalog. */
+#define TAKEN_OVER "adopted" /* 1: the last takeover was complete */
+#define FOREIGN "foreign"    /* 1: OpenViking may have run since the last complete takeover */
+
+struct folder {
+    struct folder *next;
+    char path[];
+};
+
+struct takeover {
+    struct journal *journal;
+    const struct metafile_home *primary;
+    struct folder *left;
+    const char *directory; /* that is being listed */
+    unsigned found_maps;   /* in this directory: HAS_MAP, HAS_LOST */
+    struct maps *maps;
+    uint64_t directories, files;
+};
+
+/* ---- one directory ------------------------------------------------------------------------- */
+
+static void
+push(struct takeover *self, const char *path)
+{
+    struct folder *folder = memory_new(sizeof *folder + strlen(path) + 1);
+
+    strcpy(folder->path, path);
+    LL_PREPEND(self->left, folder);
+}
+
+static void
+note(struct takeover *self, const char *name, bool is_directory)
+{
+    char *path = memory_print("%s/%s", self->directory[1] ? self->directory : "", name);
+
+    if (strcmp(name, MAP_NAME) == 0) {
+        self->found_maps |= HAS_MAP;
+    } else if (strcmp(name, LOST_MAP_NAME) == 0) {
+        self->found_maps |= HAS_LOST;
+    } else if (path_flaw(view_of(path))) {
+        /* No client can reach the path. */
+    } else if (openviking_is_leftover(path)) {
+        primary_remove(self->journal, path);
+    } else if (!path_is_internal(view_of(path))) {
+        if (is_directory)
+            push(self, path);
+        self->files += !is_directory;
+    }
+    free(path);
+}
+
+static bool
+is_directory(int directory, const char *name, unsigned char type)
+{
+    struct stat found;
+
+    if (type != DT_UNKNOWN)
+        return type == DT_DIR;
+    return disk->statat(directory, name, &found) == 0 && S_ISDIR(found.st_mode);
+}
+
+/* The backend's listing would look at every file. */
+static enum outcome
+list_on_disk(struct takeover *self, struct report *report)
+{
+    const char *path = self->directory[1] ? self->directory + 1 : ".";
+    int directory =
+        disk->openat(self->primary->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    void *stream = NULL;
+    unsigned char type;
+    const char *name;
+
+    if (directory < 0)
+        return report_errno(report, errno, "cannot open it");
+    while (disk->list(directory, &stream, &name, &type) > 0)
+        note(self, name, is_directory(directory, name, type));
+    disk->list_end(&stream);
+    disk->close(directory);
+    return DONE;
+}
+
+static bool
+on_listed(void *context, const char *name, const struct entry *entry)
+{
+    note(context, name, entry->is_directory);
+    return true;
+}
+
+/* RETRY: the bucket does not answer, and the next start tries again. */
+static enum outcome
+look_into(struct takeover *self, const char *path, struct report *report)
+{
+    const struct metafile_home *primary = self->primary;
+    enum outcome outcome;
+
+    self->directory = path;
+    self->found_maps = 0;
+    outcome = primary->root >= 0
+        ? list_on_disk(self, report)
+        : backend_each(primary->kind, primary->backend, path, on_listed, self, report);
+    if (outcome == RETRY && primary->root < 0)
+        return RETRY;
+    if (outcome == DONE) {
+        self->directories++;
+        maps_take_over(self->maps, path, self->found_maps);
+    } else {
+        LOG(WARN, "not_adopted", "directory=%s reason=%s", log_quote(path),
+            log_quote(report->text));
+    }
+    return DONE;
+}
+
+/* ---- all directories ----------------------------------------------------------------------- */
+
+static enum outcome
+look_everywhere(struct takeover *self, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    push(self, "/");
+    while (self->left) {
+        struct folder *folder = self->left;
+
+        self->left = folder->next;
+        if (outcome == DONE)
+            outcome = look_into(self, folder->path, report);
+        free(folder);
+    }
+    return outcome;
+}
+
+static enum outcome
+commit(struct catalog *catalog, bool is_complete, bool is_foreign, struct report *report)
+{
+    enum outcome outcome = catalog_set_number(catalog, TAKEN_OVER, is_complete, report);
+
+    if (outcome == DONE)
+        outcome = catalog_set_number(catalog, FOREIGN, is_foreign, report);
+    return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
+                           : outcome;
+}
+
+/* The catalog knows of the takeover before OpenViking's state is removed. */
+static enum outcome
+run(struct takeover *self, bool is_foreign, struct report *report)
+{
+    struct journal *journal = self->journal;
+    enum outcome outcome = commit(journal->catalog, false, is_foreign, report);
+    bool is_complete;
+
+    if (outcome != DONE)
+        return outcome;
+    for (const char *const *path = openviking_state_paths; *path && is_foreign; path++)
+        primary_remove(journal, *path);
+    self->maps = maps_take_over_begin(journal, self->primary, is_foreign);
+    outcome = look_everywhere(self, report);
+    is_complete = maps_take_over_end(&self->maps);
+    feeds_compare_all(journal->catalog);
+    if (outcome != DONE)
+        return outcome;
+    LOG(INFO, "adopted", "directories=%" PRIu64 " files=%" PRIu64, self->directories, self->files);
+    return commit(journal->catalog, is_complete, is_foreign && !is_complete, report);
+}
+
+enum outcome
+take_over(struct journal *journal, const struct metafile_home *primary, uint64_t since,
+    struct report *report)
+{
+    struct takeover self = { .journal = journal, .primary = primary };
+    const bool is_complete = takeover_is_complete(journal->catalog);
+    const bool is_foreign = catalog_number(journal->catalog, FOREIGN) > 0;
+    bool has_run;
+
+    if (openviking_has_run(primary, &has_run, report) != DONE)
+        return RETRY;
+    has_run = has_run || (is_complete && is_foreign); /* after an export */
+    if (is_complete && !has_run)
+        return DONE;
+    if (has_run) /* the recorded hashes would make OpenViking's changes look like damage */
+        catalog_rows_clear(journal->catalog, feeds_lowest_cursor(journal));
+    if (journal_expect_scan(journal->catalog, SCAN_ADDS, report) != DONE)
+        return RETRY;
+    return run(&self, has_run || is_foreign || since == 0, report); /* 0: no change of knarr yet */
+}
+
+bool
+takeover_is_complete(struct catalog *catalog)
+{
+    return catalog_number(catalog, TAKEN_OVER) > 0;
+}
+
+enum outcome
+takeover_expect(struct catalog *catalog, struct report *report)
+{
+    return commit(catalog, takeover_is_complete(catalog), true, report);
+}

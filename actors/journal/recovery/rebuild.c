@@ -1,0 +1,162 @@
+/*
+ * rebuild - gives a row to each path of the primary that no recorded change explains.
+ *
+ * The scan runs at the end of a recovery, before the first client, and reads no content. settle.c
+ * adds the hashes later. A row without a file always stays: the file is missing, not removed.
+ *
+ *     after                                         a file with another size or time than its row
+ *     ------------------------------------------    ---------------------------------------------
+ *     a takeover (takeover.c)                       keeps the row
+ *     a restore; a crash with durability "process"  gets a new row
+ */
+
+#include "actors/journal/recovery/recovery_internal.h"
+
+#include "backends/openviking/state.h"
+#include "backends/place/walk.h"
+#include "backends/shorthand.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mtime.h"
+
+#include <inttypes.h>
+
+#define NEXT_SCAN "scan" /* a number in the catalog: the enum scan for the next start */
+
+#define LOST "lost" /* the last position before the last scan that replaces rows */
+
+enum { PROGRESS_MS = 2000 };
+
+enum outcome
+journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *report)
+{
+    return catalog_number(catalog, NEXT_SCAN) >= scan
+        ? DONE
+        : catalog_set_number(catalog, NEXT_SCAN, scan, report);
+}
+
+bool
+scan_is_incomplete(struct catalog *catalog)
+{
+    return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
+}
+
+/* The listing of a bucket has only the time of the upload. */
+static bool
+fits_row(struct walk *walk, const struct catalog_row *row)
+{
+    const struct fingerprint recorded = row_fingerprint(row);
+    struct report untold;
+    struct entry exact;
+
+    if (walk->entry.is_directory || row->kind == MKDIR)
+        return walk->entry.is_directory && row->kind == MKDIR;
+    if (walk->entry.is_dated_late &&
+        backend_look(walk->kind, walk->backend, walk->path, &exact, &untold) == DONE)
+        walk->entry = exact;
+    if (walk->entry.mtime_ns == row->mtime_ns) /* a shorter file is then damaged, not older */
+        return fingerprint_covers(&recorded, walk->entry.size, walk->entry.mtime_ns);
+    return fingerprint_fits(&recorded, walk->entry.size, walk->entry.mtime_ns);
+}
+
+static void
+note_entry(struct journal *self, struct walk *walk, enum scan scan)
+{
+    const struct entry *entry = &walk->entry;
+    struct catalog_row row;
+    struct catalog_redirected redirected;
+    const bool has_row = catalog_row_get(self->catalog, walk->path, &row);
+
+    if ((has_row && scan == SCAN_ADDS && row.position > self->lost_position) ||
+        (catalog_redirected_get(self->catalog, walk->path, &redirected) && redirected.is_released))
+        return;
+    if (!has_row || !fits_row(walk, &row))
+        row = (struct catalog_row){ .path = walk->path,
+            .changed_ns = clock_wall_ns(),
+            .kind = entry->is_directory ? MKDIR : PUT,
+            .size = entry->size };
+    row.mtime_ns = entry->mtime_ns;
+    row.mode = entry->mode;
+    row.position = 0;
+    catalog_row_put(self->catalog, &row);
+}
+
+void
+scan_note_released(struct journal *self, const struct catalog_redirected *file,
+    struct view attributes)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->catalog, file->path, &row) || row.kind == MKDIR ||
+        row.size != file->size || !mtime_is_near(file->mtime_ns, row.mtime_ns))
+        row = (struct catalog_row){ .path = file->path,
+            .kind = PUT,
+            .size = file->size,
+            .attributes = attributes };
+    row.mtime_ns = file->mtime_ns;
+    row.mode = file->mode;
+    rows_renew(self, row);
+}
+
+static void
+note_redirected(void *journal, const struct catalog_redirected *file)
+{
+    if (file->is_released)
+        scan_note_released(journal, file, view_of(""));
+}
+
+void
+scan_open(struct journal *self)
+{
+    self->lost_position = catalog_number(self->catalog, LOST);
+    catalog_hide_lost(self->catalog, self->lost_position);
+}
+
+/* If a directory may not be listed, the next start scans again. */
+static enum outcome
+walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct report *report)
+{
+    uint64_t paths = 0, closed = 0, told_ms = clock_ms();
+    enum walk_step step;
+
+    for (step = walk_next(walk); step == WALK_ENTRY || step == WALK_CLOSED;
+         step = walk_next(walk)) {
+        if (step == WALK_ENTRY && openviking_is_leftover(walk->path))
+            walk_prune(walk); /* takeover.c removes the path */
+        else if (step == WALK_ENTRY)
+            note_entry(self, walk, scan);
+        paths += step == WALK_ENTRY;
+        closed += step == WALK_CLOSED;
+        if (clock_ms() - told_ms >= PROGRESS_MS) {
+            told_ms = clock_ms();
+            LOG(INFO, "scanning", "paths=%" PRIu64 " at=%s", paths, log_quote(walk->path));
+        }
+    }
+    if (step == WALK_FAILED)
+        return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %.400s",
+            walk->report.text);
+    LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, closed);
+    return catalog_set_number(self->catalog, NEXT_SCAN, closed > 0 ? SCAN_ADDS : SCAN_NONE, report);
+}
+
+enum outcome
+scan_primary(struct journal *self, struct report *report)
+{
+    const enum scan scan = (enum scan) catalog_number(self->catalog, NEXT_SCAN);
+    enum outcome outcome;
+    struct walk walk;
+
+    if (scan == SCAN_REPLACES)
+        catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
+    if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
+        feeds_compare_all(self->catalog);
+    scan_open(self);
+    if (scan == SCAN_NONE)
+        return DONE;
+    walk_init(&walk, self->primary.kind, self->primary.backend, "/");
+    walk.tells_closed = true;
+    outcome = walk_primary(self, &walk, scan, report);
+    walk_fini(&walk);
+    catalog_redirected_files(self->catalog, false, 0, INT64_MAX, note_redirected, self);
+    return outcome;
+}

@@ -1,0 +1,143 @@
+#include "actors/policy/rules.h"
+
+#include "base/names/object.h"
+#include "conf/policy.h"
+
+enum { DAY_MS = 86400000 };
+
+static const char uploads_rule[] = "built-in rule: unfinished S3 uploads stay on the primary";
+
+static bool
+is_upload(const char *path)
+{
+    return path && path_is_in_uploads(view_of(path));
+}
+
+const char *
+plan_rule(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
+{
+    const struct policy *exclude =
+        policies_match(conf->backups[backup].excludes, view_of(path), size);
+    const struct conf_targets *targets;
+    const struct policy *redirect = plan_redirect(conf, path, size, &targets);
+
+    if (is_upload(path) && !conf->backups[backup].is_standby)
+        return uploads_rule;
+    if (exclude)
+        return exclude->text;
+    return redirect && !(targets->set >> backup & 1) ? redirect->text : NULL;
+}
+
+const struct policy *
+plan_redirect(const struct conf *conf, const char *path, uint64_t size,
+    const struct conf_targets **targets)
+{
+    const struct policy *rule =
+        is_upload(path) ? NULL : policies_match(conf->redirects, view_of(path), size);
+
+    *targets = rule ? &conf->redirect_targets[rule->index] : NULL;
+    return rule;
+}
+
+uint64_t
+plan_targets(const struct conf *conf, uint64_t receivers, const struct subject *s)
+{
+    if (s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE)
+        return receivers;
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((receivers >> b & 1) &&
+            plan_rule(conf, b, s->kind == RENAME ? s->to : s->path, s->size))
+            receivers &= ~(UINT64_C(1) << b);
+    return receivers;
+}
+
+uint64_t
+plan_quorum(const struct conf *conf, uint64_t targets)
+{
+    const uint64_t eligible =
+        (uint64_t) __builtin_popcountll(targets & conf_durable_receivers(conf));
+
+    if (conf->sync_type != SYNC_SYNC)
+        return 0;
+    return conf->write_ack_count < eligible ? conf->write_ack_count : eligible;
+}
+
+uint64_t
+plan_backups(const struct conf *conf, const char *path, uint64_t size)
+{
+    return plan_targets(conf, conf_durable_receivers(conf),
+        &(struct subject){ .kind = PUT, .path = path, .size = size });
+}
+
+uint64_t
+plan_keepers(const struct conf *conf, const char *path, uint64_t size)
+{
+    const struct conf_targets *targets;
+
+    return plan_redirect(conf, path, size, &targets) ? targets->set : 0;
+}
+
+bool
+plan_crosses_rules(const struct conf *conf, const char *directory, const char *to)
+{
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (policies_tell_apart(conf->backups[b].excludes, directory, to))
+            return true;
+    return policies_tell_apart(conf->redirects, directory, to);
+}
+
+enum placement
+plan_placement(const struct conf *conf, const char *path, uint64_t size, bool has_keeper,
+    bool is_released)
+{
+    if (plan_keepers(conf, path, size) == 0)
+        return is_released ? CONTENT_RETURNS : CONTENT_STAYS;
+    if (is_released)
+        return CONTENT_IS_KEPT;
+    return has_keeper ? CONTENT_LEAVES : CONTENT_WAITS;
+}
+
+bool
+plan_has_excludes(const struct conf *conf, unsigned backup)
+{
+    for (size_t i = 0; i < conf->redirect_count; i++)
+        if (!(conf->redirect_targets[i].set >> backup & 1))
+            return true;
+    return conf->backups[backup].excludes;
+}
+
+bool
+plan_may_exclude_everywhere(const struct conf *conf)
+{
+    const uint64_t backups = conf_durable_receivers(conf);
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((backups >> b & 1) && !plan_has_excludes(conf, b))
+            return false;
+    return backups != 0;
+}
+
+static enum backup_purpose
+purpose_of(const struct conf_backend *backup)
+{
+    if (backup->is_standby)
+        return PURPOSE_STANDBY;
+    if (backup->is_volatile)
+        return PURPOSE_CACHE;
+    return backup->receives ? PURPOSE_BACKUP : PURPOSE_READ_ONLY;
+}
+
+struct health_facts
+plan_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_MAX])
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        backups[b] = (struct backup_facts){ .name = conf->backups[b].name,
+            .purpose = purpose_of(&conf->backups[b]),
+            .away_ms = conf->backups[b].away_days * DAY_MS };
+    return (struct health_facts){ .knows_all_backups = true,
+        .backups = backups,
+        .backup_count = conf->backup_count,
+        .required_acks = plan_quorum(conf, conf_receivers(conf)),
+        .is_quorum_reduced = conf_quorum_needs_memory(conf),
+        .max_lag_ms = conf->settings.max_lag_s * 1000 };
+}

@@ -1,0 +1,65 @@
+#ifndef ACTORS_POLICY_RULES_H
+#define ACTORS_POLICY_RULES_H
+
+/*
+ * rules - which backups get a change, according to their policies.
+ *
+ * Policies apply to files, by the path and the size after the change. A backup that excludes a file
+ * still gets its row. So the backup removes a file that has grown over a limit.
+ *
+ * All backups except the targets exclude a redirected file. All backups exclude the files of
+ * unfinished S3 uploads (base/names/object.h), and no redirect applies to these files.
+ */
+
+#include "backends/backend.h"
+#include "base/health/assess.h"
+#include "conf/conf.h"
+
+struct subject {
+    enum change_kind kind;
+    const char *path, *to;
+    uint64_t size; /* of the file, after the change */
+    bool is_directory;
+};
+
+/* The backups among `receivers` that get the change. */
+uint64_t plan_targets(const struct conf *, uint64_t receivers, const struct subject *);
+
+/* The acknowledgements that the configuration requires for a change with these targets. */
+uint64_t plan_quorum(const struct conf *, uint64_t targets);
+
+/* The durable backups that get a file. 0: the file has no backup. */
+uint64_t plan_backups(const struct conf *, const char *path, uint64_t size);
+
+/* The facts that follow from the configuration alone. The result points to `backups`. */
+struct health_facts plan_health_facts(const struct conf *,
+    struct backup_facts backups[BACKUPS_MAX]);
+
+/* The rule that excludes a file from a backup. NULL: the backup gets the file. */
+const char *plan_rule(const struct conf *, unsigned backup, const char *path, uint64_t size);
+bool plan_has_excludes(const struct conf *, unsigned backup); /* for some file */
+bool plan_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
+
+/* The rule that redirects a file, and the targets. NULL: the file stays on the primary. */
+const struct policy *plan_redirect(const struct conf *, const char *path, uint64_t size,
+    const struct conf_targets **);
+
+/* The backups that are to keep the content of a file. 0: the content belongs on the primary. */
+uint64_t plan_keepers(const struct conf *, const char *path, uint64_t size);
+
+/* False: the rename of this directory brings no file under another rule. */
+bool plan_crosses_rules(const struct conf *, const char *directory, const char *to);
+
+/* The next step for the content of a file. */
+enum placement {
+    CONTENT_STAYS,   /* on the primary, and needs no keeper */
+    CONTENT_WAITS,   /* on the primary, until a backup keeps the content */
+    CONTENT_LEAVES,  /* the primary */
+    CONTENT_IS_KEPT, /* by backups only, as the rules say */
+    CONTENT_RETURNS, /* to the primary, with the next migration or write */
+};
+
+enum placement plan_placement(const struct conf *, const char *path, uint64_t size, bool has_keeper,
+    bool is_released);
+
+#endif

@@ -1,0 +1,310 @@
+#include "actors/server/gateways.h"
+
+#include "actors/runtime/curve.h"
+#include "base/bucket/credentials.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/system/listener.h"
+#include "base/system/program.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    SOON_MS = 1000,        /* after a shorter life, the next gateway will probably fail, too */
+    DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
+    DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
+    STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
+    USERS_MS = 1000,       /* between two looks for new users and groups */
+    LOOK_MS = 10,
+};
+
+void
+http_init(struct http all[GATEWAYS])
+{
+    all[HTTP_API] = (struct http){ .listener = -1 };
+    all[HTTP_S3] = (struct http){ .listener = -1, .is_s3 = true };
+}
+
+static void
+log_failure(struct http *self, const char *reason)
+{
+    if (!self->is_told)
+        LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
+    self->is_told = true;
+}
+
+/* ---- the socket ---------------------------------------------------------------------------- */
+
+static void
+close_listener(struct http *self)
+{
+    if (self->listener >= 0)
+        close(self->listener);
+    self->listener = -1;
+    free(self->host);
+    self->host = NULL;
+}
+
+/* Listens at the configured address, unless the listener already does. */
+static bool
+listen_as(struct http *self, const struct conf *conf)
+{
+    const char *host = self->is_s3 ? conf->s3.host : conf->http.host;
+    const uint64_t port = self->is_s3 ? conf->s3.port : conf->http.port;
+    struct report report;
+
+    if (self->listener >= 0 && self->port == port && strcmp(self->host, host) == 0)
+        return true;
+    close_listener(self);
+    self->listener = listener_open(host, (unsigned) port, &report);
+    if (self->listener < 0) {
+        log_failure(self, report.text);
+        return false;
+    }
+    self->host = memory_print("%s", host);
+    self->port = port;
+    return true;
+}
+
+/* ---- the keys ------------------------------------------------------------------------------ */
+
+static void
+add_key(json_t *keys, char *take_text)
+{
+    json_object_set_new_nocheck(keys, take_text, json_true());
+    free(take_text);
+}
+
+/* Adds a text for each right that a secret gives. */
+static json_t *
+add_keys(json_t *keys, const struct conf *conf, bool is_s3)
+{
+    if (!is_s3 && conf->http.is_on)
+        add_key(keys,
+            memory_print("%d %s", (int) conf->http.auth,
+                conf->http.root_key ? conf->http.root_key : ""));
+    for (size_t i = 0; is_s3 && i < conf->s3.key_count; i++) {
+        const struct conf_s3_key *key = &conf->s3.keys[i];
+        struct report untold;
+        char *secret = conf_s3_secret(key, &untold);
+
+        for (char *const *bucket = key->buckets; secret && *bucket; bucket++)
+            add_key(keys,
+                memory_print("%s %s %s %d%d %s", key->access_key, key->account, *bucket,
+                    key->is_read_only, key->is_add_only, secret));
+        free(secret);
+    }
+    for (size_t i = 0; is_s3 && i < conf->s3.bucket_count; i++)
+        add_key(keys, memory_print("%s %s", conf->s3.buckets[i].name, conf->s3.buckets[i].uri));
+    return keys;
+}
+
+static bool
+loses_key(const struct http *self, const struct conf *conf)
+{
+    json_t *keys = add_keys(json_object(), conf, self->is_s3);
+    const size_t count = json_object_size(keys);
+    const bool is_lost =
+        json_object_update(keys, self->keys) == 0 && json_object_size(keys) > count;
+
+    json_decref(keys);
+    return is_lost;
+}
+
+static void
+note_start(struct http *self, const struct conf *conf)
+{
+    self->living = memory_resize(self->living, (self->living_count + 1) * sizeof *self->living);
+    self->living[self->living_count++] = self->gateway;
+    self->keys = add_keys(self->keys ? self->keys : json_object(), conf, self->is_s3);
+}
+
+/* ---- the process --------------------------------------------------------------------------- */
+
+static void
+start(struct http *self, const struct conf *conf)
+{
+    char *program = program_beside("knarr-gateway"),
+         *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
+    char *server = memory_print("--server=%d", (int) getpid());
+    char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt", socket,
+        server, self->is_s3 ? "--s3" : NULL, NULL };
+    const struct inheritance gets = { .environment = excerpt_environment(),
+        .socket = self->listener,
+        .input = excerpt_write(conf, self->is_s3, curve_gateway_key()) };
+    const int error =
+        gets.input < 0 ? errno : program_spawn(&self->gateway, program, arguments, gets);
+
+    if (error != 0) {
+        char *reason = memory_print("%s: %s", program, strerror(error));
+
+        self->gateway = 0;
+        log_failure(self, reason);
+        free(reason);
+    }
+    if (gets.input >= 0)
+        close(gets.input);
+    free(gets.environment);
+    free(server);
+    free(socket);
+    free(program);
+}
+
+static uint64_t
+stamp_of(const char *path)
+{
+    struct stat found;
+
+    return stat(path, &found) == 0 ? found.st_ino + (uint64_t) found.st_ctim.tv_nsec : 0;
+}
+
+/*
+ * Without keys, the gateway looks up the groups of a user.  usermod replaces the files, and the
+ * sandbox allows only the old inodes, so a new gateway takes over.  Returns the time until the next
+ * look, or -1.
+ */
+static int
+follow_users(struct http *self, const struct conf *conf)
+{
+    uint64_t stamp;
+
+    if (self->is_s3 || conf->http.root_key)
+        return -1;
+    stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
+    if (self->gateway > 0 && stamp != self->users_stamp) {
+        kill(self->gateway, SIGHUP);
+        self->gateway = 0;
+    }
+    self->users_stamp = stamp;
+    return USERS_MS;
+}
+
+static int
+keep(struct http *self, const struct conf *conf)
+{
+    const uint64_t now_ms = clock_ms();
+    int look_ms;
+
+    if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
+        close_listener(self);
+        return -1;
+    }
+    if (!self->is_s3 && secret_is_unset(conf->http.root_key)) {
+        log_failure(self, "server.root_api_key names a variable that is not set for the server");
+        close_listener(self);
+        return -1;
+    }
+    look_ms = follow_users(self, conf);
+    if (self->gateway > 0)
+        return look_ms;
+    if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->again_ms == 0)
+        self->again_ms = now_ms + STANDBY_MS;
+    if (now_ms < self->again_ms)
+        return (int) (self->again_ms - now_ms);
+    self->began_ms = now_ms;
+    if (listen_as(self, conf))
+        start(self, conf);
+    if (self->gateway > 0) {
+        note_start(self, conf);
+        return look_ms;
+    }
+    self->again_ms = now_ms + DELAY_MOST_MS;
+    return DELAY_MOST_MS;
+}
+
+int
+http_keep(struct http all[GATEWAYS], const struct conf *conf)
+{
+    const int api_ms = keep(&all[HTTP_API], conf), s3_ms = keep(&all[HTTP_S3], conf);
+
+    return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
+}
+
+void
+http_replace(struct http all[GATEWAYS], const struct conf *conf)
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        if (loses_key(self, conf)) {
+            while (self->living_count > 0)
+                kill(self->living[--self->living_count], SIGKILL);
+            json_object_clear(self->keys);
+        } else if (self->gateway > 0) {
+            kill(self->gateway, SIGHUP);
+        }
+        self->gateway = 0;
+        self->again_ms = 0;
+        self->is_told = false;
+    }
+}
+
+/* ---- the end ------------------------------------------------------------------------------- */
+
+/* 0, unless the gateway had a short life. */
+static uint64_t
+next_delay(const struct http *self)
+{
+    if (clock_ms() - self->began_ms >= SOON_MS)
+        return 0;
+    if (self->delay_ms == 0)
+        return DELAY_LEAST_MS;
+    return self->delay_ms * 2 < DELAY_MOST_MS ? self->delay_ms * 2 : DELAY_MOST_MS;
+}
+
+static void
+note_end(struct http *self, int status)
+{
+    self->gateway = 0;
+    self->delay_ms = next_delay(self);
+    self->again_ms = clock_ms() + self->delay_ms;
+    if (self->delay_ms < DELAY_MOST_MS)
+        LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
+            WIFSIGNALED(status) ? "signal" : "status",
+            WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), (int) self->delay_ms);
+}
+
+void
+http_reap(struct http all[GATEWAYS], pid_t ended, int status)
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        for (size_t i = 0; i < self->living_count; i++)
+            if (ended == self->living[i])
+                self->living[i] = self->living[--self->living_count];
+        if (ended == self->gateway)
+            note_end(self, status);
+    }
+}
+
+/* A load balancer can safely repeat a refused connection, but not a broken connection. */
+void
+http_leave(struct http all[GATEWAYS])
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        close_listener(self);
+        if (self->gateway > 0)
+            kill(self->gateway, SIGTERM);
+    }
+}
+
+void
+http_stop(struct http all[GATEWAYS], uint64_t by_ms)
+{
+    const struct timespec pause = { 0, LOOK_MS * 1000000 };
+
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        while (self->gateway > 0 && waitpid(self->gateway, NULL, WNOHANG) == 0) {
+            if (clock_ms() >= by_ms)
+                kill(self->gateway, SIGKILL);
+            nanosleep(&pause, NULL);
+        }
+        free(self->living);
+        json_decref(self->keys);
+        *self = (struct http){ .listener = -1, .is_s3 = self->is_s3 };
+    }
+}

@@ -1,0 +1,306 @@
+/*
+ * restore - the supervisor's part of a restore or a drill (actors/restore/restore.h).
+ *
+ *     lock ──▶ backups, restore ──▶ `restoring` ──▶ files ──▶ catalog ──▶ marker ──▶ no `restoring`
+ *
+ * The catalog has a single commit, and no server starts while .knarr/restoring exists. So a restore
+ * may end at any moment, and the same command goes on.
+ */
+#include "actors/restore/restore.h"
+#include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/bucket_lease.h"
+#include "actors/server/places/primary.h"
+#include "actors/server/places/timed_look.h"
+#include "actors/server/serve.h"
+#include "actors/server/server.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <czmq.h>
+#include <sys/param.h>
+
+enum { STOP_MS = 1000 };
+
+struct rescuing {
+    struct restore_target target; /* first: the actor hands back a pointer to it */
+    struct rescue *wish;
+    struct server server;
+};
+
+void
+server_drill(struct server *s, const struct message *drill)
+{
+    struct report report;
+
+    if (!s->restore)
+        s->restore = actor_start(&restore_actor, "restore",
+            &(struct restore_args){ .conf = s->conf, .is_served = true }, &report);
+    if (s->restore)
+        inbox_post(s->inbox, "restore", drill, NULL);
+    else
+        inbox_post(s->inbox, "router",
+            &(struct message){ .tag = SURVEYED,
+                .surveyed = { .request = drill->drill.id,
+                    .outcome = REFUSED,
+                    .cause = report.cause,
+                    .reason = view_of(report.text) } },
+            NULL);
+}
+
+/* ---- the primary --------------------------------------------------------------------------- */
+
+static enum outcome
+open_catalog(struct rescuing *self, struct report *report)
+{
+    const struct conf *conf = self->server.conf;
+    const enum outcome outcome =
+        catalog_open(&self->target.catalog, self->target.directory, report);
+
+    return outcome == DONE ? catalog_use_keys(self->target.catalog, conf->keys,
+                                 conf->keys && conf->primary.is_encrypted, report)
+                           : outcome;
+}
+
+/* A new place needs its guard before the first file. */
+static enum outcome
+begin_changes(struct restore_target *target, struct report *report)
+{
+    struct rescuing *self = (struct rescuing *) target;
+    const struct conf *conf = self->server.conf;
+    const struct rescue *wish = self->wish;
+    char *command = memory_print("knarr restore%s%s%s%s", *wish->backup ? " " : "", wish->backup,
+        wish->is_whole ? " --whole" : "", wish->takes_unlisted ? " --unlisted" : "");
+    enum outcome outcome = workspace_note_restoring(&self->server.workspace, command, report);
+    struct place place = target->place;
+
+    free(command);
+    self->server.workspace.is_new = false;
+    memcpy(target->marker.id, target->known.id, PLACE_ID_BYTES);
+    if (outcome == DONE && !place.marker.id[0])
+        outcome =
+            place_look_at(conf, &conf->primary, &target->marker, SCAN_PATIENCE_MS, &place, report);
+    if (!target->marker.id[0])
+        memcpy(target->marker.id, place.marker.id, PLACE_ID_BYTES);
+    return outcome == DONE && !target->catalog ? open_catalog(self, report) : outcome;
+}
+
+static enum outcome
+know_workspace(struct rescuing *self, struct report *report)
+{
+    struct server *s = &self->server;
+    enum outcome outcome = primary_know(s->conf, &s->workspace, &self->target.known, report);
+    char name[32] = "";
+
+    if (outcome != DONE && report->cause == CAUSE_DAMAGED) {
+        outcome = workspace_set_aside(&s->workspace, s->conf, name, sizeof name, report);
+        self->target.known = (struct known_primary){ .is_known = false };
+        LOG(ERROR, "set_aside", "reason=%s as=%s", log_quote(".knarr is damaged, and is not used"),
+            name);
+    }
+    self->target.directory = s->workspace.directory;
+    return outcome == DONE && self->target.known.is_known ? open_catalog(self, report) : outcome;
+}
+
+static enum outcome
+open_target(struct rescuing *self, struct report *report)
+{
+    struct restore_target *target = &self->target;
+    struct server *s = &self->server;
+    const struct conf_backend *primary = &s->conf->primary;
+    enum outcome outcome = server_take_lease(s, true, report);
+
+    if (!place_is_kept(primary))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the primary is in memory. Configure a directory or a bucket first");
+    if (outcome == DONE)
+        outcome =
+            place_look_at(s->conf, primary, NULL, PRIMARY_PATIENCE_MS, &target->place, report);
+    if (outcome == DONE)
+        outcome = place_check_shape(&target->place, &target->args, report);
+    if (outcome == DONE)
+        outcome = primary_lock(s->conf, &s->workspace, report);
+    if (outcome == DONE)
+        outcome = know_workspace(self, report);
+    if (outcome != DONE)
+        return outcome;
+    target->is_described =
+        judge_primary(&target->known, primary->place, &target->place, report) != SET_ASIDE &&
+        target->known.is_known && strcmp(target->known.id, target->place.marker.id) == 0;
+    return target->place.marker.name[0] ? REFUSED : DONE; /* the place of a backup */
+}
+
+/* While a file is missing, a pending removal could take its last relative from a backup. */
+static enum outcome
+commit(struct rescuing *self, struct report *report)
+{
+    struct restore_target *target = &self->target;
+    enum outcome outcome = journal_expect_restored(target->catalog, target->passed_seq, report);
+
+    if (!target->is_complete)
+        catalog_forget_passed(target->catalog, catalog_head(target->catalog));
+    if (outcome == DONE)
+        outcome = primary_note_restored(self->server.conf, target, report);
+    return outcome == DONE ? workspace_note_restoring(&self->server.workspace, NULL, report)
+                           : outcome;
+}
+
+/* ---- the server ---------------------------------------------------------------------------- */
+
+static enum outcome
+check_key(const struct conf *conf, struct report *report)
+{
+    char *name;
+
+    if (!conf->encrypts || conf->keys)
+        return DONE;
+    name = keeper_of(conf)->name(conf);
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s is missing, and the files are encrypted with that key: bring back your copy of the key",
+        name);
+    free(name);
+    return REFUSED;
+}
+
+/* Before the first read: the old server may return at any time, and must not change the place. */
+static enum outcome
+mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct backend_args args;
+    struct marker marker;
+    struct place place;
+
+    backend_args_of(conf, backup, &args);
+    if (place_look_at(conf, backup, NULL, PRIMARY_PATIENCE_MS, &place, report) != DONE ||
+        place_check_shape(&place, &args, report) != DONE)
+        return REFUSED;
+    if (!place.marker.name[0])
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "%.200s has no marker of a backup. Is its disk mounted?", backup->place);
+    marker = place.marker;
+    marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
+    return place_look_at(conf, backup, &marker, SCAN_PATIENCE_MS, &place, report);
+}
+
+/* A drill needs no workspace, so its disk may be dead. */
+static enum outcome
+start(struct rescuing *self, struct report *report)
+{
+    struct server *s = &self->server;
+    const struct restore_args args = { s->conf,
+        .target = self->wish->is_drill ? NULL : &self->target };
+    enum outcome outcome = check_key(s->conf, report);
+
+    if (!args.target)
+        s->workspace.directory = memory_print("%s/.knarr", s->conf->workspace);
+    if (outcome == DONE && args.target)
+        outcome = workspace_open(&s->workspace, s->conf, report);
+    if (outcome == DONE && args.target)
+        outcome = open_target(self, report);
+    if (outcome == DONE)
+        outcome = workers_reach(&s->workers, s->conf, false, report);
+    if (outcome == DONE && self->wish->promoted)
+        outcome = mark_promoted(s->conf, self->wish->promoted, report);
+    if (outcome == DONE)
+        outcome = replication_start_backups(s, report);
+    if (outcome != DONE)
+        return outcome;
+    s->restore = actor_start(&restore_actor, "restore", &args, report);
+    return s->restore ? DONE : REFUSED;
+}
+
+/* The result is shown only after the commit. True: ask again, with `*after`. */
+static bool
+take_summary(struct rescuing *self, struct envelope *envelope, char **after, enum outcome *outcome,
+    struct report *report)
+{
+    const struct message_surveyed *m = &envelope_message(envelope)->surveyed;
+    struct view body = body_view(envelope_body(envelope));
+    struct message summary;
+    char *json;
+
+    *outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+    if (!m->more)
+        actor_stop(&self->server.restore);
+    if (*outcome == DONE && !m->more && !self->wish->is_drill)
+        *outcome = commit(self, report);
+    if (*outcome != DONE || !message_next(&body, &summary))
+        return false;
+    json = view_dup(summary.drilled.json);
+    self->wish->show(self->wish->context, json);
+    free(json);
+    free(*after);
+    *after = view_dup(m->next);
+    return m->more;
+}
+
+static enum outcome
+run(struct rescuing *self, struct report *report)
+{
+    enum outcome outcome = DONE;
+    char *after = memory_new(1);
+
+    for (bool has_more = true; has_more;) {
+        struct envelope *envelope = NULL;
+
+        inbox_post(self->server.inbox, "restore",
+            &(struct message){ .tag = DRILL,
+                .drill = { 1, self->wish->reads_all, view_of(self->wish->backup),
+                    view_of(after) } },
+            NULL);
+        while (!envelope && outcome == DONE)
+            outcome = server_receive(&self->server, -1, &envelope, report);
+        has_more = envelope && take_summary(self, envelope, &after, &outcome, report);
+        envelope_close(&envelope);
+    }
+    free(after);
+    return outcome;
+}
+
+static void
+stop(struct rescuing *self)
+{
+    struct server *s = &self->server;
+    uint64_t by_ms;
+
+    actors_stop_by(clock_ms() + PRIMARY_PATIENCE_MS);
+    actor_stop(&s->restore);
+    by_ms = clock_ms() + STOP_MS;
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        self->wish->has_hung |= !actor_stop_by(&s->backups[i], by_ms);
+    workers_leave(&s->workers);
+    actor_stop(&s->renewer);
+    bucket_lease_free(&s->lease);
+    catalog_close(&self->target.catalog);
+    workspace_close(&s->workspace);
+    inbox_close(&s->inbox);
+}
+
+enum outcome
+serve_rescue(struct conf *conf, struct rescue *wish, struct report *report)
+{
+    struct rescuing *self = memory_new(sizeof *self);
+    enum outcome outcome;
+
+    if (conf->keys)
+        server_forbid_dumps();
+    zsys_handler_set(NULL);
+    self->wish = wish;
+    self->server = (struct server){ .conf = conf,
+        .workspace = { .lock = -1, .primary = -1 },
+        .signals = -1,
+        .inbox = inbox_open("supervisor") };
+    self->target = (struct restore_target){ .kind = backend_kind_of(conf, &conf->primary),
+        .is_whole = wish->is_whole,
+        .takes_unlisted = wish->takes_unlisted,
+        .begin = begin_changes };
+    backend_args_of(conf, &conf->primary, &self->target.args);
+    outcome = start(self, report);
+    if (outcome == DONE)
+        outcome = run(self, report);
+    stop(self);
+    free(self);
+    return outcome;
+}

@@ -1,0 +1,38 @@
+#ifndef ACTORS_VERIFIER_PROXY_H
+#define ACTORS_VERIFIER_PROXY_H
+/*
+ * proxy - a backup's answers as a backend, for code that reads places.
+ *
+ *     the prover ─┐
+ *                 ├─▶ proxy ──ACCESS──▶ (the hub ══▶) backup: actors/backup/access.c
+ *     a command ──┘         ◀─ACCESSED─
+ *
+ * A command reaches only workers, through the hub's socket. A command may also make a few small
+ * changes. Each of these is durable when it ends. Without a worker, requests end in RETRY.
+ */
+#include "actors/runtime/actor.h"
+#include "actors/runtime/mailbox.h"
+#include "backends/backend.h"
+
+extern const struct backend_kind proxy_kind;
+
+/* An actor sends the requests from its own mailbox, and passes the answers to proxy_receive(). */
+struct proxy_route {
+    struct host *host;
+    char mailbox[MAILBOX_NAME_BYTES];
+    uint64_t backup;        /* serial number */
+    bool for_restore;       /* the actor is `restore`, not the prover */
+    bool is_unassigned;     /* no journal runs, so the caller judges the place */
+    uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */
+    struct backend *handle; /* set by open() */
+};
+
+void proxy_receive(struct backend *, struct envelope *);
+
+/* Make new handles use the hub of a different process; see hub_args.own_endpoint. */
+void proxy_reach(const char *hub);
+
+/* Find a kind by name: "remote", or a kind of backends/. NULL if unknown. */
+const struct backend_kind *place_kind(const char *name);
+
+#endif

@@ -1,0 +1,469 @@
+#include "actors/verifier/verifier.h"
+
+#include "actors/backup/backup.h"
+#include "actors/backup/item.h"
+#include "actors/encryption/form.h"
+#include "actors/reader/content.h"
+#include "actors/verifier/browse.h"
+#include "actors/verifier/proxy.h"
+#include "backends/encrypted/encrypted.h"
+#include "backends/place/place.h"
+#include "backends/place/verification.h"
+#include "backends/place/verified_read.h"
+#include "base/clock.h"
+#include "base/mtime.h"
+#include "conf/conf.h"
+
+enum {
+    JOBS_MAX = 256,
+    BROWSES_MAX = 8,      /* each has many jobs */
+    PROOFS_MAX = 16,      /* at once, for one backup */
+    QUESTIONS_MAX = 4096, /* only a hostile worker asks more */
+    HASHING_MS = 100,     /* between two HASHING messages */
+};
+
+/* A READ_BACKUP. */
+struct task {
+    uint64_t request, offset, length, content_id;
+    bool is_for_reader, shows_damage;
+    struct fingerprint wanted;
+    struct body other_paths; /* as in LOCATED */
+    char path[];
+};
+
+/* One backup. */
+struct source {
+    struct proxy_route route;
+    struct form form;
+    const struct backend_kind *kind;
+    struct backend *backend;
+    struct fibers jobs, proofs, browses;
+    size_t questions;
+    struct proved proved;
+    uint64_t hashing_ms; /* of the last HASHING */
+    char *spare;         /* a buffer of CHUNK_BYTES, or NULL */
+};
+
+struct prover {
+    struct host *host;
+    struct conf *conf;                   /* held */
+    struct source *sources[BACKUPS_MAX]; /* by slot */
+};
+
+static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced the backup" };
+
+/* ---- reads --------------------------------------------------------------------------------- */
+
+static void
+send_answer(struct source *self, const struct task *task, const struct reading *reading,
+    enum outcome outcome, const struct report *report, struct body *take_body)
+{
+    struct message message = { .tag = BACKUP_RESPONSE };
+    struct message_backup_response *backup_response = &message.backup_response;
+
+    backup_response->request = task->request;
+    backup_response->backup = self->route.backup;
+    backup_response->outcome = outcome;
+    if (outcome == DONE) {
+        backup_response->offset = reading->offset;
+        backup_response->size = reading->entry.size;
+        backup_response->mode = reading->entry.mode;
+        backup_response->mtime_ns = reading->entry.mtime_ns;
+        backup_response->least_ns = reading->entry.least_ns;
+        backup_response->most_ns = reading->entry.most_ns;
+    } else {
+        backup_response->cause = report->cause;
+        backup_response->reason = view_of(report->text);
+    }
+    host_post(self->route.host, task->is_for_reader ? "reader" : "router", &message, take_body);
+}
+
+/* Only kept content has no other source that could answer during a long proof. */
+static uint64_t
+first_bytes(const struct source *self, const char *path)
+{
+    if (!path_is_internal(view_of(path)))
+        return UINT64_MAX;
+    return self->proved.is_near ? PROVED_FIRST_DISK_BYTES : PROVED_FIRST_BYTES;
+}
+
+static enum outcome
+read_copy(struct source *self, struct fiber *fiber, const struct task *task,
+    struct reading *reading, struct report *report)
+{
+    const struct blocking place = { self->kind, self->backend, fiber };
+    enum outcome outcome;
+
+    if (!fingerprint_is_known(&task->wanted))
+        return blocking_read(place, reading, report);
+    outcome = proved_read(&self->proved, place, reading, &task->wanted,
+        first_bytes(self, reading->path), report);
+    if (is_wrong_copy(outcome, report) && !task->is_for_reader && reading->entry.version != 0 &&
+        !mtime_is_near(reading->entry.mtime_ns, task->wanted.mtime_ns))
+        report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
+    return outcome;
+}
+
+/* If no path has a right copy, the report is about the first path. */
+static enum outcome
+read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
+    struct reading *reading, struct report *report)
+{
+    const struct view paths = body_view(&task->other_paths);
+    enum outcome outcome = read_copy(self, fiber, task, reading, report);
+    struct fingerprint version = task->wanted;
+    char prior[PRIOR_PATH_BYTES];
+    struct report untold;
+
+    if (task->content_id && outcome == REFUSED &&
+        (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
+        host_post(self->route.host, "journal",
+            &(struct message){ .tag = MEND,
+                .mend = { self->route.backup, view_of(reading->path),
+                    is_absent(outcome, report) } },
+            NULL);
+    for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
+        reading->path = paths.at + at;
+        reading->got = 0;
+        if (read_copy(self, fiber, task, reading, &untold) == DONE)
+            return DONE;
+    }
+    if (outcome != REFUSED || paths.length == 0)
+        return outcome;
+    form_hash(&self->form, task->path, &version);
+    reading->path = prior_path(version.hash, prior);
+    reading->got = 0;
+    outcome = read_copy(self, fiber, task, reading, &untold) == DONE ? DONE : outcome;
+    reading->path = task->path;
+    return outcome;
+}
+
+static enum outcome
+read_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+{
+    struct source *self = source;
+    struct task *task = arg;
+    char kept[KEPT_PATH_BYTES];
+    struct reading reading = { .path = task->content_id ? kept : task->path,
+        .owner = task->path,
+        .offset = task->offset,
+        .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
+        .length = task->length < CHUNK_BYTES ? (size_t) task->length : CHUNK_BYTES,
+        .shows_damage = task->shows_damage };
+    enum outcome outcome;
+    struct body body;
+
+    self->spare = NULL;
+    kept_path(kept, task->content_id);
+    outcome = read_any_copy(self, fiber, task, &reading, report);
+    body_init(&body);
+    if (outcome == DONE)
+        content_body(&reading, &body);
+    else if (fiber_is_cancelled(fiber))
+        *report = replaced;
+    send_answer(self, task, &reading, outcome, report, &body);
+    free(self->spare);
+    self->spare = reading.into;
+    body_clear(&task->other_paths);
+    free(task);
+    return outcome;
+}
+
+static void
+begin_read(struct source *self, const struct task *fields, struct view path, struct body *take)
+{
+    struct task *task = memory_new(sizeof *task + path.length + 1);
+
+    *task = *fields;
+    memcpy(task->path, path.at, path.length);
+    body_move(&task->other_paths, take);
+    fiber_start(&self->jobs, read_job, NULL, task);
+}
+
+/* ---- proofs for a backup ------------------------------------------------------------------- */
+
+struct question {
+    uint64_t ticket;
+    char *path;
+    struct item wanted;
+};
+
+static void
+send_verdict(const struct source *self, uint64_t ticket, bool is_outdated, enum outcome outcome,
+    const struct report *report)
+{
+    host_post(self->route.host, self->route.mailbox,
+        &(struct message){ .tag = PIECE,
+            .piece = { .backup = self->route.backup,
+                .ticket = ticket,
+                .outcome = outcome,
+                .cause = report->cause,
+                .reason = view_of(report->text),
+                .outdated = is_outdated } },
+        NULL);
+}
+
+static enum outcome
+prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+{
+    struct source *self = source;
+    struct question *question = arg;
+    struct proof proof = { .path = question->path, .owner = question->wanted.path };
+    struct fingerprint found = { .size = question->wanted.row.size };
+    char header[CIPHER_HEADER];
+    struct reading stored = { .path = question->path,
+        .into = header,
+        .length = sizeof header,
+        .shows_damage = true };
+    enum outcome outcome =
+        blocking_read((struct blocking){ &proxy_kind, self->route.handle, fiber }, &stored, report);
+
+    if (outcome == DONE)
+        outcome = prove_copy((struct blocking){ self->kind, self->backend, fiber }, &proof, &found,
+            report);
+    if (outcome == DONE)
+        content_hash_result(proof.hash, found.hash);
+    form_hash(&self->form, proof.owner, &found);
+    if (outcome != RETRY && !view_equal(content_hash_view(found.hash), question->wanted.row.hash))
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "%.400s is not the recorded version",
+            proof.owner);
+    if (!fiber_is_cancelled(fiber))
+        send_verdict(self, question->ticket,
+            !self->form.encrypts ||
+                !form_fits(&self->form, proof.owner, (struct view){ header, stored.got }),
+            outcome, report);
+    self->questions--;
+    proof_fini(&proof);
+    item_fini(&question->wanted);
+    free(question->path);
+    free(question);
+    return outcome;
+}
+
+/* ---- the backups --------------------------------------------------------------------------- */
+
+static struct source *
+source_new(struct prover *prover, unsigned b)
+{
+    const struct conf_backend *backup = &prover->conf->backups[b];
+    struct source *self = memory_new(sizeof *self);
+    const struct form form = form_of(prover->conf, b);
+    const struct backend_args args = { .name = backup->name,
+        .is_reader = true,
+        .route = &self->route,
+        .pool = host_pool(prover->host),
+        .encrypted = { .kind = &proxy_kind,
+            .keys = form.keys,
+            .is_plain = !form.encrypts,
+            .allows_other = prover->conf->allows_plain,
+            .segments_from = form.segments_from } };
+    char name[MAILBOX_NAME_BYTES];
+    struct report untold;
+
+    self->route = (struct proxy_route){ .host = prover->host, .backup = backup->serial };
+    strcpy(self->route.mailbox, backup_mailbox(backup, name));
+    self->form = form; /* the handle holds the keys */
+    self->proved.is_near = place_kind(backup->kind)->traits & IS_NEAR;
+    self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
+    self->proofs = (struct fibers){ .owner = self, .limit = PROOFS_MAX };
+    self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };
+    self->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;
+    self->kind->open(&self->backend, &args, &untold);
+    return self;
+}
+
+static void
+source_free(struct source **source)
+{
+    struct source *self = *source;
+
+    if (!self)
+        return;
+    fibers_cancel(&self->jobs);
+    fibers_cancel(&self->proofs);
+    fibers_cancel(&self->browses);
+    self->kind->close(&self->backend);
+    proved_fini(&self->proved);
+    free(self->spare);
+    free(self);
+    *source = NULL;
+}
+
+/* NULL: a reload has replaced the backup. */
+static struct source *
+source_of(struct prover *self, uint64_t serial)
+{
+    struct source **source = &self->sources[serial % BACKUPS_MAX];
+    const unsigned b = conf_index_of(self->conf, serial);
+
+    if (b == self->conf->backup_count)
+        return NULL;
+    if (!*source)
+        *source = source_new(self, b);
+    return *source;
+}
+
+/* ---- the actor ----------------------------------------------------------------------------- */
+
+static void
+start_read(struct prover *self, uint64_t backup, const struct task *task, struct view path,
+    struct envelope *envelope)
+{
+    struct source *source = source_of(self, backup);
+
+    if (source)
+        begin_read(source, task, path, envelope_body(envelope));
+    else
+        send_answer(&(struct source){ .route = { .host = self->host, .backup = backup } }, task,
+            NULL, RETRY, &replaced, NULL);
+}
+
+static void
+on_read_backup(void *self, struct envelope *envelope)
+{
+    const struct message_read_backup *m = &envelope_message(envelope)->read_backup;
+    const struct task task = { .request = m->request,
+        .offset = m->offset,
+        .length = m->length,
+        .content_id = m->content_id,
+        .is_for_reader = m->for_reader,
+        .shows_damage = m->shows_damage,
+        .wanted = fingerprint_from(m->wanted) };
+
+    start_read(self, m->backup, &task, m->path, envelope);
+}
+
+static enum outcome
+browse_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+{
+    const struct source *self = source;
+    struct envelope *envelope = arg;
+    const struct message_browse *m = &envelope_message(envelope)->browse;
+    const enum outcome outcome =
+        browse(self->route.host, (struct blocking){ self->kind, self->backend, fiber }, m, report);
+
+    if (outcome != DONE)
+        browse_refuse(self->route.host, m->request, outcome,
+            fiber_is_cancelled(fiber) ? &replaced : report);
+    envelope_close(&envelope);
+    return outcome;
+}
+
+static void
+on_browse(void *arg, struct envelope *envelope)
+{
+    const struct message_browse *m = &envelope_message(envelope)->browse;
+    struct prover *self = arg;
+    struct source *source = source_of(self, m->backup);
+
+    if (source)
+        fiber_start(&source->browses, browse_job, NULL,
+            envelope_make(envelope_message(envelope), envelope_body(envelope)));
+    else
+        browse_refuse(self->host, m->request, RETRY, &replaced);
+}
+
+static void
+on_prove(void *self, struct envelope *envelope)
+{
+    const struct message_prove *m = &envelope_message(envelope)->prove;
+    struct source *source = source_of(self, m->backup);
+    struct question question = { .ticket = m->ticket };
+    struct report report = { .cause = CAUSE_NONE };
+    struct view item = m->item;
+    enum outcome outcome;
+    bool is_retired;
+
+    if (!source || path_flaw(m->path) || source->questions >= QUESTIONS_MAX)
+        return;
+    question.path = view_dup(m->path);
+    if (item_next(&item, &question.wanted)) {
+        source->questions++;
+        fiber_start(&source->proofs, prove_job, NULL, memory_copy(&question, sizeof question));
+        return;
+    }
+    outcome = place_try_keys(&(struct encrypted_args){ .keys = source->form.keys }, question.path,
+        m->header, &is_retired, &report);
+    send_verdict(source, m->ticket, is_retired, outcome, &report);
+    free(question.path);
+}
+
+static void
+on_accessed(void *self, struct envelope *envelope)
+{
+    struct source *source = source_of(self, envelope_message(envelope)->accessed.backup);
+
+    if (source)
+        proxy_receive(source->route.handle, envelope);
+}
+
+static void
+on_reconfigure(void *arg, struct envelope *envelope)
+{
+    struct prover *self = arg;
+
+    conf_follow(&self->conf);
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        if (self->sources[i] && !source_of(self, self->sources[i]->route.backup))
+            source_free(&self->sources[i]);
+    host_post(self->host, "reader", envelope_message(envelope), NULL);
+}
+
+static void
+prover_settled(void *arg)
+{
+    struct prover *self = arg;
+
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        struct source *source = self->sources[i];
+
+        if (!source)
+            continue;
+        if (source->jobs.paused && clock_ms() - source->hashing_ms >= HASHING_MS) {
+            source->hashing_ms = clock_ms();
+            host_post(self->host, "reader",
+                &(struct message){ .tag = HASHING, .hashing = { source->route.backup } }, NULL);
+        }
+        fibers_resume(&source->jobs);
+        if (fibers_resume(&source->proofs) || source->jobs.paused)
+            host_wake_at(self->host, 0);
+    }
+}
+
+static enum outcome
+prover_open(void *arg, struct host *host, const void *conf, struct report *report)
+{
+    struct prover *self = arg;
+
+    (void) report;
+    self->host = host;
+    self->conf = conf_hold(conf);
+    return DONE;
+}
+
+static void
+prover_close(void *arg)
+{
+    struct prover *self = arg;
+
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        source_free(&self->sources[i]);
+    conf_free(&self->conf);
+}
+
+static const struct handler handlers[] = {
+    { ACCESSED, on_accessed },
+    { READ_BACKUP, on_read_backup },
+    { BROWSE, on_browse },
+    { PROVE, on_prove },
+    { RECONFIGURE, on_reconfigure },
+};
+
+const struct actor_kind prover_actor = {
+    .name = "prover",
+    .size = sizeof(struct prover),
+    .open = prover_open,
+    .close = prover_close,
+    .settled = prover_settled,
+    HANDLERS(handlers),
+};

@@ -1,0 +1,104 @@
+#include "backends/place/verification.h"
+
+#include "backends/request.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+enum {
+    PIECE_BYTES = 1 << 20,
+    UNPAUSED_BYTES = 16 << 20, /* a handle keeps only one decrypted file of up to this size */
+};
+
+void
+proof_fini(struct proof *self)
+{
+    content_hash_free(&self->hash);
+    self->entry = (struct entry){ .version = 0 };
+    self->hashed = 0;
+}
+
+void
+proof_add(struct proof *self, const struct reading *reading)
+{
+    const uint64_t known = self->hashed - reading->offset;
+    struct view fresh;
+
+    if (!self->hash) {
+        self->hash = content_hash_new();
+        self->entry = reading->entry;
+    }
+    if (reading->offset > self->hashed || known >= reading->got)
+        return;
+    fresh = (struct view){ (char *) reading->into + known, (size_t) (reading->got - known) };
+    content_hash_add(self->hash, fresh.at, fresh.length);
+    self->hashed += fresh.length;
+}
+
+static enum outcome
+refuse(const struct proof *self, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "%s is damaged: the bytes do not have the recorded hash. Run knarr verify --repair",
+        path_excerpt(self->owner ? self->owner : self->path).text);
+}
+
+/* A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict. */
+static enum outcome
+judge_failure(struct blocking place, struct proof *self, enum outcome outcome,
+    struct report *report)
+{
+    struct lookup now = { .path = self->path };
+    struct report untold;
+
+    if (report->cause != CAUSE_DAMAGED && report->cause != CAUSE_IO &&
+        report->cause != CAUSE_CONFLICT)
+        return outcome;
+    if (blocking_lookup(place, &now, &untold) != DONE ||
+        (self->hash && now.entry.version != self->entry.version)) {
+        report->cause = report->cause == CAUSE_IO ? CAUSE_IO : CAUSE_BUSY;
+        return RETRY;
+    }
+    self->entry = now.entry;
+    report->cause = CAUSE_DAMAGED;
+    return REFUSED;
+}
+
+static enum outcome
+read_piece(struct blocking place, struct proof *self, size_t length, struct report *report)
+{
+    struct reading reading = { .path = self->path,
+        .owner = self->owner,
+        .offset = self->hashed,
+        .into = memory_resize(NULL, length),
+        .length = length,
+        .if_version = self->entry.version };
+    const enum outcome outcome = blocking_read(place, &reading, report);
+
+    if (outcome == DONE)
+        proof_add(self, &reading);
+    free(reading.into);
+    if (outcome != DONE)
+        return judge_failure(place, self, outcome, report);
+    return reading.got == 0 && self->hashed < self->entry.size ? refuse(self, report) : DONE;
+}
+
+enum outcome
+prove_copy(struct blocking place, struct proof *self, const struct fingerprint *wanted,
+    struct report *report)
+{
+    const bool is_known = fingerprint_is_known(wanted);
+    const size_t first = wanted->size < PIECE_BYTES ? (size_t) wanted->size + 1 : PIECE_BYTES;
+    enum outcome outcome = self->hash ? DONE : read_piece(place, self, first, report);
+
+    if (outcome == DONE && is_known && self->entry.size != wanted->size)
+        return refuse(self, report);
+    while (outcome == DONE && self->hashed < self->entry.size) {
+        if (self->entry.size > UNPAUSED_BYTES)
+            fiber_pause(place.fiber);
+        outcome = read_piece(place, self, PIECE_BYTES, report);
+    }
+    if (outcome == DONE && is_known && !content_hash_is(self->hash, wanted->hash))
+        return refuse(self, report);
+    return outcome;
+}

@@ -1,0 +1,48 @@
+#ifndef BACKENDS_PLACE_VERIFICATION_H
+#define BACKENDS_PLACE_VERIFICATION_H
+
+/*
+ * verification - shows that a copy is a version of a file.
+ *
+ * A copy with the recorded hash is right, whatever its name, time, mode or place. prove_copy() is
+ * the only judge of that: for reads, for mending, for comparisons, and before the primary releases
+ * a redirected file. The hash covers the plain content, so a copy is right with any encryption.
+ */
+
+#include "backends/backend.h"
+
+/* One copy, and the progress of its hash. Start with the first fields, and zeros. */
+struct proof {
+    const char *path;
+    const char *owner; /* as in a reading; or NULL */
+
+    struct entry entry; /* of the copy; valid from the first byte on */
+    uint64_t hashed;    /* bytes */
+    struct content_hash *hash;
+};
+
+void proof_fini(struct proof *); /* a new proof of the same path may follow */
+
+/* Use the bytes of a finished reading, as far as they continue the hashed bytes. */
+void proof_add(struct proof *, const struct reading *);
+
+/*
+ * Read the rest of the copy, and compare its size and hash. If the wanted hash is unknown, every
+ * readable copy passes, and proof->hash has its hash.
+ *
+ *     DONE                the copy is right
+ *     REFUSED, DAMAGED    the copy has other bytes, or the place cannot read the bytes
+ *     anything else       no verdict: the file is absent, closed or replaced, or the place is down
+ *
+ * The job pauses in a large file, so its owner must call fibers_resume().
+ */
+enum outcome prove_copy(struct blocking, struct proof *, const struct fingerprint *wanted,
+    struct report *);
+
+static inline bool
+is_wrong_copy(enum outcome outcome, const struct report *report)
+{
+    return outcome != DONE && report->cause == CAUSE_DAMAGED;
+}
+
+#endif

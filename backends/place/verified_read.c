@@ -1,0 +1,154 @@
+#include "backends/place/verified_read.h"
+
+#include "backends/place/verification.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum {
+    SMALL_BYTES = 64 << 10, /* every read of such a file has a proof of its own */
+    COPIES_KEPT = 256,
+    REST_MS = 300000,
+};
+
+/* Reads of a bucket end in any order. The hash gets the pieces in the order of the requests. */
+struct turn {
+    struct turn *prev, *next;
+    struct fiber *fiber;
+    bool has_come;
+};
+
+struct proved_copy {
+    struct proved_copy *prev, *next;
+    struct turn *turns;
+    struct proof proof;
+    uint64_t used_ms;
+    uint8_t hash[CONTENT_HASH_BYTES];        /* wanted */
+    enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last proof */
+    char path[];
+};
+
+static void
+forget(struct proved *self, struct proved_copy *copy)
+{
+    DL_DELETE(self->copies, copy);
+    self->count--;
+    proof_fini(&copy->proof);
+    free(copy);
+}
+
+void
+proved_fini(struct proved *self)
+{
+    while (self->copies)
+        forget(self, self->copies);
+}
+
+static struct proved_copy *
+find_copy(struct proved *self, const char *path)
+{
+    struct proved_copy *copy;
+
+    while (self->count > COPIES_KEPT && !self->copies->turns)
+        forget(self, self->copies);
+    for (copy = self->copies; copy && strcmp(copy->path, path) != 0;)
+        copy = copy->next;
+    if (copy) {
+        DL_DELETE(self->copies, copy);
+    } else {
+        copy = memory_new(sizeof *copy + strlen(path) + 1);
+        copy->proof.path = strcpy(copy->path, path);
+        self->count++;
+    }
+    DL_APPEND(self->copies, copy);
+    return copy;
+}
+
+/* A second download shares the proof of a download in progress. */
+static void
+renew(struct proved_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
+{
+    struct proof *proof = &copy->proof;
+    const bool is_outdated = proof->entry.version != reading->entry.version ||
+        memcmp(copy->hash, wanted->hash, sizeof copy->hash) != 0 ||
+        clock_ms() - copy->used_ms > REST_MS;
+
+    if (is_outdated || (reading->offset == 0 && proof->hashed == proof->entry.size))
+        proof_fini(proof);
+    if (is_outdated && copy->verdict == RIGHT)
+        copy->verdict = UNPROVED;
+    memcpy(copy->hash, wanted->hash, sizeof copy->hash);
+    proof->owner = reading->owner;
+}
+
+static enum outcome
+judge_piece(const struct proved *self, struct proved_copy *copy, struct blocking place,
+    const struct reading *reading, const struct fingerprint *wanted, uint64_t first_bytes,
+    struct report *report)
+{
+    const bool is_cheap = wanted->size <= PROVED_FIRST_BYTES && self->is_near;
+    bool proves_first = wanted->size <= first_bytes ||
+        !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
+    enum outcome outcome;
+
+    renew(copy, reading, wanted);
+    if (copy->verdict != UNPROVED)
+        proves_first = copy->verdict == WRONG || is_cheap;
+    copy->used_ms = clock_ms();
+    proof_add(&copy->proof, reading);
+    if (!proves_first && copy->proof.hashed < wanted->size)
+        return DONE;
+    outcome = prove_copy(place, &copy->proof, wanted, report);
+    copy->used_ms = clock_ms();
+    if (outcome != DONE && !is_wrong_copy(outcome, report))
+        return outcome;
+    copy->verdict = outcome == DONE ? RIGHT : WRONG;
+    if (outcome == DONE || proves_first)
+        return outcome;
+    report->cause = CAUSE_CONFLICT;
+    return RETRY;
+}
+
+static enum outcome
+read_and_prove(struct blocking place, struct reading *reading, const struct fingerprint *wanted,
+    struct report *report)
+{
+    struct proof proof = { .path = reading->path, .owner = reading->owner };
+    enum outcome outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
+
+    if (outcome != DONE)
+        return outcome;
+    proof_add(&proof, reading);
+    outcome = prove_copy(place, &proof, wanted, report);
+    proof_fini(&proof);
+    return outcome;
+}
+
+enum outcome
+proved_read(struct proved *self, struct blocking place, struct reading *reading,
+    const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
+{
+    struct turn turn = { .fiber = place.fiber };
+    struct proved_copy *copy;
+    enum outcome outcome;
+
+    if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
+        return read_and_prove(place, reading, wanted, report);
+    copy = find_copy(self, reading->path);
+    turn.has_come = !copy->turns;
+    DL_APPEND(copy->turns, &turn);
+    outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
+    if (!fiber_wait(place.fiber, &turn.has_come))
+        outcome = report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
+    if (outcome == DONE)
+        outcome = judge_piece(self, copy, place, reading, wanted, first_bytes, report);
+    DL_DELETE(copy->turns, &turn);
+    if (copy->turns) {
+        copy->turns->has_come = true;
+        fiber_wake(copy->turns->fiber);
+    }
+    return outcome;
+}

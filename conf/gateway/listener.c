@@ -1,0 +1,82 @@
+#include "conf/gateway/listener.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/pem.h>
+#include <string.h>
+
+enum { PEM_BYTES_MAX = 256 << 10 };
+
+const char *
+door_scheme(const struct conf_door *self)
+{
+    return self->key_file ? "https" : "http";
+}
+
+bool
+host_is_loopback(const char *host)
+{
+    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+        strncmp(host, "127.", 4) == 0;
+}
+
+static enum outcome
+read_pem(const char *path, char **text, struct report *report)
+{
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
+    enum outcome outcome = DONE;
+
+    *text = memory_new(PEM_BYTES_MAX + 1);
+    if (fd < 0 || disk_read_all(fd, *text, PEM_BYTES_MAX, 0) < 0)
+        outcome = report_errno_at(report, errno, path, "cannot read %s for TLS", path);
+    if (fd >= 0)
+        disk->close(fd);
+    return outcome;
+}
+
+/* The empty password keeps OpenSSL from asking at the terminal. */
+static bool
+check_pair(struct tls *self)
+{
+    BIO *public = BIO_new_mem_buf(self->certificate, -1), *secret = BIO_new_mem_buf(self->key, -1);
+    X509 *certificate = PEM_read_bio_X509(public, NULL, NULL, "");
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(secret, NULL, NULL, "");
+    int seconds = 0;
+    const bool is_pair = certificate && key && X509_check_private_key(certificate, key) == 1 &&
+        ASN1_TIME_diff(&self->days_left, &seconds, NULL, X509_get0_notAfter(certificate));
+
+    self->days_left -= seconds < 0;
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+    BIO_free(secret);
+    BIO_free(public);
+    return is_pair;
+}
+
+enum outcome
+tls_init(struct tls *self, const struct conf_door *door, struct report *report)
+{
+    *self = (struct tls){ 0 };
+    if (!door->key_file)
+        return DONE;
+    if (read_pem(door->certificate_file, &self->certificate, report) != DONE ||
+        read_pem(door->key_file, &self->key, report) != DONE)
+        return REFUSED;
+    if (check_pair(self))
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s and %s are not a certificate and its key in PEM, without a password",
+        door->certificate_file, door->key_file);
+}
+
+void
+tls_fini(struct tls *self)
+{
+    if (self->key)
+        OPENSSL_cleanse(self->key, strlen(self->key));
+    free(self->key);
+    free(self->certificate);
+}

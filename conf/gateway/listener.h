@@ -1,0 +1,29 @@
+#ifndef CONF_GATEWAY_LISTENER_H
+#define CONF_GATEWAY_LISTENER_H
+
+/*
+ * listener - the settings that the sections `server` and `s3_api` have in common.
+ */
+
+#include "base/outcome.h"
+
+#include <stdbool.h>
+
+struct conf_door {
+    char *certificate_file, *key_file; /* for TLS: absolute; both or none */
+    bool has_access_log;
+};
+
+struct tls {
+    char *certificate, *key; /* in PEM; NULL: plain HTTP */
+    int days_left;           /* of the certificate; negative after its end */
+};
+
+const char *door_scheme(const struct conf_door *); /* "http" or "https" */
+bool host_is_loopback(const char *host);           /* only this machine can connect */
+
+/* Reads the files, and checks that the key fits the certificate. Call tls_fini() in any case. */
+enum outcome tls_init(struct tls *, const struct conf_door *, struct report *);
+void tls_fini(struct tls *);
+
+#endif

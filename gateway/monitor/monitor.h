@@ -1,0 +1,57 @@
+#ifndef GATEWAY_MONITOR_MONITOR_H
+#define GATEWAY_MONITOR_MONITOR_H
+
+/*
+ * monitor - the state of the backups, now and during the last hour.
+ *
+ *     knarrd ◀──STATUS── watch ──▶ /metrics, /ready, /api/v1/observer and the page
+ *
+ * One thread asks the server every two seconds, and requests read the last answer.  So no request
+ * waits for a server that hangs, and a hundred open pages cost the server as much as one page.
+ */
+
+#include "base/health/health.h"
+#include "client/knarr.h"
+#include "conf/conf.h"
+#include "gateway/monitor/pace.h"
+#include "gateway/monitor/room.h"
+
+struct watch;
+
+struct watched { /* one backup */
+    struct knarr_lag lag;
+    const struct room *room;
+    struct points points;
+};
+
+struct counters {
+    struct knarr_counter *at;
+    size_t count;
+};
+
+struct watch_view {
+    bool is_up;             /* the server has answered the last request */
+    const char *server;     /* the server's program and version, or "" */
+    struct health health;   /* the verdict, also if the server is not up */
+    struct health redacted; /* the same, without the names of files */
+    struct knarr_tally tally;
+    struct counters counters; /* empty if the server has not told them */
+    const struct room *primary;
+    struct watched *const *backups; /* from the last answer, if the server is not up */
+    size_t count;
+};
+
+/* The thread ends with the process. */
+struct watch *watch_start(const struct conf *, const struct knarr_identity *, struct jobs *);
+
+/* Locks the last answer until watch_close(): do not block before that call. */
+const struct watch_view *watch_open(struct watch *);
+void watch_close(struct watch *);
+
+/* The verdict for a user. Only the operator sees the names of all accounts. */
+const struct health *watch_health(const struct watch_view *, bool is_operator);
+
+/* True if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup. */
+bool watch_is_late(struct watch *, char reason[REPORT_TEXT_BYTES]);
+
+#endif

@@ -1,0 +1,78 @@
+#include "gateway/monitor/scan.h"
+
+#include "base/clock.h"
+#include "client/backups/operate.h"
+#include "gateway/answer.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+
+#include <pthread.h>
+
+static pthread_mutex_t asking = PTHREAD_MUTEX_INITIALIZER; /* keeps the reports in order */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;  /* for `last` */
+static json_t *last;
+static _Atomic bool is_busy;
+
+static void
+add_place(void *report, const char *place, bool goes_on, uint64_t files, const char *unseen)
+{
+    json_object_set_new(report, "is_busy", json_boolean(goes_on));
+    json_array_append_new(json_object_get(report, "locations"),
+        json_pack("{s:o, s:I, s:o}", "name", text_json(place), "files", (json_int_t) files,
+            "unseen", text_json(unseen)));
+}
+
+/* A refused scan leaves no report. */
+static void
+ask(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
+{
+    json_t *report = json_pack("{s:b, s:[], s:I}", "is_busy", false, "locations", "at_s",
+        (json_int_t) (clock_wall_ns() / 1000000000));
+
+    pthread_mutex_lock(&asking);
+    operate_scan(knarr, step, (struct scan_observer){ add_place, report }, result);
+    json_object_set_new(report, "reason", text_json(result->reason));
+    if (step == SCAN_ONLY_REPORT || result->outcome == KNARR_DONE) {
+        is_busy = json_is_true(json_object_get(report, "is_busy"));
+        pthread_mutex_lock(&mutex);
+        json_decref(last);
+        last = json_incref(report);
+        pthread_mutex_unlock(&mutex);
+    }
+    json_decref(report);
+    pthread_mutex_unlock(&asking);
+}
+
+void
+scan_follow(struct knarr *knarr)
+{
+    struct knarr_result result;
+
+    if (!is_busy)
+        return;
+    ask(knarr, SCAN_ONLY_REPORT, &result);
+    knarr_result_clear(&result);
+}
+
+json_t *
+scan_json(void)
+{
+    json_t *copy;
+
+    pthread_mutex_lock(&mutex);
+    copy = last ? json_deep_copy(last) : json_null();
+    pthread_mutex_unlock(&mutex);
+    return copy;
+}
+
+void
+scan_begin(struct request *request)
+{
+    struct knarr_result result;
+    bool content = false;
+
+    if (!request_flag(request, "content", &content))
+        return;
+    ask(request->knarr, content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, &result);
+    answer_outcome(request, &result, "viking://", scan_json());
+}

@@ -1,0 +1,74 @@
+#ifndef GATEWAY_OVPACK_MANIFEST_H
+#define GATEWAY_OVPACK_MANIFEST_H
+
+/*
+ * manifest - the list of the files in an OVPack package (version 3).
+ *
+ *     {"kind":"openviking.ovpack","format_version":3,
+ *      "root":{"name":"proj","uri":"viking://resources/proj","scope":"resources"},
+ *      "entries":[{"path":"","kind":"directory"},
+ *                 {"path":"a.md","kind":"file","size":6,"sha256":"..."}],
+ *      "content_sha256":"...","index":{"records":{"path":"...","count":0,"sha256":"..."}}}
+ *
+ * content_sha256 is the SHA-256 of a list of all files, without blanks and sorted by the bytes of
+ * the paths: [{"path":"a.md","sha256":"...","size":6}].  Source: OpenViking v0.4.16, behaviour.
+ *
+ * `index` may also name vectors, as "dense".  An import checks these files, and drops them.
+ *
+ * knarr adds two members, which OpenViking ignores: `mtime_ns` to files, and `mode` to entries with
+ * unusual permission bits.
+ */
+
+#include "base/bytes.h"
+#include "base/outcome.h"
+
+#include <openssl/evp.h>
+#include <stdint.h>
+
+#define PACK_ROOT_OF_BACKUP "openviking-backup"
+#define PACK_RECORDS "_ovpack/index_records.jsonl"
+#define PACK_VECTORS "_ovpack/dense.f32"
+#define PACK_MANIFEST "_ovpack/manifest.json"
+
+enum {
+    SHA256_TEXT = 65, /* in hex, and a NUL */
+    PACK_FILE_MODE = 0644,
+    PACK_DIRECTORY_MODE = 0755,
+    PACK_MANIFEST_BYTES_MAX = 128 << 20, /* some 500,000 files */
+};
+
+struct pack_entry {
+    char *path; /* relative to the root, which is "" */
+    bool is_directory;
+    uint32_t mode;
+    uint64_t size;
+    uint64_t mtime_ns; /* of a file; 0: unknown */
+    char sha256[SHA256_TEXT];
+};
+
+struct manifest {
+    char *name, *uri; /* of the root: "proj", "viking://resources/proj" */
+    bool is_backup;
+    struct pack_entry *entries; /* sorted by the bytes of the paths */
+    size_t count;
+    char records_sha256[SHA256_TEXT], vectors_sha256[SHA256_TEXT]; /* "": no such member */
+};
+
+/* REFUSED: the manifest is wrong.  Call manifest_fini() in any case. */
+enum outcome manifest_parse(struct manifest *, struct view text, struct report *);
+void manifest_fini(struct manifest *);
+
+/* ---- hashes and text, also for writing -------------------------------------------------- */
+
+/* A JSON string with as few escapes as possible. */
+void pack_add_text(struct bytes *, const char *text);
+
+EVP_MD_CTX *sha256_new(void);
+void sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT]);
+bool sha256_is_text(const char *); /* as sha256_finish() writes a hash */
+
+/* content_sha256: begin with sha256_new(), end with content_finish(). */
+void content_add(EVP_MD_CTX *, const struct pack_entry *file, bool is_first);
+void content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT]);
+
+#endif

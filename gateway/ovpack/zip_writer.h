@@ -1,0 +1,49 @@
+#ifndef GATEWAY_OVPACK_ZIP_WRITER_H
+#define GATEWAY_OVPACK_ZIP_WRITER_H
+
+/*
+ * zip_writer - writes a ZIP archive of any size in one pass (ZIP64).
+ *
+ *     zip_add_directory    "a/"
+ *     zip_begin_file       "a/b"
+ *     zip_add_bytes        ...           the archive grows in writer->out,
+ *     zip_end_file                       where the caller takes the bytes
+ *     zip_finish           until false
+ *
+ * The sizes and the checksum of a file follow after its bytes.  The directory of the archive is in
+ * a spool, so memory does not depend on the number of files.  Format: PKWARE's APPNOTE 6.3.
+ */
+
+#include "gateway/upload.h"
+
+#include <zlib.h>
+
+struct zip_writer {
+    struct bytes out;
+    const char *spools; /* directory for large spools */
+    struct upload directory;
+    uint64_t offset; /* position of the end of `out` in the archive */
+    uint64_t count;
+    struct report report; /* of the first failure */
+    bool has_failed;
+
+    z_stream deflate;
+    char *name; /* of the open file */
+    uint32_t crc, mode;
+    uint64_t begin, size, packed;
+    bool is_large;
+    uint64_t directory_begin;
+};
+
+void zip_writer_init(struct zip_writer *, const char *spools);
+void zip_writer_fini(struct zip_writer *);
+
+void zip_add_directory(struct zip_writer *, const char *name, uint32_t mode);
+/* `size` is an estimate: below 3 GiB, the real size must not reach 4 GiB. */
+void zip_begin_file(struct zip_writer *, const char *name, uint32_t mode, uint64_t size);
+void zip_add_bytes(struct zip_writer *, const void *bytes, size_t length);
+void zip_end_file(struct zip_writer *);
+/* Writes the next part of the archive's directory.  False: the archive is complete. */
+bool zip_finish(struct zip_writer *);
+
+#endif

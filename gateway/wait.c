@@ -1,0 +1,94 @@
+#include "gateway/wait.h"
+
+#include "base/clock.h"
+#include "gateway/answer.h"
+#include "gateway/http/exchange.h"
+
+#include <math.h>
+#include <poll.h>
+#include <string.h>
+
+enum { LOOK_AGAIN_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
+
+bool
+patience_read(struct request *request, struct patience *self)
+{
+    double seconds = INFINITY;
+
+    *self = (struct patience){ .timeout_ms = UINT64_MAX };
+    if (!request_flag(request, "wait", &self->waits) ||
+        !request_seconds(request, "timeout", &seconds))
+        return false;
+    if (seconds < TIMEOUT_SECONDS_MAX)
+        self->timeout_ms = (uint64_t) (seconds * 1000);
+    return true;
+}
+
+/* libmicrohttpd does not watch the connection during a request. */
+static bool
+has_hung_up(const struct request *request)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->exchange->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct pollfd connection = { .events = POLLRDHUP };
+
+    if (!info)
+        return false;
+    connection.fd = info->connect_fd;
+    return poll(&connection, 1, 0) > 0;
+}
+
+static bool
+is_late(const struct knarr_result *result)
+{
+    return result->outcome != KNARR_DONE && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0;
+}
+
+static bool
+wait(struct request *request, const struct patience *self, uint64_t seq, const char *uri)
+{
+    const uint64_t began_ms = clock_ms();
+    struct knarr_result result;
+    uint64_t waited_ms = 0;
+
+    do {
+        const uint64_t left_ms = self->timeout_ms - waited_ms;
+
+        knarr_sync_wait(request->knarr, seq, uri, NULL,
+            left_ms == 0                  ? 1
+                : left_ms < LOOK_AGAIN_MS ? left_ms
+                                          : LOOK_AGAIN_MS,
+            &result);
+        waited_ms = clock_ms() - began_ms;
+        if (!is_late(&result))
+            break;
+        if (waited_ms >= self->timeout_ms || has_hung_up(request)) {
+            answer_late(request, &result, uri ? uri : "viking://", waited_ms);
+            return false;
+        }
+        knarr_result_clear(&result);
+    } while (true);
+    if (result.outcome != KNARR_DONE) {
+        answer_failure(request, &result, uri ? uri : "viking://");
+        return false;
+    }
+    knarr_result_clear(&result);
+    return true;
+}
+
+/* Every wait occupies a job thread, so the number of waits is limited. */
+bool
+patience_wait(struct request *request, const struct patience *self, uint64_t seq, const char *uri)
+{
+    atomic_size_t *waits = &request->gateway->waits;
+    bool is_there = false;
+
+    if (atomic_fetch_add(waits, 1) < WAITS_MAX)
+        is_there = wait(request, self, seq, uri);
+    else
+        answer_error(request, CAUSE_BUSY, NULL,
+            "%d requests wait for backups already; what was written is safe on the primary",
+            WAITS_MAX);
+    atomic_fetch_sub(waits, 1);
+    return is_there;
+}

@@ -1,0 +1,130 @@
+#include "backends/place/verified_read.h"
+
+#include "backends/place/verification.h"
+#include "base/memory.h"
+#include "tests/check.h"
+
+enum { PIECE_BYTES = 1 << 20, PIECES = 17, FILE_BYTES = PIECES * PIECE_BYTES };
+
+static struct blocking place;
+static struct fingerprint wanted = { .size = FILE_BYTES, .mtime_ns = 7 };
+static struct proved proved;
+static struct report report;
+
+/* The copy has the wanted size and time, and maybe one other byte. */
+static void
+begin(bool is_right)
+{
+    const struct change put = { .kind = PUT,
+        .path = "/f",
+        .size = FILE_BYTES,
+        .mode = 0644,
+        .mtime_ns = 7 };
+    char *content = memory_new(FILE_BYTES);
+
+    place.kind = backend_kind_find("memory");
+    check(place.kind->open(&place.backend, &(struct backend_args){ .name = "b", .place = "b" },
+              &report) == DONE);
+    content_hash_of((struct view){ content, FILE_BYTES }, wanted.hash);
+    content[PIECE_BYTES] = !is_right;
+    check(blocking_change(place, &put, content, &report) == DONE);
+    free(content);
+}
+
+static void
+end(void)
+{
+    proved_fini(&proved);
+    place.kind->close(&place.backend);
+}
+
+static enum cause
+prove(struct fiber *fiber, const char *path)
+{
+    struct proof proof = { .path = path };
+    const enum outcome outcome =
+        prove_copy((struct blocking){ place.kind, place.backend, fiber }, &proof, &wanted, &report);
+
+    proof_fini(&proof);
+    return outcome == DONE ? CAUSE_NONE : report.cause;
+}
+
+static enum cause
+read_piece(uint64_t piece, uint64_t first_bytes)
+{
+    static char bytes[PIECE_BYTES];
+    struct reading reading = { .path = "/f",
+        .offset = piece * PIECE_BYTES,
+        .into = bytes,
+        .length = sizeof bytes };
+
+    return proved_read(&proved, place, &reading, &wanted, first_bytes, &report) == DONE
+        ? CAUSE_NONE
+        : report.cause;
+}
+
+static void
+the_hash_decides(void)
+{
+    begin(true);
+    check(prove(NULL, "/f") == CAUSE_NONE);
+    check(prove(NULL, "/other") == CAUSE_NOT_FOUND);
+    end();
+    begin(false);
+    check(prove(NULL, "/f") == CAUSE_DAMAGED);
+    end();
+}
+
+static enum outcome
+proof_job(struct fiber *fiber, void *owner, void *cause, struct report *unused)
+{
+    (void) owner, (void) unused;
+    *(enum cause *) cause = prove(fiber, "/f");
+    return DONE;
+}
+
+static void
+a_file_that_is_replaced_in_a_pause_gets_no_verdict(void)
+{
+    struct fibers fibers = { .limit = 1 };
+    enum cause cause = CAUSE_NONE;
+
+    begin(true);
+    fiber_start(&fibers, proof_job, NULL, &cause);
+    check(fibers_resume(&fibers));
+    check(blocking_change(place, &(struct change){ .kind = PUT, .path = "/f", .size = 1 }, "x",
+              &report) == DONE);
+    check(!fibers_resume(&fibers) && cause == CAUSE_BUSY);
+    fibers_cancel(&fibers);
+    end();
+}
+
+static void
+no_part_of_a_wrong_copy_is_read(void)
+{
+    begin(false);
+    check(read_piece(5, FILE_BYTES) == CAUSE_DAMAGED);
+    end();
+}
+
+static void
+a_larger_wrong_copy_loses_its_last_piece_and_then_all(void)
+{
+    begin(false);
+    for (uint64_t piece = 0; piece < PIECES - 1; piece++)
+        check(read_piece(piece, 0) == CAUSE_NONE);
+    check(read_piece(PIECES - 1, 0) == CAUSE_CONFLICT);
+    check(read_piece(0, 0) == CAUSE_DAMAGED);
+    end();
+}
+
+static const struct test tests[] = {
+    { "the hash decides", the_hash_decides },
+    { "a file that is replaced in a pause gets no verdict",
+        a_file_that_is_replaced_in_a_pause_gets_no_verdict },
+    { "no part of a wrong copy is read", no_part_of_a_wrong_copy_is_read },
+    { "a larger wrong copy loses its last piece, and then all",
+        a_larger_wrong_copy_loses_its_last_piece_and_then_all },
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,98 @@
+/*
+ * Replaces the thread that inspects a place (actors/server/places/timed_look.c).
+ */
+
+#include "actors/server/places/timed_look.h"
+
+#include "base/memory.h"
+#include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/threads.h"
+#include "tests/sim/world.h"
+
+#include <poll.h>
+
+enum { MS_NS = 1000000 };
+
+struct look {
+    const struct backend_kind *kind;
+    struct backend_args args;    /* owns its strings */
+    const struct marker *wanted; /* NULL: only inspect */
+    bool has_ended, is_given_up;
+    struct place place;
+    enum outcome outcome;
+    struct report report;
+};
+
+static void
+look(void *arg)
+{
+    struct look *self = arg;
+
+    self->outcome = self->wanted
+        ? place_mark(self->kind, &self->args, self->wanted, &self->place, &self->report)
+        : place_look(self->kind, &self->args, &self->place, &self->report);
+    self->has_ended = true;
+}
+
+/* Actors continue meanwhile. The result is never freed, because the thread may never finish. */
+static struct look *
+look_beside(const struct look *given, uint64_t patience_ns)
+{
+    const uint64_t until_ns = sim_now_ns() + patience_ns;
+    struct look *self = memory_new(sizeof *self);
+
+    *self = *given;
+    backend_args_keep(&self->args, &given->args);
+    if (given->wanted)
+        self->wanted = memory_copy(given->wanted, sizeof *given->wanted);
+    sim_thread_new(look, self, 0);
+    while (!self->has_ended && sim_now_ns() < until_ns)
+        poll(NULL, 0, 1);
+    self->is_given_up = !self->has_ended;
+    return self;
+}
+
+static void
+look_here(struct look *self, uint64_t patience_ns)
+{
+    struct sim_clock *clock = sim_clock();
+    const uint64_t began_ns = clock->ahead_ns;
+
+    look(self);
+    self->is_given_up = clock->ahead_ns - began_ns > patience_ns;
+    if (self->is_given_up)
+        clock->ahead_ns = began_ns + patience_ns;
+}
+
+enum outcome
+patient_look(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+{
+    const uint64_t patience_ns = (uint64_t) patience_ms * MS_NS;
+    struct look here = { .kind = kind, .args = *args, .wanted = wanted }, *ended = &here;
+
+    if (settings_waits(&world->script.settings))
+        ended = look_beside(&here, patience_ns);
+    else
+        look_here(&here, patience_ns);
+    if (ended->is_given_up) {
+        *place = (struct place){ .is_empty = false };
+        return report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
+            args->place);
+    }
+    *place = ended->place;
+    *report = ended->report;
+    return ended->outcome;
+}
+
+/* A world has one thread, so the places share the time. */
+void
+patient_look_at_all(struct patient_question *questions, size_t count, int patience_ms)
+{
+    struct report untold;
+
+    for (size_t i = 0; i < count; i++)
+        if (patient_look(questions[i].kind, &questions[i].args, NULL, patience_ms / (int) count,
+                &questions[i].place, &untold) != DONE)
+            questions[i].place = (struct place){ .is_empty = false };
+}
