@@ -31,7 +31,7 @@ struct load {
     char *content;
     uint64_t acks;
     bool drains, marks;
-    struct knarr_need need; /* of a read */
+    struct knarr_read_options need; /* of a read */
     const char *watch;
     unsigned long next; /* atomic; the number of the next file */
     struct knarr *connections[THREADS_MAX];
@@ -48,7 +48,7 @@ static void
 write_one(struct load *self, unsigned thread, const char *uri)
 {
     struct knarr_result result = { 0 };
-    struct knarr_wish wish = { .acks = self->acks };
+    struct knarr_write_options wish = { .acks = self->acks };
     if (knarr_write(self->connections[thread], uri, self->content, self->options->size, &wish,
             &result) != KNARR_DONE)
         refuse(uri, &result);

@@ -14,8 +14,8 @@ struct batch {
     struct knarr *session;
     struct knarr_file *files;
     size_t count;
-    struct message request; /* of a read: the fields that are equal for all files */
-    struct knarr_wish wish; /* of a write */
+    struct message request;          /* of a read: the fields that are equal for all files */
+    struct knarr_write_options wish; /* of a write */
     struct span span;
     bool is_answered[KNARR_BATCH_FILES];
     struct report report;
@@ -140,7 +140,7 @@ run(struct batch *self)
 
 void
 knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
-    const struct knarr_wish *wished)
+    const struct knarr_write_options *wished)
 {
     run(&(struct batch){
         .session = session,
@@ -153,9 +153,10 @@ knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
 
 void
 knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
-    const struct knarr_need *needed)
+    const struct knarr_read_options *needed)
 {
-    const struct knarr_need need = needed ? *needed : (struct knarr_need){ .min_seq = 0 };
+    const struct knarr_read_options need =
+        needed ? *needed : (struct knarr_read_options){ .min_seq = 0 };
 
     run(&(struct batch){
         .session = session,
@@ -167,7 +168,7 @@ knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
                 .consistency = need.consistency,
                 .stale_ms = need.stale_ms,
                 .min_seq = need.min_seq,
-                .proves = need.proves,
+                .verifies = need.verifies,
             },
         },
     });

@@ -6,10 +6,10 @@
 #include "client/pages.h"
 
 /* The options of a change. NULL becomes a struct with the defaults. */
-struct knarr_wish
-wish_of(const struct knarr_wish *wish)
+struct knarr_write_options
+wish_of(const struct knarr_write_options *wish)
 {
-    static const struct knarr_wish nothing_special = { .acks = KNARR_ACKS_CONFIGURED };
+    static const struct knarr_write_options nothing_special = { .acks = KNARR_ACKS_CONFIGURED };
 
     return wish ? *wish : nothing_special;
 }
@@ -17,7 +17,7 @@ wish_of(const struct knarr_wish *wish)
 enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
 
 struct message
-write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_wish *wish)
+write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_write_options *wish)
 {
     const struct view attributes = view_of(wish->attributes ? wish->attributes : "");
 
@@ -44,10 +44,10 @@ knarr_ping(struct knarr *self, struct knarr_result *result)
 }
 
 enum knarr_outcome
-knarr_truncate(struct knarr *self, const char *uri, uint64_t size, const struct knarr_wish *wished,
-    struct knarr_result *result)
+knarr_truncate(struct knarr *self, const char *uri, uint64_t size,
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = TRUNCATE,
         .truncate = {
@@ -63,10 +63,10 @@ knarr_truncate(struct knarr *self, const char *uri, uint64_t size, const struct 
 }
 
 enum knarr_outcome
-knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct knarr_wish *wished,
-    struct knarr_result *result)
+knarr_remove(struct knarr *self, const char *uri, bool recursive,
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = DELETE,
         .delete = {
@@ -83,10 +83,10 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct k
 }
 
 enum knarr_outcome
-knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_wish *wished,
+knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write_options *wished,
     struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = DELETE_EMPTY,
         .delete_empty = { 0, view_of(uri), wish.acks, wish.wait, wish.timeout_ms },
@@ -96,10 +96,10 @@ knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_wish 
 }
 
 enum knarr_outcome
-knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_wish *wished,
+knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_options *wished,
     struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = MAKE,
         .make = {
@@ -115,10 +115,10 @@ knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_wish *wished
 }
 
 enum knarr_outcome
-knarr_move(struct knarr *self, const char *uri, const char *to, const struct knarr_wish *wished,
-    struct knarr_result *result)
+knarr_move(struct knarr *self, const char *uri, const char *to,
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = MOVE,
         .move = {
@@ -134,10 +134,10 @@ knarr_move(struct knarr *self, const char *uri, const char *to, const struct kna
 }
 
 enum knarr_outcome
-knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct knarr_wish *wished,
-    struct knarr_result *result)
+knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message = {
         .tag = MODE,
         .mode = {
@@ -155,9 +155,9 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct kna
 
 enum knarr_outcome
 knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes,
-    const struct knarr_wish *wished, struct knarr_result *result)
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
-    struct knarr_wish wish = wish_of(wished);
+    struct knarr_write_options wish = wish_of(wished);
     struct message message;
 
     wish.attributes = attributes;

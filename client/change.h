@@ -7,13 +7,13 @@
 
 #include "client/result.h"
 
-struct knarr_wish wish_of(const struct knarr_wish *);
+struct knarr_write_options wish_of(const struct knarr_write_options *);
 
 /* Copy the ANSWER to the result. Any other message is a protocol error. */
 enum outcome change_ended(struct knarr *, struct envelope *, struct ending *);
 
 /* The request for a write; `mode` and `mtime_ns` come from the wish. */
 struct message write_message(uint64_t id, const char *uri, uint64_t size,
-    const struct knarr_wish *);
+    const struct knarr_write_options *);
 
 #endif

@@ -22,7 +22,7 @@ struct get {
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
     void *context;
     uint64_t next, end; /* the range without a READ */
-    const struct knarr_need *need;
+    const struct knarr_read_options *need;
     uint64_t size, version;
     bool is_known; /* size and version are known */
     struct ask asks[IN_FLIGHT];
@@ -63,7 +63,7 @@ send_ask(struct get *self)
             .consistency = self->need->consistency,
             .stale_ms = self->need->stale_ms,
             .min_seq = self->need->min_seq,
-            .proves = self->need->proves,
+            .verifies = self->need->verifies,
         },
     };
     if (self->need->backup)
@@ -216,9 +216,9 @@ run(struct get *self)
 enum knarr_outcome
 knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
-    static const struct knarr_need as_configured = { .consistency = KNARR_CONFIGURED };
+    static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
     struct get self = {
         .session = session,
         .ending = { .result = result },

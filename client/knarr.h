@@ -30,7 +30,7 @@ extern "C" {
 
 enum knarr_outcome { KNARR_DONE, KNARR_RETRY, KNARR_REFUSED };
 
-enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET };
+enum knarr_write_mode { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET };
 
 enum knarr_consistency {
     KNARR_CONFIGURED, /* according to the server's read_consistency */
@@ -90,8 +90,8 @@ struct knarr_result {
     uint64_t mtime_ns; /* of a read: the modification time of the file */
 };
 
-struct knarr_wish { /* options of a change; NULL: all defaults */
-    enum knarr_how how;
+struct knarr_write_options { /* options of a change; NULL: all defaults */
+    enum knarr_write_mode how;
     uint64_t offset;     /* for KNARR_AT_OFFSET */
     uint32_t mode;       /* 0: the default, or the present mode */
     uint64_t acks;       /* number of backups to wait for, or KNARR_ACKS_CONFIGURED */
@@ -117,18 +117,18 @@ struct knarr_wish { /* options of a change; NULL: all defaults */
     uint64_t version;
 };
 
-struct knarr_need { /* options of a read; NULL: all defaults */
+struct knarr_read_options { /* options of a read; NULL: all defaults */
     enum knarr_consistency consistency;
     uint64_t stale_ms; /* for KNARR_NO_OLDER */
     /* the answer must contain this change, from any client: `seq` of a result; or 0 */
     uint64_t min_seq;
     /*
      * Read from this backup, even if the primary does not have the file. The `uri` argument is then
-     * a path as in knarr_target. Or NULL.
+     * a path as in knarr_path_status. Or NULL.
      */
     const char *backup;
     /* Have the primary's file compared with its hash, not only with its block checksums. Slower. */
-    bool proves;
+    bool verifies;
     uint64_t version; /* read only this version: `version` of a result; 0: any */
 };
 
@@ -141,7 +141,7 @@ struct knarr_entry {
     /* Only from knarr_describe, knarr_list_names and knarr_describe_copy; else "", 0 and "". */
     const char *name; /* the last part of the path, without escapes */
     /*
-     * For knarr_need and knarr_wish. Every write gives a new version, unless the client sets the
+     * For knarr_read_options and knarr_write_options. Every write gives a new version, unless the client sets the
      * same size and mtime_ns again.
      */
     uint64_t version;
@@ -167,7 +167,7 @@ void knarr_result_clear(struct knarr_result *); /* frees the copies */
 enum knarr_outcome knarr_ping(struct knarr *, struct knarr_result *);
 
 enum knarr_outcome knarr_write(struct knarr *, const char *uri, const void *bytes, size_t length,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Upload a stream. `more` writes up to `room` bytes and returns their number, 0 at the end, or -1
@@ -175,7 +175,7 @@ enum knarr_outcome knarr_write(struct knarr *, const char *uri, const void *byte
  */
 enum knarr_outcome knarr_put(struct knarr *, const char *uri, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t room), void *context,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Download the bytes [offset, offset + length). `take` receives the bytes in order, and returns
@@ -189,7 +189,7 @@ enum knarr_outcome knarr_put(struct knarr *, const char *uri, uint64_t size,
  */
 enum knarr_outcome knarr_get(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_need *, struct knarr_result *);
+    const struct knarr_read_options *, struct knarr_result *);
 
 enum { KNARR_BATCH_FILES = 256, KNARR_BATCH_FILE_BYTES = 64 << 10 }; /* limits of a batch */
 
@@ -198,7 +198,7 @@ struct knarr_file { /* a small file in a batch */
     void *bytes;   /* of a write: the content; of a read: room for the content */
     size_t length; /* of `bytes` */
     uint32_t mode; /* of a write; 0: the default, or the present mode */
-    /* of a write: as in knarr_wish */
+    /* of a write: as in knarr_write_options */
     uint64_t mtime_ns;
     struct knarr_result result;
 };
@@ -212,33 +212,34 @@ struct knarr_file { /* a small file in a batch */
  * `mode`, `mtime_ns`, `attributes` and `version` of the wish, and `backup` and `version` of the need.
  */
 void knarr_write_batch(struct knarr *, struct knarr_file *, size_t count,
-    const struct knarr_wish *);
-void knarr_read_batch(struct knarr *, struct knarr_file *, size_t count, const struct knarr_need *);
+    const struct knarr_write_options *);
+void knarr_read_batch(struct knarr *, struct knarr_file *, size_t count,
+    const struct knarr_read_options *);
 
 enum knarr_outcome knarr_truncate(struct knarr *, const char *uri, uint64_t size,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 enum knarr_outcome knarr_remove(struct knarr *, const char *uri, bool recursive,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 /*
  * Remove a directory only if it is empty; the check and the removal are one step. KNARR_REFUSED
  * with the cause "directory_not_empty" or "not_a_directory". A missing directory is no error. A
  * backup that has files in the directory keeps these files.
  */
-enum knarr_outcome knarr_remove_empty(struct knarr *, const char *uri, const struct knarr_wish *,
-    struct knarr_result *);
-enum knarr_outcome knarr_mkdir(struct knarr *, const char *uri, const struct knarr_wish *,
+enum knarr_outcome knarr_remove_empty(struct knarr *, const char *uri,
+    const struct knarr_write_options *, struct knarr_result *);
+enum knarr_outcome knarr_mkdir(struct knarr *, const char *uri, const struct knarr_write_options *,
     struct knarr_result *);
 enum knarr_outcome knarr_move(struct knarr *, const char *uri, const char *to,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 enum knarr_outcome knarr_chmod(struct knarr *, const char *uri, uint32_t mode,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Replace the attributes of a file, and set its time to the wish's time or the present. The content
  * of a large file is not copied, unless the file is redirected, has hard links, or a backup lags.
  */
 enum knarr_outcome knarr_set_attributes(struct knarr *, const char *uri, const char *attributes,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Call `found` for each entry. `found` returns false to stop, and may make other calls on the
@@ -263,7 +264,7 @@ enum knarr_outcome knarr_describe_copy(struct knarr *, const char *backup, const
     knarr_found *, void *context, struct knarr_result *);
 /*
  * List a directory on a backup; with `is_itself`, only the entry of the path. `path` and the `uri`
- * of the entries are paths as in knarr_target. "/" lists the accounts.
+ * of the entries are paths as in knarr_path_status. "/" lists the accounts.
  */
 enum knarr_outcome knarr_list_copy(struct knarr *, const char *backup, const char *path,
     bool is_itself, knarr_found *, void *context, struct knarr_result *);
@@ -274,7 +275,7 @@ enum knarr_outcome knarr_grep(struct knarr *, const char *uri, const char *patte
     bool (*found)(void *context, const char *uri, uint64_t line, const char *text), void *context,
     struct knarr_result *);
 
-struct knarr_lag {
+struct knarr_backup_status {
     const char *backup, *kind, *state, *oldest_uri, *reason;
     uint64_t pending, pending_bytes, lag_ms, quarantined, dead;
     uint64_t promised; /* = applied + superseded + excluded + pending; since the start */
@@ -296,12 +297,13 @@ struct knarr_lag {
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */
-struct knarr_tally {
+struct knarr_primary_status {
     uint64_t cache, backup, primary, redirect, misses;
-    uint64_t set_aside, faults, scanned_s; /* no reads: as in knarr_lag, for the primary */
+    uint64_t set_aside, faults,
+        scanned_s; /* no reads: as in knarr_backup_status, for the primary */
 };
 
-struct knarr_target {
+struct knarr_path_status {
     const char *uri, *path, *op, *backup, *reason;
     const char *excluded; /* the rule that excludes the file from the backup, or "" */
     uint64_t latest_seq, size, acked_seq, failures;
@@ -328,9 +330,9 @@ enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, uint
 
 /* The callbacks are called in this order, and may be NULL. `uri` NULL: no calls of `target`. */
 enum knarr_outcome knarr_status(struct knarr *, const char *uri,
-    bool (*tally)(void *context, const struct knarr_tally *),
-    bool (*lag)(void *context, const struct knarr_lag *),
-    bool (*target)(void *context, const struct knarr_target *), void *context,
+    bool (*primary_status)(void *context, const struct knarr_primary_status *),
+    bool (*lag)(void *context, const struct knarr_backup_status *),
+    bool (*target)(void *context, const struct knarr_path_status *), void *context,
     struct knarr_result *);
 
 /* A problem or a note. docs/operations/problems.md explains each code. */
@@ -368,7 +370,7 @@ struct knarr_explained {
     uint64_t size, required, timeout_ms;
 };
 
-struct knarr_fate {
+struct knarr_explained_backup {
     /* `rule` excludes the file; "" and !gets: the backup receives no writes */
     const char *backup, *rule;
     bool gets;
@@ -377,7 +379,8 @@ struct knarr_fate {
 /* `size` UINT64_MAX: the present size. `explained` is called once, then `fate` for each backup. */
 enum knarr_outcome knarr_explain(struct knarr *, const char *uri, uint64_t size,
     bool (*explained)(void *context, const struct knarr_explained *),
-    bool (*fate)(void *context, const struct knarr_fate *), void *context, struct knarr_result *);
+    bool (*explained_backup)(void *context, const struct knarr_explained_backup *), void *context,
+    struct knarr_result *);
 
 /*
  * Restore a sample or all files of the backups into nothing. `backup` is preferred; or NULL. `show`
@@ -387,7 +390,7 @@ enum knarr_outcome knarr_drill(struct knarr *, const char *backup, bool all,
     bool (*show)(void *context, const char *json), void *context, struct knarr_result *);
 
 /* A result of a reload. Texts are valid until the callback returns. */
-struct knarr_remark {
+struct knarr_reload_item {
     /* changed, restart, problem or warning; after restart or problem, no setting has changed */
     const char *what;
     const char *path;      /* "storage.agfs.backups.sync_type" */
@@ -397,7 +400,7 @@ struct knarr_remark {
 
 /* The server reads the configuration again, and applies all changes or no change. */
 enum knarr_outcome knarr_reload(struct knarr *,
-    bool (*found)(void *context, const struct knarr_remark *), void *context,
+    bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *);
 
 /*

@@ -30,8 +30,8 @@ struct put {
     struct ending ending;
     struct source source;
     const char *uri;
-    struct knarr_wish wish;
-    const struct knarr_wish *wished; /* the caller's, or NULL */
+    struct knarr_write_options wish;
+    const struct knarr_write_options *wished; /* the caller's, or NULL */
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
@@ -89,7 +89,7 @@ attributes_of(const struct put *self)
 static struct message
 first_message(const struct put *self)
 {
-    struct knarr_wish wish = self->wish;
+    struct knarr_write_options wish = self->wish;
 
     wish.attributes = attributes_of(self);
     return write_message(self->id, self->uri, self->size, &wish);
@@ -234,7 +234,7 @@ run(struct put *self, enum outcome outcome)
 enum knarr_outcome
 knarr_put(struct knarr *session, const char *uri, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t room), void *context,
-    const struct knarr_wish *wished, struct knarr_result *result)
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
     struct put self = {
         .session = session,
@@ -265,7 +265,7 @@ more_of_view(void *context, void *into, size_t room)
 
 enum knarr_outcome
 knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t length,
-    const struct knarr_wish *wished, struct knarr_result *result)
+    const struct knarr_write_options *wished, struct knarr_result *result)
 {
     struct view rest = { bytes, length };
 
@@ -276,7 +276,7 @@ knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t le
 
 struct put *
 put_begin(struct knarr *session, const char *uri, struct view content,
-    const struct knarr_wish *wished)
+    const struct knarr_write_options *wished)
 {
     const struct put self = {
         .session = session,
@@ -344,7 +344,8 @@ put_end(struct put **put, struct knarr_result *result)
 /* ---- in pieces --------------------------------------------------------------------------- */
 
 struct put *
-put_open(struct knarr *session, const char *uri, uint64_t size, const struct knarr_wish *wished)
+put_open(struct knarr *session, const char *uri, uint64_t size,
+    const struct knarr_write_options *wished)
 {
     struct put *self = memory_new(sizeof *self);
 

@@ -24,7 +24,7 @@ enum put_state { PUT_SENT, PUT_ANSWERED, PUT_DISTURBED };
  * attributes must be valid until put_end.
  */
 struct put *put_begin(struct knarr *, const char *uri, struct view content,
-    const struct knarr_wish *);
+    const struct knarr_write_options *);
 
 /* Never waits.  Call before each wait for the descriptor. */
 enum put_state put_look(struct put *);
@@ -38,7 +38,8 @@ enum knarr_outcome put_end(struct put **, struct knarr_result *);
  * until the end.  Only put_close commits, and reads the attributes.  `size` is as in knarr_put, and
  * the pieces must not exceed it.  The server drops a write after 60 s of silence.
  */
-struct put *put_open(struct knarr *, const char *uri, uint64_t size, const struct knarr_wish *);
+struct put *put_open(struct knarr *, const char *uri, uint64_t size,
+    const struct knarr_write_options *);
 /* May wait for credit.  False: the write has failed, and put_close has the reason. */
 bool put_add(struct put *, struct view bytes);
 enum knarr_outcome put_close(struct put **, struct view last_bytes, struct knarr_result *);

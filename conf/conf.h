@@ -108,7 +108,7 @@ struct conf_http {
     char *root_key;   /* or NULL */
     char *public_url; /* the URL for clients, or NULL */
     char **origins;   /* of web pages with access, "*" for all; ends with NULL. NULL: the default */
-    struct conf_door door;
+    struct conf_listener door;
     bool trusts_role_header;
     uint64_t package_max_ratio;
 };

@@ -115,7 +115,7 @@ conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
 char *
 conf_s3_url(const struct conf_s3 *self)
 {
-    const char *scheme = door_scheme(&self->door);
+    const char *scheme = conf_listener_scheme(&self->door);
     const bool is_any = strcmp(self->host, "0.0.0.0") == 0 || strcmp(self->host, "::") == 0;
     char machine[256] = "";
 

@@ -24,10 +24,10 @@ struct work {
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
 };
 
-static struct knarr_wish
-wish_of(const struct copy *copy, enum knarr_how how, uint32_t mode)
+static struct knarr_write_options
+wish_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
 {
-    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
 
     if (copy->wish)
         wish = *copy->wish;
@@ -48,10 +48,10 @@ learn_attributes(void *context, const struct knarr_entry *entry)
 
 static enum knarr_outcome
 copy_file(struct work *self, const char *from, const char *to, uint64_t size,
-    const struct knarr_wish *wish)
+    const struct knarr_write_options *wish)
 {
     struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
-    struct knarr_wish described = *wish;
+    struct knarr_write_options described = *wish;
 
     if (knarr_describe(self->source, from, learn_attributes, self, self->result) != KNARR_DONE)
         return self->result->outcome;
@@ -114,7 +114,7 @@ static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {
     struct work *self = context;
-    const struct knarr_wish wish = { .acks = 0, .mode = entry->mode };
+    const struct knarr_write_options wish = { .acks = 0, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
     char *to = copy_target(self->into, below);
@@ -131,7 +131,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
 static void
 fill(struct work *self, bool is_directory)
 {
-    const struct knarr_wish wish = { .mode = self->mode };
+    const struct knarr_write_options wish = { .mode = self->mode };
     struct knarr_result listed;
 
     if (!is_directory) {
@@ -150,7 +150,7 @@ fill(struct work *self, bool is_directory)
 static enum knarr_outcome
 copy_staged(struct work *self, bool is_directory)
 {
-    const struct knarr_wish wish = wish_of(self->copy, KNARR_REPLACE, 0);
+    const struct knarr_write_options wish = wish_of(self->copy, KNARR_REPLACE, 0);
     struct staging staging;
 
     if (staging_begin(self->request, &staging, self->to, NULL, self->result) != KNARR_DONE)
@@ -195,7 +195,7 @@ static enum knarr_outcome
 copy_all(struct work *self)
 {
     const struct copy *copy = self->copy;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 
     if (knarr_stat(self->source, self->from, learn, self, self->result) != KNARR_DONE)
         return self->result->outcome;

@@ -13,10 +13,11 @@
 
 struct copy {
     const char *from, *to;
-    bool replaces;           /* an existing target; otherwise a target is an error */
-    bool is_shallow;         /* a directory without its content */
-    struct knarr_wish *wish; /* for the last change, which makes the copy visible; or NULL */
-    uint64_t files;          /* number of copied files */
+    bool replaces;   /* an existing target; otherwise a target is an error */
+    bool is_shallow; /* a directory without its content */
+    struct knarr_write_options
+        *wish;      /* for the last change, which makes the copy visible; or NULL */
+    uint64_t files; /* number of copied files */
 };
 
 enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_result *);

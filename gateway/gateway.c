@@ -94,7 +94,7 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
 
     *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
     self->door = is_s3 ? &conf->s3.door : &conf->http.door;
-    listener_url(listener, door_scheme(self->door), self->url);
+    listener_url(listener, conf_listener_scheme(self->door), self->url);
     if (tls_init(&self->tls, self->door, report) != DONE)
         return REFUSED;
     if (conf->curve_dir) {

@@ -30,7 +30,7 @@ struct gateway {
     const struct conf *conf;
     const struct protocol *protocol; /* gateway/http/protocol.h */
     struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
-    const struct conf_door *door;
+    const struct conf_listener *door;
     struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */

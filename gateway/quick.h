@@ -20,7 +20,7 @@ typedef void quick_end(struct request *, const char *uri, struct knarr_result *)
  * The handler returns without an answer after this call.  If the write cannot begin at once, `end`
  * is not called, and a job calls the handler again.
  */
-void quick_write(struct request *, const char *uri, struct view content, const struct knarr_wish *,
-    quick_end *end);
+void quick_write(struct request *, const char *uri, struct view content,
+    const struct knarr_write_options *, quick_end *end);
 
 #endif

@@ -40,7 +40,7 @@ ssize_t
 reader_more(void *reader, void *into, size_t room)
 {
     struct reader *self = reader;
-    const struct knarr_need need = { .consistency = self->consistency,
+    const struct knarr_read_options need = { .consistency = self->consistency,
         .min_seq = self->min_seq,
         .backup = self->backup,
         .version = self->version };

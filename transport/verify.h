@@ -7,7 +7,7 @@ enum verify_work {
     VERIFY_ENTRIES,
     VERIFY_KEYS,
     VERIFY_CONTENT,
-    VERIFY_MEND,
+    VERIFY_REPAIR,
     VERIFY_ADOPT,
     VERIFY_END
 };

@@ -89,8 +89,8 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
         backup_post(self,
-            envelope_message(access->envelope)->access.for_restore ? "restore" : "prover", message,
-            &body);
+            envelope_message(access->envelope)->access.for_restore ? "restore" : "verifier",
+            message, &body);
     } while (m->continues);
 }
 

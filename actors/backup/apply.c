@@ -28,7 +28,7 @@ struct occupant {
     enum { UNSEEN, NOTHING, A_FILE, A_DIRECTORY } kind;
     struct entry entry;
     struct attributes attributes;
-    struct proof proof;
+    struct verification proof;
     struct copy found; /* by the proof */
     bool is_right;
 };
@@ -181,8 +181,8 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     if (leftover->row.kind == PUT && item_is_in_whole(leftover, &self->whole.saved))
         whole_give_up(self);
     if (outcome == DONE && !found.entry.is_directory) {
-        outcome = content_set_aside(job, &(struct proof){ .path = path, .entry = found.entry },
-            false, report);
+        outcome = content_set_aside(job,
+            &(struct verification){ .path = path, .entry = found.entry }, false, report);
         if (outcome == DONE)
             outcome = job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
     }
@@ -241,7 +241,7 @@ static enum outcome
 examine(struct job *job, struct occupant *here, struct report *report)
 {
     const struct copy *copy = &job->old.copy;
-    const enum outcome outcome = content_prove(job, &here->proof, copy, &here->found, report);
+    const enum outcome outcome = content_verify(job, &here->proof, copy, &here->found, report);
 
     here->is_right = outcome == DONE;
     here->proof.entry = here->entry;
@@ -368,7 +368,7 @@ apply_file(struct job *job, struct occupant *here, struct report *report)
     enum outcome outcome = DONE;
 
     if (job->item.row.hash.length == 0)
-        return ask_primary(job, here, PULL_PROOF, report); /* always fails, and tells why */
+        return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
     if (here->kind == A_FILE && is_comparison(job))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version)
@@ -413,7 +413,7 @@ apply_excluded(struct job *job, struct occupant *here, struct report *report)
         return DONE;
     }
     if (!job->backup->anchor && (here->is_right || has_content_elsewhere(job)))
-        outcome = ask_primary(job, here, PULL_PROOF, report);
+        outcome = ask_primary(job, here, PULL_VERIFICATION, report);
     if (outcome == DONE)
         outcome = give_up_file(job, here, report);
     if (outcome != DONE || here->kind == NOTHING ||
@@ -530,7 +530,7 @@ apply_row(struct job *job, struct report *report)
         outcome = (row->excluded ? apply_excluded : apply_file)(job, &here, report);
     else if (outcome == DONE)
         outcome = (row->kind == MKDIR ? apply_directory : apply_tombstone)(job, &here, report);
-    proof_fini(&here.proof);
+    verification_fini(&here.proof);
     return outcome;
 }
 

@@ -89,7 +89,7 @@ close_handle(struct backup *self)
     fibers_cancel(&self->readers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
-    proved_fini(&self->versions.proved);
+    verified_copies_fini(&self->versions.proved);
     if (backup_has(self, IS_NEAR)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
     self->args.kind->close(&self->backend);

@@ -4,11 +4,11 @@
  * backup - the actor that makes one place equal to the catalog.
  *
  *     receives  ASSIGN TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
- *               PIECE                                           from the reader and the prover
+ *               PIECE                                           from the reader and the verifier
  *               ACCESS                                          from a proxy
  *     sends     FOLLOW PROGRESS RESEND                          to the journal
  *               PULL                                            to the reader
- *               PROVE ACCESSED                                  to the prover
+ *               VERIFY_COPY ACCESSED                                  to the verifier
  *
  *     OFFER ──▶ announced in the manifest ──▶ applied ──▶ flushed ──▶ PROGRESS: the cursor moves
  *                                                └─ failed: the path is asked for again later
@@ -90,7 +90,7 @@ enum result_kind {
 
 enum task_kind {
     TASK_KEEP,       /* prove the copy at the path, and link the copy to the kept name */
-    TASK_PROVE,      /* prove kept content, and set wrong bytes aside */
+    TASK_VERIFY,     /* prove kept content, and set wrong bytes aside */
     TASK_CHECK_FORM, /* CONFLICT: a new copy of kept content would be encrypted differently */
     TASK_SWEEP,  /* remove kept content up to `seq` and `mtime_ns`, except the ids in the body */
     TASK_REMOVE, /* a file without a row, and its empty parents without a row */
@@ -99,8 +99,8 @@ enum task_kind {
 
 enum pull_kind {
     PULL_CONTENT,
-    PULL_PRESENCE, /* no bytes: the primary has a readable file at the path */
-    PULL_PROOF,    /* no bytes: the primary's file has the hash */
+    PULL_PRESENCE,     /* no bytes: the primary has a readable file at the path */
+    PULL_VERIFICATION, /* no bytes: the primary's file has the hash */
     PULL_MORE,
     PULL_CANCEL, /* the ticket 0 means all transfers */
 };

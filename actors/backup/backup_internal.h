@@ -160,7 +160,7 @@ struct retries {
 struct kept_versions {
     uint64_t bytes, count_ms; /* their size; the time for the next count */
     bool is_counted, is_counting;
-    struct proved proved;
+    struct verified_copies proved;
 };
 
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
@@ -288,13 +288,14 @@ bool apply_is_simple(struct job *); /* one change applies the row, and destroys 
 enum outcome apply_simply(struct job *, struct report *);
 
 /* content.c */
-struct copy content_found(const struct proof *, uint64_t mtime_ns); /* as a plain file */
-/* As prove_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
-enum outcome content_prove(struct job *, struct proof *, const struct copy *recorded,
+struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as a plain file */
+/* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
+enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
     struct copy *found, struct report *);
 /* A newer file is set aside among the files of clients. Its item has this prefix before its path. */
 #define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
-enum outcome content_set_aside(struct job *, const struct proof *, bool is_newer, struct report *);
+enum outcome content_set_aside(struct job *, const struct verification *, bool is_newer,
+    struct report *);
 struct change content_change(const struct job *, uint64_t stored_size); /* the PUT for the row */
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
@@ -315,8 +316,8 @@ enum outcome pull_next(struct pull *, struct piece *,
     struct report *); /* the caller clears the body */
 void pull_end(struct pull **);
 enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
-enum outcome pull_proof(struct backup *, struct fiber *, struct message_prove, bool *is_outdated,
-    struct report *);
+enum outcome pull_proof(struct backup *, struct fiber *, struct message_verify_copy,
+    bool *is_outdated, struct report *);
 void on_piece(void *, struct envelope *);
 size_t pulls_count(const struct backup *);
 uint64_t pulls_work(struct backup *); /* returns the next due time */
@@ -364,7 +365,7 @@ void on_scan(void *, struct envelope *);
 
 /* versions.c */
 struct succession versions_succession(const struct job *);
-void versions_note_aside(struct job *, const struct proof *);
+void versions_note_aside(struct job *, const struct verification *);
 void versions_note_right(struct job *);     /* the old file has the content in another form */
 void versions_note_row(const struct job *); /* after its change */
 void versions_work(struct backup *);

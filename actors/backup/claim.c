@@ -30,7 +30,8 @@ ask_key(struct key_holder *holder, const char *path, struct view header, bool *i
     const struct claim *self = (struct claim *) holder;
 
     return pull_proof(self->backup, self->fiber,
-        (struct message_prove){ .path = view_of(path), .header = header }, is_retired, report);
+        (struct message_verify_copy){ .path = view_of(path), .header = header }, is_retired,
+        report);
 }
 
 static void

@@ -45,8 +45,8 @@ prove_with_key(struct job *job, const char *path, struct copy *found, struct rep
 
     item_pack(&job->item, &item);
     outcome = pull_proof(job->backup, job->fiber,
-        (struct message_prove){ .path = view_of(path), .item = bytes_view(&item) }, &is_outdated,
-        report);
+        (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
+        &is_outdated, report);
     if (outcome == DONE && !is_outdated)
         content_hash_from(found->hash, job->item.row.hash);
     bytes_free(&item);
@@ -54,7 +54,7 @@ prove_with_key(struct job *job, const char *path, struct copy *found, struct rep
 }
 
 struct copy
-content_found(const struct proof *proof, uint64_t mtime_ns)
+content_found(const struct verification *proof, uint64_t mtime_ns)
 {
     struct copy found = { .exists = true, .mtime_ns = mtime_ns, .stored.size = proof->hashed };
 
@@ -64,11 +64,11 @@ content_found(const struct proof *proof, uint64_t mtime_ns)
 }
 
 enum outcome
-content_prove(struct job *job, struct proof *proof, const struct copy *recorded, struct copy *found,
-    struct report *report)
+content_verify(struct job *job, struct verification *proof, const struct copy *recorded,
+    struct copy *found, struct report *report)
 {
     const struct message_item *row = &job->item.row;
-    const enum outcome outcome = prove_copy(job_place(job), proof,
+    const enum outcome outcome = verify_copy(job_place(job), proof,
         &(struct fingerprint){ .size = row->size + row->size / 16 + 4096 }, report);
 
     if (outcome != DONE)
@@ -85,7 +85,8 @@ content_prove(struct job *job, struct proof *proof, const struct copy *recorded,
 }
 
 enum outcome
-content_set_aside(struct job *job, const struct proof *wrong, bool is_newer, struct report *report)
+content_set_aside(struct job *job, const struct verification *wrong, bool is_newer,
+    struct report *report)
 {
     struct backup *self = job->backup;
     char *name = is_newer ? aside_name_of_newer(wrong) : aside_name_of(wrong);
@@ -301,10 +302,10 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
         .path = other->path,
         .to = job->item.path,
         .mode = entry->mode };
-    struct proof proof = { .path = other->path };
-    enum outcome outcome = prove_copy(job_place(job), &proof, &other->copy.stored, report);
+    struct verification proof = { .path = other->path };
+    enum outcome outcome = verify_copy(job_place(job), &proof, &other->copy.stored, report);
 
-    proof_fini(&proof);
+    verification_fini(&proof);
     if (outcome == DONE ||
         (report->cause == CAUSE_PERMISSION_DENIED && is_equal && !(entry->mode & 0400)))
         outcome = job_change(job, change, report);

@@ -21,16 +21,16 @@
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct proof proof = { .path = job->item.path };
+    struct verification proof = { .path = job->item.path };
     const enum outcome outcome =
-        prove_copy(job_place(job), &proof, &(struct fingerprint){ .size = entry->size }, report);
+        verify_copy(job_place(job), &proof, &(struct fingerprint){ .size = entry->size }, report);
 
     if (outcome == DONE && !content_hash_is(proof.hash, job->old.copy.stored.hash)) {
         job->old.copy = content_found(&proof, entry->mtime_ns);
         job->old.copy.label = LABEL_UNKNOWN;
         job->item.copy = job->old.copy;
     }
-    proof_fini(&proof);
+    verification_fini(&proof);
     return outcome == RETRY ? RETRY : DONE;
 }
 

@@ -191,7 +191,7 @@ static enum outcome
 remove_content(struct job *job, const struct item *prior, struct report *report)
 {
     struct backup *self = job->backup;
-    const struct proof lost = { .path = prior->path,
+    const struct verification lost = { .path = prior->path,
         .entry = { .size = prior->copy.stored.size, .mode = 0600 } };
     const enum outcome outcome = prior->row.moved && prior->row.series != self->manifest.head.series
         ? content_set_aside(job, &lost, false, report)

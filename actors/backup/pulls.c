@@ -176,13 +176,14 @@ pull_ask(struct job *job, enum pull_kind kind, struct report *report)
 }
 
 enum outcome
-pull_proof(struct backup *self, struct fiber *fiber, struct message_prove question,
+pull_proof(struct backup *self, struct fiber *fiber, struct message_verify_copy question,
     bool *is_outdated, struct report *report)
 {
     struct pull *pull = pull_new(self, fiber, NULL);
 
     question.ticket = pull->ticket;
-    backup_post(self, "prover", (struct message){ .tag = PROVE, .prove = question }, NULL);
+    backup_post(self, "verifier", (struct message){ .tag = VERIFY_COPY, .verify_copy = question },
+        NULL);
     return await_answer(pull, is_outdated, report);
 }
 

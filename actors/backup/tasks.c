@@ -24,18 +24,18 @@ differs(const struct job *job, struct report *report)
 static enum outcome
 prove(struct job *job, const char *path, struct copy *found, struct report *report)
 {
-    struct proof proof = { .path = path, .owner = job->item.path };
+    struct verification proof = { .path = path, .owner = job->item.path };
     enum outcome outcome;
     struct report failure;
 
     manifest_get(&job->backup->manifest, path, &job->old);
-    outcome = content_prove(job, &proof, &job->old.copy, found, report);
+    outcome = content_verify(job, &proof, &job->old.copy, found, report);
     if (found->exists && job->item.row.hash.length == 0)
         outcome = DONE;
-    if (job->task.kind == TASK_PROVE && is_wrong_copy(outcome, report) &&
+    if (job->task.kind == TASK_VERIFY && is_wrong_copy(outcome, report) &&
         content_set_aside(job, &proof, false, &failure) != DONE)
         *report = failure;
-    proof_fini(&proof);
+    verification_fini(&proof);
     return outcome;
 }
 
@@ -201,7 +201,7 @@ task_run(struct job *job, struct report *report)
     kept_path(kept, job->task.content_id);
     switch (job->task.kind) {
     case TASK_KEEP: return keep(job, kept, report);
-    case TASK_PROVE: return prove(job, kept, &(struct copy){ .exists = false }, report);
+    case TASK_VERIFY: return prove(job, kept, &(struct copy){ .exists = false }, report);
     case TASK_CHECK_FORM: return check_form(job, kept, report);
     case TASK_SWEEP: return sweep(job, report);
     default: return prune(job, report);

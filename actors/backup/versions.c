@@ -42,7 +42,7 @@ versions_succession(const struct job *job)
 
 /* The backup's own hash decides, so a server cannot have a good copy replaced without a version. */
 void
-versions_note_aside(struct job *job, const struct proof *wrong)
+versions_note_aside(struct job *job, const struct verification *wrong)
 {
     const struct copy *old = &job->old.copy;
 
@@ -98,9 +98,10 @@ versions_read(struct backup *self, struct fiber *fiber, struct reading *reading,
     wanted.size = found.entry.size;
     wanted.mtime_ns = found.entry.mtime_ns;
     if (outcome == DONE)
-        outcome = fingerprint_is_known(&wanted) ? proved_read(&self->versions.proved, place,
-                                                      reading, &wanted, PROVED_FIRST_BYTES, report)
-                                                : blocking_read(place, reading, report);
+        outcome = fingerprint_is_known(&wanted)
+            ? read_verified(&self->versions.proved, place, reading, &wanted, VERIFIED_FIRST_BYTES,
+                  report)
+            : blocking_read(place, reading, report);
     if (is_wrong_copy(outcome, report))
         report_set(report, outcome, CAUSE_DAMAGED,
             "%s: this version of %s is damaged. knarr versions lists the other versions",

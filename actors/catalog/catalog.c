@@ -519,7 +519,7 @@ catalog_close(struct catalog **catalog)
     catalog_free_sums(self);
     condition_free(&self->sharing.changed);
     keys_free(&self->keys);
-    free(self->keepers);
+    free(self->holders);
     free(self->file);
     free(self);
     *catalog = NULL;

@@ -112,7 +112,7 @@ struct catalog_scan {
 struct catalog_redirected {
     const char *path;    /* valid until `each` returns; after a get, the caller's string */
     uint64_t content_id; /* the change that wrote it; its name on the keepers */
-    struct view keepers; /* stable ids, 4 bytes each, little-endian; valid until the next get */
+    struct view holders; /* stable ids, 4 bytes each, little-endian; valid until the next get */
     uint64_t size, mtime_ns;
     uint32_t mode;
     bool is_released; /* the primary no longer has the content */
@@ -314,7 +314,7 @@ void catalog_items_clear(struct catalog *);
 /* The previous content at the path becomes garbage, unless the content id is the same. */
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,
     struct report *);
-bool catalog_is_keeper(struct view keepers, uint32_t id);
+bool catalog_is_holder(struct view holders, uint32_t id);
 bool catalog_redirected_get(struct catalog *, const char *path, struct catalog_redirected *);
 bool catalog_redirected_find(struct catalog *, uint64_t content_id, struct catalog_redirected *);
 void catalog_redirected_forget(struct catalog *, const char *path); /* with its subtree */
@@ -333,10 +333,10 @@ size_t catalog_redirected_files(struct catalog *, bool are_open, uint64_t after,
 bool catalog_has_redirected(struct catalog *);
 
 /* Set the backups that still have this garbage. Empty `keepers` deletes the row. */
-void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view keepers);
+void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view holders);
 /* Garbage that is safe to remove: no crash can restore a row that refers to the content. */
 size_t catalog_garbage(struct catalog *, uint64_t after, size_t limit,
-    void (*each)(void *context, uint64_t content_id, struct view keepers), void *context);
+    void (*each)(void *context, uint64_t content_id, struct view holders), void *context);
 /* All content that a row refers to, now or after a crash, by id. Garbage has no path. */
 void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_redirected *),
     void *context);

@@ -224,7 +224,7 @@ struct catalog {
     struct catalog_totals totals;
     bool is_index, is_read_only;
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
-    char *keepers;                  /* returned by the last lookup in `redirected` */
+    char *holders;                  /* returned by the last lookup in `redirected` */
     struct attributes attributes;   /* of the last row that was read */
     struct keys *keys;              /* or NULL */
     bool encrypts;

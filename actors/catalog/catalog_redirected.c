@@ -24,7 +24,7 @@ get_redirected(sqlite3_stmt *statement, struct catalog_redirected *redirected, c
 {
     redirected->path = catalog_column_path(statement, 0, path);
     redirected->content_id = catalog_column_number(statement, 1);
-    redirected->keepers = catalog_column_bytes(statement, 2);
+    redirected->holders = catalog_column_bytes(statement, 2);
     redirected->size = catalog_column_number(statement, 3);
     redirected->mtime_ns = catalog_column_number(statement, 4);
     redirected->mode = (uint32_t) catalog_column_number(statement, 5);
@@ -42,18 +42,18 @@ take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_redirecte
 
     if (found) {
         get_redirected(statement, redirected, path);
-        free(self->keepers);
-        self->keepers = memory_copy(redirected->keepers.at, redirected->keepers.length);
-        redirected->keepers.at = self->keepers;
+        free(self->holders);
+        self->holders = memory_copy(redirected->holders.at, redirected->holders.length);
+        redirected->holders.at = self->holders;
     }
     return catalog_end_untold(self, statement) && found;
 }
 
 bool
-catalog_is_keeper(struct view keepers, uint32_t id)
+catalog_is_holder(struct view holders, uint32_t id)
 {
-    for (size_t i = 0; i + 4 <= keepers.length; i += 4) {
-        const uint8_t *at = (const uint8_t *) keepers.at + i;
+    for (size_t i = 0; i + 4 <= holders.length; i += 4) {
+        const uint8_t *at = (const uint8_t *) holders.at + i;
 
         if ((at[0] | (uint32_t) at[1] << 8 | (uint32_t) at[2] << 16 | (uint32_t) at[3] << 24) == id)
             return true;
@@ -117,11 +117,11 @@ see(void *context, const struct catalog_redirected *redirected)
 }
 
 static void
-see_garbage(void *context, uint64_t content_id, struct view keepers)
+see_garbage(void *context, uint64_t content_id, struct view holders)
 {
     (void) context;
     (void) content_id;
-    (void) keepers;
+    (void) holders;
 }
 
 bool
@@ -187,7 +187,7 @@ catalog_redirected_put(struct catalog *self, const struct catalog_redirected *re
     statement = catalog_begin(self, REDIRECTED_PUT);
     catalog_bind_path(statement, 1, redirected->path);
     catalog_bind_number(statement, 2, redirected->content_id);
-    bind_view(statement, 3, redirected->keepers);
+    bind_view(statement, 3, redirected->holders);
     catalog_bind_number(statement, 4, redirected->size);
     catalog_bind_number(statement, 5, redirected->mtime_ns);
     catalog_bind_number(statement, 6, redirected->mode);
@@ -244,19 +244,19 @@ catalog_redirected_move(struct catalog *self, const char *path, const char *to)
 /* ---- garbage ------------------------------------------------------------------------- */
 
 void
-catalog_garbage_put(struct catalog *self, uint64_t content_id, struct view keepers)
+catalog_garbage_put(struct catalog *self, uint64_t content_id, struct view holders)
 {
-    sqlite3_stmt *statement = catalog_begin(self, keepers.length ? GARBAGE_PUT : GARBAGE_DELETE);
+    sqlite3_stmt *statement = catalog_begin(self, holders.length ? GARBAGE_PUT : GARBAGE_DELETE);
 
     catalog_bind_number(statement, 1, content_id);
-    if (keepers.length)
-        bind_view(statement, 2, keepers);
+    if (holders.length)
+        bind_view(statement, 2, holders);
     catalog_run_untold(self, statement);
 }
 
 size_t
 catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
-    void (*each)(void *context, uint64_t content_id, struct view keepers), void *context)
+    void (*each)(void *context, uint64_t content_id, struct view holders), void *context)
 {
     sqlite3_stmt *statement = catalog_begin(self, GARBAGE_SETTLED);
     size_t count = 0;

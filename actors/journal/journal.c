@@ -43,7 +43,7 @@ journal_commit_soon(struct journal *self)
 }
 
 void
-journal_mend_primary(struct journal *self, const char *path)
+journal_repair_primary(struct journal *self, const char *path)
 {
     host_post(self->host, "router",
         &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path), .damaged = true } },
@@ -239,14 +239,14 @@ static const struct handler handlers[] = {
     { RETRY_PATHS, on_retry_paths },
     { RETURNED, on_returned },
     { ARRANGE, on_migrate },
-    { SURVEY, on_survey },
+    { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },
     { MEASURE, on_gather },
     { ROUTE, on_route },
     { LOCATE, on_locate },
     { RECALL, on_recall },
-    { MEND, on_mend },
+    { BAD_COPY, on_bad_copy },
     { LIMIT, on_set_limit },
     { FOLDER, on_folder_news },
     { FINDINGS, on_list_findings },

@@ -5,13 +5,13 @@
  * journal - the actor that makes changes durable, and keeps the catalog.
  *
  *     receives  COMMIT AWAIT RETRY_PATHS      from the router
- *               SURVEY ROUTE RECALL           from the router
+ *               STATUS_REQUEST ROUTE RECALL           from the router
  *               STAGE DATA UNSTAGE            from the router
  *               FOLLOW PROGRESS RESEND        from the backups
  *               LOCATE INSPECTED, content     from the reader
  *               RETURNED                      from the hub
  *               RECONFIGURE                   from the supervisor; see reload.c
- *     sends     COMMITTED SURVEYED ROUTED     to the router
+ *     sends     COMMITTED PAGE_RESPONSE ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
  *               STAGE_ROOM STAGED             to the router
  *               ASSIGN TUNE FEED OFFER TASK   to the backups; see feed/feed.h

@@ -217,7 +217,7 @@ struct journal {
 void journal_break(struct journal *, const struct report *);
 void journal_touch(struct journal *); /* the catalog has news for the next checkpoint */
 void journal_commit_soon(struct journal *);
-void journal_mend_primary(struct journal *, const char *path);
+void journal_repair_primary(struct journal *, const char *path);
 /* The primary has every change up to this seq. Changes in progress have higher numbers. */
 uint64_t journal_done_seq(const struct journal *);
 /* Answer a request that is no change. The report's text goes to the client, also after DONE. */
@@ -398,7 +398,7 @@ uint64_t reload_renumber(const struct journal *, uint64_t set); /* of backups */
 void reload_replan(struct journal *, struct op *); /* the op follows the old configuration */
 
 /* survey.c */
-void on_survey(void *, struct envelope *);
+void on_status_request(void *, struct envelope *);
 void on_gather(void *, struct envelope *);
 void on_retry_paths(void *, struct envelope *);
 

@@ -1,7 +1,7 @@
 /*
  * reload - the journal changes to the next configuration, while changes continue.
  *
- *     RECONFIGURE ──▶ a checkpoint ──▶ the change ──RECONFIGURE──▶ prover ▶ reader ▶ router
+ *     RECONFIGURE ──▶ a checkpoint ──▶ the change ──RECONFIGURE──▶ verifier ▶ reader ▶ router
  *                  the supervisor ◀── the journal ◀──RECONFIGURED──────────────────────┘
  *
  * The catalog must know of a new or removed backup before the first record that relies on this. The
@@ -162,7 +162,7 @@ reload_replan(struct journal *self, struct op *op)
         .size = op->size,
         .is_directory = op->inode != 0 };
 
-    op->targets = plan_targets(self->conf, reload_renumber(self, op->targets), &subject);
+    op->targets = rules_targets(self->conf, reload_renumber(self, op->targets), &subject);
 }
 
 static void
@@ -231,7 +231,7 @@ send_to_all(struct journal *self, const unsigned actors[])
 {
     const struct message message = { .tag = RECONFIGURE, .reconfigure = { self->conf->read_ns } };
 
-    host_post(self->host, "prover", &message, NULL);
+    host_post(self->host, "verifier", &message, NULL);
     for (unsigned b = 0; b < self->backup_count; b++)
         if (actors[b] == BACKUPS_MAX)
             self->feeds[b].assignment = self->feeds[b].heard_ms = 0;

@@ -14,11 +14,11 @@ add_fates(const struct conf *conf, const struct subject *subject, uint64_t targe
     for (unsigned b = 0; b < conf->backup_count; b++) {
         const bool gets = (targets >> b & 1) || conf->backups[b].is_standby;
         const char *rule = conf->backups[b].receives && !gets
-            ? plan_rule(conf, b, subject->path, subject->size)
+            ? rules_exclusion(conf, b, subject->path, subject->size)
             : "";
 
-        message_append(&(struct message){ .tag = FATE,
-                           .fate = { .backup = view_of(conf->backups[b].name),
+        message_append(&(struct message){ .tag = EXPLAINED_BACKUP,
+                           .explained_backup = { .backup = view_of(conf->backups[b].name),
                                .gets = gets,
                                .rule = view_of(rule) } },
             page);
@@ -28,17 +28,17 @@ add_fates(const struct conf *conf, const struct subject *subject, uint64_t targe
 /* The places that a read would ask, in order: "cache, far, primary". */
 static void
 name_readers(const struct conf *conf, const struct message_evaluate *m,
-    const struct conf_targets *keepers, struct bytes *names)
+    const struct conf_targets *holders, struct bytes *names)
 {
     bytes_add(names, m->readers);
-    if (!m->is_released || !keepers) {
+    if (!m->is_released || !holders) {
         bytes_add(names,
             view_of(m->is_released ? "the backups that keep the content" : conf->primary.name));
         return;
     }
-    for (size_t i = 0; i < keepers->count; i++) {
+    for (size_t i = 0; i < holders->count; i++) {
         bytes_add(names, view_of(i > 0 ? ", " : ""));
-        bytes_add(names, view_of(conf->backups[keepers->at[i]].name));
+        bytes_add(names, view_of(conf->backups[holders->at[i]].name));
     }
 }
 
@@ -50,12 +50,12 @@ explain_path(const struct conf *conf, const struct message_evaluate *m, struct b
     const struct subject subject = { .kind = PUT,
         .path = path,
         .size = m->is_directory ? 0 : m->size };
-    const uint64_t targets = plan_targets(conf, conf_receivers(conf), &subject);
-    const struct conf_targets *keepers = NULL;
-    const struct policy *redirect = plan_redirect(conf, path, subject.size, &keepers);
+    const uint64_t targets = rules_targets(conf, conf_receivers(conf), &subject);
+    const struct conf_targets *holders = NULL;
+    const struct policy *redirect = rules_redirect(conf, path, subject.size, &holders);
     struct bytes readers = { NULL, 0, 0 };
 
-    name_readers(conf, m, keepers, &readers);
+    name_readers(conf, m, holders, &readers);
     path_to_uri(m->path, uri);
     message_append(&(struct message){ .tag = EXPLAINED,
                        .explained = { .uri = view_of(uri),
@@ -65,7 +65,7 @@ explain_path(const struct conf *conf, const struct message_evaluate *m, struct b
                            .size = m->size,
                            .read = bytes_view(&readers),
                            .redirect = view_of(redirect ? redirect->text : ""),
-                           .required = plan_quorum(conf, targets),
+                           .required = rules_quorum(conf, targets),
                            .timeout_ms = conf->write_ack_timeout_ms } },
         page);
     add_fates(conf, &subject, targets, page);

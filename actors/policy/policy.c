@@ -20,7 +20,7 @@ targets_of(const struct conf *conf, const struct message_commit *m)
         .to = to,
         .size = m->size,
         .is_directory = m->inode != 0 };
-    const uint64_t targets = plan_targets(conf, conf_receivers(conf), &subject);
+    const uint64_t targets = rules_targets(conf, conf_receivers(conf), &subject);
 
     free(path);
     free(to);
@@ -35,7 +35,7 @@ acks_of(const struct conf *conf, const struct message_commit *m)
         return (uint64_t) __builtin_popcountll(m->targets);
     if (m->acks != UINT64_MAX)
         return m->acks;
-    return plan_quorum(conf, m->targets);
+    return rules_quorum(conf, m->targets);
 }
 
 /*
@@ -46,12 +46,12 @@ static bool
 needs_recall(const struct conf *conf, const struct message_commit *m)
 {
     char *path = view_dup(m->path), *to = view_dup(m->to);
-    const uint64_t keepers = plan_keepers(conf, to, m->size);
-    bool needs =
-        m->content_id != 0 && (keepers == 0 || keepers != plan_keepers(conf, path, m->size));
+    const uint64_t holders = rules_redirect_targets(conf, to, m->size);
+    bool needs = m->content_id != 0 &&
+        (holders == 0 || holders != rules_redirect_targets(conf, path, m->size));
 
     for (unsigned b = 0; b < conf->backup_count && m->stage.length > 0 && !m->is_proved; b++)
-        needs |= plan_rule(conf, b, to, m->size) && !plan_rule(conf, b, path, m->size);
+        needs |= rules_exclusion(conf, b, to, m->size) && !rules_exclusion(conf, b, path, m->size);
     free(path);
     free(to);
     return needs;
@@ -90,8 +90,8 @@ on_evaluate(void *arg, struct envelope *envelope)
     explain_path(self->conf, m, &page);
     body_take(&body, &page);
     host_post(self->host, "router",
-        &(struct message){ .tag = SURVEYED,
-            .surveyed = { .request = m->request, .count = 1 + self->conf->backup_count } },
+        &(struct message){ .tag = PAGE_RESPONSE,
+            .page_response = { .request = m->request, .count = 1 + self->conf->backup_count } },
         &body);
 }
 

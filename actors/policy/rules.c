@@ -14,12 +14,12 @@ is_upload(const char *path)
 }
 
 const char *
-plan_rule(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
+rules_exclusion(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
 {
     const struct policy *exclude =
         policies_match(conf->backups[backup].excludes, view_of(path), size);
     const struct conf_targets *targets;
-    const struct policy *redirect = plan_redirect(conf, path, size, &targets);
+    const struct policy *redirect = rules_redirect(conf, path, size, &targets);
 
     if (is_upload(path) && !conf->backups[backup].is_standby)
         return uploads_rule;
@@ -29,7 +29,7 @@ plan_rule(const struct conf *conf, unsigned backup, const char *path, uint64_t s
 }
 
 const struct policy *
-plan_redirect(const struct conf *conf, const char *path, uint64_t size,
+rules_redirect(const struct conf *conf, const char *path, uint64_t size,
     const struct conf_targets **targets)
 {
     const struct policy *rule =
@@ -40,19 +40,19 @@ plan_redirect(const struct conf *conf, const char *path, uint64_t size,
 }
 
 uint64_t
-plan_targets(const struct conf *conf, uint64_t receivers, const struct subject *s)
+rules_targets(const struct conf *conf, uint64_t receivers, const struct subject *s)
 {
     if (s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE)
         return receivers;
     for (unsigned b = 0; b < conf->backup_count; b++)
         if ((receivers >> b & 1) &&
-            plan_rule(conf, b, s->kind == RENAME ? s->to : s->path, s->size))
+            rules_exclusion(conf, b, s->kind == RENAME ? s->to : s->path, s->size))
             receivers &= ~(UINT64_C(1) << b);
     return receivers;
 }
 
 uint64_t
-plan_quorum(const struct conf *conf, uint64_t targets)
+rules_quorum(const struct conf *conf, uint64_t targets)
 {
     const uint64_t eligible =
         (uint64_t) __builtin_popcountll(targets & conf_durable_receivers(conf));
@@ -63,22 +63,22 @@ plan_quorum(const struct conf *conf, uint64_t targets)
 }
 
 uint64_t
-plan_backups(const struct conf *conf, const char *path, uint64_t size)
+rules_backups(const struct conf *conf, const char *path, uint64_t size)
 {
-    return plan_targets(conf, conf_durable_receivers(conf),
+    return rules_targets(conf, conf_durable_receivers(conf),
         &(struct subject){ .kind = PUT, .path = path, .size = size });
 }
 
 uint64_t
-plan_keepers(const struct conf *conf, const char *path, uint64_t size)
+rules_redirect_targets(const struct conf *conf, const char *path, uint64_t size)
 {
     const struct conf_targets *targets;
 
-    return plan_redirect(conf, path, size, &targets) ? targets->set : 0;
+    return rules_redirect(conf, path, size, &targets) ? targets->set : 0;
 }
 
 bool
-plan_crosses_rules(const struct conf *conf, const char *directory, const char *to)
+rules_differ_after_rename(const struct conf *conf, const char *directory, const char *to)
 {
     for (unsigned b = 0; b < conf->backup_count; b++)
         if (policies_tell_apart(conf->backups[b].excludes, directory, to))
@@ -87,18 +87,18 @@ plan_crosses_rules(const struct conf *conf, const char *directory, const char *t
 }
 
 enum placement
-plan_placement(const struct conf *conf, const char *path, uint64_t size, bool has_keeper,
+rules_placement(const struct conf *conf, const char *path, uint64_t size, bool has_holder,
     bool is_released)
 {
-    if (plan_keepers(conf, path, size) == 0)
+    if (rules_redirect_targets(conf, path, size) == 0)
         return is_released ? CONTENT_RETURNS : CONTENT_STAYS;
     if (is_released)
         return CONTENT_IS_KEPT;
-    return has_keeper ? CONTENT_LEAVES : CONTENT_WAITS;
+    return has_holder ? CONTENT_LEAVES : CONTENT_WAITS;
 }
 
 bool
-plan_has_excludes(const struct conf *conf, unsigned backup)
+rules_has_excludes(const struct conf *conf, unsigned backup)
 {
     for (size_t i = 0; i < conf->redirect_count; i++)
         if (!(conf->redirect_targets[i].set >> backup & 1))
@@ -107,12 +107,12 @@ plan_has_excludes(const struct conf *conf, unsigned backup)
 }
 
 bool
-plan_may_exclude_everywhere(const struct conf *conf)
+rules_may_exclude_everywhere(const struct conf *conf)
 {
     const uint64_t backups = conf_durable_receivers(conf);
 
     for (unsigned b = 0; b < conf->backup_count; b++)
-        if ((backups >> b & 1) && !plan_has_excludes(conf, b))
+        if ((backups >> b & 1) && !rules_has_excludes(conf, b))
             return false;
     return backups != 0;
 }
@@ -128,7 +128,7 @@ purpose_of(const struct conf_backend *backup)
 }
 
 struct health_facts
-plan_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_MAX])
+rules_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_MAX])
 {
     for (size_t b = 0; b < conf->backup_count; b++)
         backups[b] = (struct backup_facts){ .name = conf->backups[b].name,
@@ -137,7 +137,7 @@ plan_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_M
     return (struct health_facts){ .knows_all_backups = true,
         .backups = backups,
         .backup_count = conf->backup_count,
-        .required_acks = plan_quorum(conf, conf_receivers(conf)),
+        .required_acks = rules_quorum(conf, conf_receivers(conf)),
         .is_quorum_reduced = conf_quorum_needs_memory(conf),
         .max_lag_ms = conf->settings.max_lag_s * 1000 };
 }

@@ -23,32 +23,32 @@ struct subject {
 };
 
 /* The backups among `receivers` that get the change. */
-uint64_t plan_targets(const struct conf *, uint64_t receivers, const struct subject *);
+uint64_t rules_targets(const struct conf *, uint64_t receivers, const struct subject *);
 
 /* The acknowledgements that the configuration requires for a change with these targets. */
-uint64_t plan_quorum(const struct conf *, uint64_t targets);
+uint64_t rules_quorum(const struct conf *, uint64_t targets);
 
 /* The durable backups that get a file. 0: the file has no backup. */
-uint64_t plan_backups(const struct conf *, const char *path, uint64_t size);
+uint64_t rules_backups(const struct conf *, const char *path, uint64_t size);
 
 /* The facts that follow from the configuration alone. The result points to `backups`. */
-struct health_facts plan_health_facts(const struct conf *,
+struct health_facts rules_health_facts(const struct conf *,
     struct backup_facts backups[BACKUPS_MAX]);
 
 /* The rule that excludes a file from a backup. NULL: the backup gets the file. */
-const char *plan_rule(const struct conf *, unsigned backup, const char *path, uint64_t size);
-bool plan_has_excludes(const struct conf *, unsigned backup); /* for some file */
-bool plan_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
+const char *rules_exclusion(const struct conf *, unsigned backup, const char *path, uint64_t size);
+bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */
+bool rules_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
 
 /* The rule that redirects a file, and the targets. NULL: the file stays on the primary. */
-const struct policy *plan_redirect(const struct conf *, const char *path, uint64_t size,
+const struct policy *rules_redirect(const struct conf *, const char *path, uint64_t size,
     const struct conf_targets **);
 
 /* The backups that are to keep the content of a file. 0: the content belongs on the primary. */
-uint64_t plan_keepers(const struct conf *, const char *path, uint64_t size);
+uint64_t rules_redirect_targets(const struct conf *, const char *path, uint64_t size);
 
 /* False: the rename of this directory brings no file under another rule. */
-bool plan_crosses_rules(const struct conf *, const char *directory, const char *to);
+bool rules_differ_after_rename(const struct conf *, const char *directory, const char *to);
 
 /* The next step for the content of a file. */
 enum placement {
@@ -59,7 +59,7 @@ enum placement {
     CONTENT_RETURNS, /* to the primary, with the next migration or write */
 };
 
-enum placement plan_placement(const struct conf *, const char *path, uint64_t size, bool has_keeper,
-    bool is_released);
+enum placement rules_placement(const struct conf *, const char *path, uint64_t size,
+    bool has_holder, bool is_released);
 
 #endif

@@ -301,7 +301,7 @@ choice_of(const struct message_read_request *m)
         return READ_BACKUPS;
     if (m->kind == READER_FETCH || m->shows_damage)
         return READ_STORED;
-    return m->proves ? READ_PROVED : READ_RECORDED;
+    return m->verifies ? READ_VERIFIED : READ_RECORDED;
 }
 
 static void
@@ -445,7 +445,7 @@ reader_close(void *state)
     fibers_cancel(&self->inspections);
     scanner_stop(&self->sources.scanner);
     self->sources.kind->close(&self->sources.primary);
-    proved_fini(&self->sources.proved);
+    verified_copies_fini(&self->sources.proved);
     free(self->spare);
 }
 

@@ -8,7 +8,7 @@
  *                                   from the journal: content that returns to the primary
  *               PULL                from the backups; see supply.h
  *               INSPECT             from the journal; see inspection.h
- *               RECONFIGURE         from the prover; goes on to the router
+ *               RECONFIGURE         from the verifier; goes on to the router
  *     sends     READ_RESPONSE, PIECE, INSPECTED
  *               LOCATE, READ_BACKUP   for content from backups; see source.h
  *

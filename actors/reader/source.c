@@ -152,7 +152,7 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
     body_share(&paths, envelope_body(located));
     if (reading->shows_damage)
         body_clear(&paths);
-    host_post(job->all->host, "prover",
+    host_post(job->all->host, "verifier",
         &(struct message){ .tag = READ_BACKUP,
             .read_backup = { .backup = backup,
                 .for_reader = true,
@@ -169,7 +169,7 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
 }
 
 /*
- * The prover has compared the hash. Without a hash, compare the time, and the size unless damage
+ * The verifier has compared the hash. Without a hash, compare the time, and the size unless damage
  * hides the size. A mend sets the primary's bytes aside, so this guess loses nothing.
  */
 static bool
@@ -237,7 +237,7 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     const struct message_located *m = &envelope_message(located)->located;
     const uint64_t renewed_ms = job->all->opening_until_ms;
     uint64_t backups[BACKUPS_MAX + 1];
-    const size_t count = order_backups(job->all, m->keepers, backups);
+    const size_t count = order_backups(job->all, m->holders, backups);
     enum outcome outcome =
         report_set(why, RETRY, CAUSE_NETWORK, "no backup is known to keep the content");
 
@@ -327,20 +327,20 @@ read_released(struct job *job)
 static enum outcome
 prove(struct job *job)
 {
-    const uint64_t checked_bytes = job->all->proved.is_near ? PROVED_FIRST_BYTES : 0;
+    const uint64_t checked_bytes = job->all->proved.is_near ? VERIFIED_FIRST_BYTES : 0;
     struct reading again = *job->reading;
 
     again.if_version = again.entry.version;
     again.shows_damage = true;
-    return proved_read(&job->all->proved, source_primary(job->all, job->fiber), &again,
-        &job->file.recorded, again.is_unchecked ? PROVED_FIRST_DISK_BYTES : checked_bytes,
+    return read_verified(&job->all->proved, source_primary(job->all, job->fiber), &again,
+        &job->file.recorded, again.is_unchecked ? VERIFIED_FIRST_DISK_BYTES : checked_bytes,
         job->report);
 }
 
 static bool
 needs_proof(const struct job *job)
 {
-    return job->choice == READ_PROVED || job->reading->is_unchecked;
+    return job->choice == READ_VERIFIED || job->reading->is_unchecked;
 }
 
 /* True: the bytes that were read belong to the row. Else *outcome may say why not. */

@@ -28,7 +28,7 @@ struct sources {
     const struct backend_kind *kind;
     struct backend *primary;
 
-    struct proved proved;
+    struct verified_copies proved;
     struct scanner *scanner;
     struct question *questions; /* without an answer */
     uint64_t next_ticket;
@@ -38,7 +38,7 @@ struct sources {
 
 enum source_choice {
     READ_RECORDED, /* as in the table; the entry is the row's */
-    READ_PROVED,   /* the same, and compare the hash even if the file has block checksums */
+    READ_VERIFIED, /* the same, and compare the hash even if the file has block checksums */
     READ_STORED,   /* the primary's file with or without a row, unless released or unreadable */
     READ_BACKUPS,  /* any right copy on a backup */
 };

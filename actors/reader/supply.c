@@ -274,7 +274,7 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
         return report_set(report, RETRY, CAUSE_BUSY, "%s has no hash yet",
             path_excerpt(reading.path).text);
     if (self->entry.size < row->size || (!is_content && self->entry.size != row->size) ||
-        (is_content && plan_rule(self->conf, self->backup, reading.path, self->entry.size)))
+        (is_content && rules_exclusion(self->conf, self->backup, reading.path, self->entry.size)))
         return refuse(self, report);
     self->plain = self->form.encrypts || !is_content ? content_hash_new() : NULL;
     self->stored = self->form.encrypts && is_content ? content_hash_new() : NULL;

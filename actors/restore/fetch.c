@@ -159,7 +159,7 @@ pass_all(struct transfer *self, struct report *report)
         outcome = read_piece(self, report);
         if (outcome == DONE)
             outcome = pass_piece(self, report);
-        if (!self->source->backup && wish->row.size > 16 * PIECE_BYTES) /* as in prove_copy() */
+        if (!self->source->backup && wish->row.size > 16 * PIECE_BYTES) /* as in verify_copy() */
             fiber_pause(wish->fiber);
     }
     if (outcome != DONE || self->upload.outcome != DONE)
@@ -213,8 +213,8 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
     if (is_recorded && run->is_recheck && self->source->answers && self->source->backup &&
         (report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause)))
         host_post(run->host, "journal",
-            &(struct message){ .tag = MEND,
-                .mend = { self->source->backup->serial, view_of(self->reading.path),
+            &(struct message){ .tag = BAD_COPY,
+                .bad_copy = { self->source->backup->serial, view_of(self->reading.path),
                     cause_is_absent(report->cause) } },
             NULL);
 }

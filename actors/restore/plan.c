@@ -309,7 +309,7 @@ plan_measure(struct plan *self, uint64_t *room_bytes)
 
         all.bytes += size;
         if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
-            !plan_keepers(self->run->conf, column_text(statement, 0), size))
+            !rules_redirect_targets(self->run->conf, column_text(statement, 0), size))
             *room_bytes += size;
     }
     check(self, sqlite3_reset(statement));

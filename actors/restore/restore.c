@@ -242,17 +242,17 @@ run_free(struct run **run)
 /* ---- the actor ----------------------------------------------------------------------------- */
 
 static void
-send_answer(struct restore *self, struct message_surveyed m, struct body *take)
+send_answer(struct restore *self, struct message_page_response m, struct body *take)
 {
     host_post(self->host, self->args.is_served ? "router" : "supervisor",
-        &(struct message){ .tag = SURVEYED, .surveyed = m }, take);
+        &(struct message){ .tag = PAGE_RESPONSE, .page_response = m }, take);
 }
 
 static void
 send_busy(struct restore *self, uint64_t request, const char *reason)
 {
     send_answer(self,
-        (struct message_surveyed){ .request = request,
+        (struct message_page_response){ .request = request,
             .outcome = REFUSED,
             .cause = CAUSE_BUSY,
             .reason = view_of(reason) },
@@ -272,7 +272,7 @@ send_summary(struct restore *self)
     free(json);
     snprintf(self->next, sizeof self->next, "%" PRIu64, clock_ns());
     send_answer(self,
-        (struct message_surveyed){ .request = self->request,
+        (struct message_page_response){ .request = self->request,
             .count = 1,
             .more = !run->is_over,
             .next = view_of(self->next),

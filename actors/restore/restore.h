@@ -4,8 +4,8 @@
  *     receives  DRILL RECONFIGURE   from the supervisor
  *               ACCESSED            from the backups
  *     sends     ACCESS              to the backups
- *               SURVEYED            with the summary, to the router or the supervisor
- *               MEND                to the journal, for a wrong copy that a drill has met
+ *               PAGE_RESPONSE            with the summary, to the router or the supervisor
+ *               BAD_COPY                to the journal, for a wrong copy that a drill has met
  *
  *     markers, manifests ──▶ the base ──▶ plan ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                             whose content some copy has    or nothing

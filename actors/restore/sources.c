@@ -173,7 +173,7 @@ note_borrowed(const struct run *self, struct source *source, const struct messag
 {
     char *path = view_dup(row->path);
 
-    if (!plan_rule(self->conf, (unsigned) (self->named->backup - self->conf->backups), path,
+    if (!rules_exclusion(self->conf, (unsigned) (self->named->backup - self->conf->backups), path,
             row->size))
         source->borrowed_seq = MAX(source->borrowed_seq, row->seq);
     free(path);

@@ -91,7 +91,7 @@ set_aside(struct run *self, struct fiber *fiber, const char *path, const struct 
 {
     char *name = aside_name(path, ++self->number);
     const enum outcome outcome = aside_link(primary_of(self, fiber), "primary", self->number,
-        &(struct proof){ .path = path, .entry = *entry }, name, report);
+        &(struct verification){ .path = path, .entry = *entry }, name, report);
 
     if (outcome == DONE) {
         struct catalog_finding finding = { .kind = FINDING_ASIDE,
@@ -189,7 +189,7 @@ prove_kept(struct wish *wish)
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count && is_released(wish, &known); i++) {
         kept_path(path, known.content_id);
         if (catalog_backup_by_place(run->target->catalog, run->sources[i].marker.id, &backup) &&
-            catalog_is_keeper(known.keepers, backup.id) &&
+            catalog_is_holder(known.holders, backup.id) &&
             fetch_from(wish, &(struct copy_location){ i, path, false }))
             return true;
     }
@@ -201,16 +201,16 @@ static bool
 prove_at_target(struct wish *wish)
 {
     struct run *run = wish->run;
-    const uint64_t keepers = plan_keepers(run->conf, wish->path, wish->version->size);
+    const uint64_t holders = rules_redirect_targets(run->conf, wish->path, wish->version->size);
     struct copy_location found[LOCATIONS_MAX];
-    const size_t count = keepers ? plan_locations(run->plan, AT_PATH, wish, found) : 0;
+    const size_t count = holders ? plan_locations(run->plan, AT_PATH, wish, found) : 0;
     bool is_proved = false;
 
     for (size_t i = 0; i < count; free(found[i++].path)) {
         const struct source *source = &run->sources[found[i].source];
 
         if (!is_proved && found[i].is_recorded && strcmp(found[i].path, wish->path) == 0 &&
-            source->limit == UINT64_MAX && (keepers >> (source->backup - run->conf->backups) & 1))
+            source->limit == UINT64_MAX && (holders >> (source->backup - run->conf->backups) & 1))
             is_proved =
                 fetch_from(wish, &(struct copy_location){ found[i].source, found[i].path, false });
     }
@@ -226,7 +226,7 @@ note_redirect(struct wish *wish, bool is_away)
     struct report report;
 
     catalog_redirected_forget(run->target->catalog, wish->path);
-    if (plan_keepers(run->conf, wish->path, row->size))
+    if (rules_redirect_targets(run->conf, wish->path, row->size))
         run_check(run,
             catalog_redirected_put(run->target->catalog,
                 &(struct catalog_redirected){ .path = wish->path,

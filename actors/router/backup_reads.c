@@ -115,7 +115,7 @@ read_backup(struct request *r, struct copy *copy)
     r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
     DL_APPEND2(self->at_backups, r, at_backup_prev, at_backup_next);
     host_wake_at(self->host, self->at_backups->due_ms);
-    host_post(self->host, "prover",
+    host_post(self->host, "verifier",
         &(struct message){
             .tag = READ_BACKUP,
             .read_backup = { .backup = copy->serial,
@@ -228,7 +228,7 @@ ask_named(struct request *r, struct view backup, struct message *question)
     DL_APPEND2(r->router->naming, r, at_backup_prev, at_backup_next);
     host_wake_at(r->router->host, r->router->naming->due_ms);
     question->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
-    host_post(r->router->host, "prover", question, NULL);
+    host_post(r->router->host, "verifier", question, NULL);
 }
 
 void
@@ -323,9 +323,9 @@ answer_from_copy(struct request *r, struct copy *copy, struct found *found, stru
     copy->hits++;
     copy->backoff_ms = 0;
     if (copy->is_cache)
-        r->router->tally.cache++;
+        r->router->primary_status.cache++;
     else
-        r->router->tally.backup++;
+        r->router->primary_status.backup++;
     found->source = copy->name;
     found->seq = r->seq;
     while (message_next(&lacks, &message))
@@ -366,7 +366,9 @@ on_backup_response(void *arg, struct envelope *envelope)
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
         send_journal(self,
-            &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path), false } }, NULL);
+            &(struct message){ .tag = BAD_COPY,
+                .bad_copy = { m->backup, view_of(r->path), false } },
+            NULL);
     if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
         snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
         note_failure(r, copy);
@@ -405,7 +407,7 @@ copies_woken(struct router *self)
 
         copy->is_stuck = true;
         copies_forget(r);
-        if (r->wanted.size > PROVED_FIRST_BYTES && is_current(r, copy))
+        if (r->wanted.size > VERIFIED_FIRST_BYTES && is_current(r, copy))
             copy->misses++; /* the proof goes on, and serves later reads */
         else
             note_failure(r, copy);
@@ -456,9 +458,10 @@ copies_renew(struct router *self)
 void
 copies_pack(const struct router *self, struct body *body)
 {
-    struct message tally = { .tag = TALLY, .tally = self->tally };
+    struct message primary_status = { .tag = PRIMARY_STATUS,
+        .primary_status = self->primary_status };
     char packed[64 + BACKUPS_MAX * 192]; /* a name has at most 128 bytes */
-    size_t used = message_pack(&tally, packed, sizeof packed);
+    size_t used = message_pack(&primary_status, packed, sizeof packed);
 
     for (size_t i = 0; i < self->copy_count; i++) {
         const struct copy *copy = &self->copies[i];

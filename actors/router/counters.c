@@ -1,7 +1,7 @@
 /*
  * counters - the router's numbers for monitoring. The journal adds its own numbers (survey.c).
  *
- *     client ──MEASURE──▶ router ──MEASURE──▶ journal ──SURVEYED──▶ router ──PAGE──▶ client
+ *     client ──MEASURE──▶ router ──MEASURE──▶ journal ──PAGE_RESPONSE──▶ router ──PAGE──▶ client
  */
 
 #include "actors/router/router_internal.h"

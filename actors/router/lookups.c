@@ -138,8 +138,8 @@ begin_status(struct request *r, const struct message *message)
     copies_pack(r->router, &reads);
     send_journal(r->router,
         &(struct message){
-            .tag = SURVEY,
-            .survey = { .request = r->number,
+            .tag = STATUS_REQUEST,
+            .status_request = { .request = r->number,
                 .path = view_of(r->path ? r->path : ""),
                 .after = m->after,
                 .limit = m->limit },
@@ -467,9 +467,9 @@ on_read_response(void *arg, struct envelope *envelope)
 }
 
 void
-on_surveyed(void *arg, struct envelope *envelope)
+on_page_response(void *arg, struct envelope *envelope)
 {
-    const struct message_surveyed *m = &envelope_message(envelope)->surveyed;
+    const struct message_page_response *m = &envelope_message(envelope)->page_response;
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 

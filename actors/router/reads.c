@@ -47,7 +47,7 @@ read_failed(struct request *r, enum outcome outcome, const struct report *report
 {
     struct report unsure;
 
-    r->router->tally.misses++;
+    r->router->primary_status.misses++;
     if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
         request_failed(r, outcome, report);
         return;
@@ -99,9 +99,9 @@ answer_from_primary(struct request *r, const struct found *found, struct body *t
     told.seq = r->seq;
     if (is_version(r, found)) {
         if (found->served_by)
-            r->router->tally.redirect++;
+            r->router->primary_status.redirect++;
         else
-            r->router->tally.primary++;
+            r->router->primary_status.primary++;
         read_answer(r, &told, take_body);
         return;
     }
@@ -122,7 +122,7 @@ read_by_reader(struct request *r)
                 .offset = r->offset,
                 .limit = r->length,
                 .shows_damage = r->shows_damage,
-                .proves = r->proves },
+                .verifies = r->verifies },
         },
         NULL);
 }
@@ -169,7 +169,7 @@ read_here(struct request *r)
 void
 read_primary(struct request *r)
 {
-    if (!r->router->is_slow && !r->proves && !r->shows_damage &&
+    if (!r->router->is_slow && !r->verifies && !r->shows_damage &&
         (r->version == 0 || r->offset == 0))
         request_run(r, read_here);
     else
@@ -226,7 +226,7 @@ read_begin(struct request *r, const struct message_read *m)
     r->min_seq = m->min_seq;
     r->is_for_primary = !asks_copies;
     r->shows_damage = m->consistency == UNCHECKED;
-    r->proves = m->proves && !r->shows_damage && m->length > 0;
+    r->verifies = m->verifies && !r->shows_damage && m->length > 0;
     if (asks_copies || m->min_seq > 0)
         copies_ask(r);
     else

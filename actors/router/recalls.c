@@ -43,7 +43,7 @@ begin_offload(struct router *self, const struct message_offload *m)
 }
 
 void
-mend_primary(struct router *self, struct view path)
+repair_primary(struct router *self, struct view path)
 {
     if (!is_being_mended(self, path))
         begin_offload(self, &(struct message_offload){ .path = path, .damaged = true });
@@ -55,7 +55,7 @@ on_offload(void *arg, struct envelope *envelope)
     const struct message_offload *m = &envelope_message(envelope)->offload;
 
     if (m->damaged)
-        mend_primary(arg, m->path);
+        repair_primary(arg, m->path);
     else
         begin_offload(arg, m);
 }

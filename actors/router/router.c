@@ -191,7 +191,7 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 
     if (report->cause == CAUSE_DAMAGED && request->has_lock && !request->is_committed &&
         request->tag != OFFLOAD) /* the change builds on the file, and may succeed later */
-        mend_primary(request->router, view_of(request->path));
+        repair_primary(request->router, view_of(request->path));
     client_error_of_failure(request, &worded, false);
     request_answer(request, outcome, &worded);
 }
@@ -357,7 +357,7 @@ static const struct handler handlers[] = {
     { ACCEPT, on_accept },
     { CANCEL, on_cancel },
     { COMMITTED, on_committed },
-    { SURVEYED, on_surveyed },
+    { PAGE_RESPONSE, on_page_response },
     { STAGED, on_staged },
     { STAGE_ROOM, on_stage_room },
     { READ_RESPONSE, on_read_response },

@@ -5,18 +5,18 @@
  * router - the actor that communicates with clients.
  *
  *     receives  GREET, changes, reads, STATUS ...       from clients
- *               COMMITTED SURVEYED ROUTED               from the journal
+ *               COMMITTED PAGE_RESPONSE ROUTED               from the journal
  *               OFFLOAD RECALLED RECONFIGURE            from the journal
  *               STAGED STAGE_ROOM                       from the journal
  *               READ_RESPONSE                           from the reader
- *               BACKUP_RESPONSE                         from the prover
- *               SURVEYED                                from the supervisor
+ *               BACKUP_RESPONSE                         from the verifier
+ *               PAGE_RESPONSE                                from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
  *               COMMIT AWAIT RECONFIGURED               to the policy, for the journal
- *               RECALL RETRY_PATHS SURVEY ROUTE         to the journal
+ *               RECALL RETRY_PATHS STATUS_REQUEST ROUTE         to the journal
  *               STAGE DATA                              to the journal
  *               READ_REQUEST                            to the reader
- *               READ_BACKUP                             to the prover
+ *               READ_BACKUP                             to the verifier
  *               RELOAD ACCEPT DRILL                     to the supervisor
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER

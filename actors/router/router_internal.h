@@ -122,7 +122,7 @@ struct request {
     bool is_for_primary;              /* no backup is asked */
     bool is_damaged;                  /* as in OFFLOAD */
     bool shows_damage;                /* as in READ_REQUEST */
-    bool proves;                      /* as in READ */
+    bool verifies;                    /* as in READ */
     uint64_t seq;                     /* the primary's seq of the path, or 0 */
     struct fingerprint wanted;        /* from the ROUTED */
     uint64_t refused;                 /* backups that may not answer, by index */
@@ -187,7 +187,7 @@ struct router {
     bool has_recalled;          /* since the start, content has come back from a backup */
     struct request *at_backups; /* the request with the earliest deadline first */
     struct request *naming;     /* likewise, for requests that name a backup */
-    struct message_tally tally; /* counts of finished READs */
+    struct message_primary_status primary_status; /* counts of finished READs */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
@@ -282,7 +282,7 @@ bool recall(struct request *);
 /* true: the file is proved first, and mended if damaged; then change_granted runs again. */
 bool prove_first(struct request *);
 /* Have the damaged file on the primary written again from a backup. */
-void mend_primary(struct router *, struct view path);
+void repair_primary(struct router *, struct view path);
 void on_offload(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 
@@ -352,7 +352,7 @@ void copies_list(struct request *, const struct message_list_copy *);
 void copies_ask(struct request *); /* ask which backups may answer; on_routed() continues */
 void copies_forget(struct request *);
 void copies_woken(struct router *);
-void copies_pack(const struct router *, struct body *); /* TALLY and READS */
+void copies_pack(const struct router *, struct body *); /* PRIMARY_STATUS and READS */
 void on_routed(void *, struct envelope *);
 void on_backup_response(void *, struct envelope *);
 
@@ -381,6 +381,6 @@ void on_verify(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_read_response(void *, struct envelope *);
-void on_surveyed(void *, struct envelope *);
+void on_page_response(void *, struct envelope *);
 
 #endif

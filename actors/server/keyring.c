@@ -37,17 +37,17 @@ file_name(const struct conf *conf)
     return memory_print("the key file %.200s", conf->key_file);
 }
 
-static const struct keeper keeper_file = {
+static const struct key_store key_store_file = {
     .read = file_read,
     .make = file_make,
     .rotate = file_rotate,
     .name = file_name,
 };
 
-const struct keeper *
-keeper_of(const struct conf *conf)
+const struct key_store *
+key_store_of(const struct conf *conf)
 {
-    return conf->key_provider == KEY_VAULT ? &keeper_vault : &keeper_file;
+    return conf->key_provider == KEY_VAULT ? &key_store_vault : &key_store_file;
 }
 
 /* ---- keys of any keeper ---------------------------------------------------------------------- */
@@ -64,7 +64,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
 
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
-    outcome = patient_look(kind, &args, NULL, patience_ms, &place, report);
+    outcome = timed_look(kind, &args, NULL, patience_ms, &place, report);
     if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
         (args.is_primary || place.shape == SHAPE_UNKNOWN))
         outcome = place_read_shape(kind, &args, &place, report);
@@ -75,7 +75,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
 static enum outcome
 refuse_new_key(const struct conf *conf, const struct conf_backend *backend, struct report *report)
 {
-    char *name = keeper_of(conf)->name(conf);
+    char *name = key_store_of(conf)->name(conf);
 
     report_set(report, REFUSED, CAUSE_CONFIG,
         "%s is missing, and what is stored at %.150s is encrypted. A new key opens none of these "
@@ -100,7 +100,7 @@ check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *
         if (!reaches_workers && place_kind(backend->kind) == &proxy_kind)
             continue;
         outcome = look_for_encryption(conf, backend,
-            i == 0 ? PRIMARY_PATIENCE_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
+            i == 0 ? PRIMARY_LOOK_TIMEOUT_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
         if (is_encrypted)
             return refuse_new_key(conf, backend, report);
         if (outcome != DONE && i == 0)
@@ -114,15 +114,15 @@ make_by_command(const struct conf *conf, struct report *report)
 {
     struct keys *keys = NULL;
     struct visit visit;
-    enum outcome outcome = keeper_of(conf)->read(conf, &keys, report);
+    enum outcome outcome = key_store_of(conf)->read(conf, &keys, report);
 
     keys_free(&keys);
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND)
-        return keeper_of(conf)->make(conf, report); /* names the obstacle */
+        return key_store_of(conf)->make(conf, report); /* names the obstacle */
     outcome = visit_open(&visit, conf, report);
     outcome = check_unencrypted(conf, outcome == DONE, report);
     if (outcome == DONE)
-        outcome = keeper_of(conf)->make(conf, report);
+        outcome = key_store_of(conf)->make(conf, report);
     visit_close(&visit);
     return outcome;
 }
@@ -131,7 +131,7 @@ enum outcome
 keyring_init(const struct conf *conf, struct report *report)
 {
     enum outcome outcome = make_by_command(conf, report);
-    char *name = keeper_of(conf)->name(conf);
+    char *name = key_store_of(conf)->name(conf);
 
     if (outcome == DONE)
         printf("There is a root key in %s. Keep a copy of it where you keep no data: without it, "
@@ -144,8 +144,8 @@ keyring_init(const struct conf *conf, struct report *report)
 enum outcome
 keyring_rotate(const struct conf *conf, struct report *report)
 {
-    enum outcome outcome = keeper_of(conf)->rotate(conf, report);
-    char *name = keeper_of(conf)->name(conf);
+    enum outcome outcome = key_store_of(conf)->rotate(conf, report);
+    char *name = key_store_of(conf)->name(conf);
 
     if (outcome == DONE)
         printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
@@ -159,7 +159,7 @@ keyring_rotate(const struct conf *conf, struct report *report)
 static enum outcome
 read_keys(struct conf *conf, struct report *report)
 {
-    enum outcome outcome = keeper_of(conf)->read(conf, &conf->keys, report);
+    enum outcome outcome = key_store_of(conf)->read(conf, &conf->keys, report);
 
     if (outcome == DONE)
         conf->key_id = keys_id(conf->keys, 0);
@@ -200,12 +200,12 @@ keyring_open(struct conf *conf, struct report *report)
         return DONE;
     outcome = keyring_check(conf, report);
     if (outcome == DONE)
-        outcome = keeper_of(conf)->make(conf, report);
+        outcome = key_store_of(conf)->make(conf, report);
     if (outcome == DONE)
         outcome = read_keys(conf, report);
     if (outcome != DONE)
         return outcome;
-    name = keeper_of(conf)->name(conf);
+    name = key_store_of(conf)->name(conf);
     LOG(WARN, "key_made", "in=%s advice=%s", log_quote(name),
         log_quote("keep a copy where you keep no data: without it nothing can be read again"));
     free(name);

@@ -26,7 +26,7 @@ enum outcome keyring_rotate(const struct conf *, struct report *);
  * keeper - the storage of the root key, from `encryption.provider`: a file, or HashiCorp Vault.
  */
 
-struct keeper {
+struct key_store {
     /* Reads the key and the retired keys.  NOT_FOUND: there is no key yet. */
     enum outcome (*read)(const struct conf *, struct keys **, struct report *);
     /* Creates a key.  ALREADY_EXISTS: there is a key. */
@@ -37,8 +37,8 @@ struct keeper {
     char *(*name)(const struct conf *);
 };
 
-const struct keeper *keeper_of(const struct conf *);
+const struct key_store *key_store_of(const struct conf *);
 
-extern const struct keeper keeper_vault;
+extern const struct key_store key_store_vault;
 
 #endif

@@ -79,7 +79,7 @@ struct health
 preflight_assess(const struct conf *conf, const char *refusal)
 {
     struct backup_facts backups[BACKUPS_MAX];
-    struct health_facts facts = plan_health_facts(conf, backups);
+    struct health_facts facts = rules_health_facts(conf, backups);
     char disk[DISK_NAME_BYTES];
 
     facts.start_refusal = refusal;

@@ -27,9 +27,9 @@
 static void
 end(struct server *s, const struct report *refused)
 {
-    remarks_send(&s->remarks, s->inbox, s->request, refused);
-    remarks_fini(&s->remarks);
-    s->remarks = (struct remarks){ 0 };
+    reload_report_send(&s->reload_report, s->inbox, s->request, refused);
+    reload_report_fini(&s->reload_report);
+    s->reload_report = (struct reload_report){ 0 };
     s->accepted.name[0] = '\0';
     s->request = 0;
     s->keeps_coverage = false;
@@ -49,7 +49,7 @@ keep_old(struct server *s, const struct report *refused)
 
 /* A renewal that is half done must not replace a working gateway. */
 static enum outcome
-check_tls(const struct conf_door *door, struct report *report)
+check_tls(const struct conf_listener *door, struct report *report)
 {
     struct tls tls;
     const enum outcome outcome = tls_init(&tls, door, report);
@@ -61,7 +61,7 @@ check_tls(const struct conf_door *door, struct report *report)
 static void
 begin(struct server *s)
 {
-    struct conf *next = remarks_read(&s->remarks, s->conf, s->named);
+    struct conf *next = reload_report_read(&s->reload_report, s->conf, s->named);
     struct report report;
 
     s->conf->next = next;
@@ -148,5 +148,5 @@ reload_fini(struct server *s)
     while (s->asked_count > 0)
         envelope_close(&s->asked[--s->asked_count]);
     free(s->asked);
-    remarks_fini(&s->remarks);
+    reload_report_fini(&s->reload_report);
 }

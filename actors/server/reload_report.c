@@ -7,29 +7,29 @@
 #include <string.h>
 
 static void
-add(struct remarks *remarks, const struct message_remark *remark)
+add(struct reload_report *reload_report, const struct message_reload_item *reload_item)
 {
-    struct message message = { .tag = REMARK, .remark = *remark };
+    struct message message = { .tag = RELOAD_ITEM, .reload_item = *reload_item };
 
-    if (remarks->room - remarks->used < HEADER_BYTES_MAX) {
-        remarks->room = remarks->used + 4 * HEADER_BYTES_MAX;
-        remarks->at = memory_resize(remarks->at, remarks->room);
+    if (reload_report->room - reload_report->used < HEADER_BYTES_MAX) {
+        reload_report->room = reload_report->used + 4 * HEADER_BYTES_MAX;
+        reload_report->at = memory_resize(reload_report->at, reload_report->room);
     }
-    remarks->used +=
-        message_pack(&message, remarks->at + remarks->used, remarks->room - remarks->used);
-    remarks->count++;
+    reload_report->used += message_pack(&message, reload_report->at + reload_report->used,
+        reload_report->room - reload_report->used);
+    reload_report->count++;
 }
 
 static void
-add_problems(struct remarks *remarks, const struct conf_problems *problems)
+add_problems(struct reload_report *reload_report, const struct conf_problems *problems)
 {
     for (size_t i = 0; i < problems->count; i++) {
         const struct conf_problem *problem = &problems->at[i];
         bool is_warning = strncmp(problem->text, "warning: ", 9) == 0;
         char *line = conf_problem_line(problem, problems->file);
 
-        add(remarks,
-            &(struct message_remark){
+        add(reload_report,
+            &(struct message_reload_item){
                 .what = view_of(is_warning ? "warning" : "problem"),
                 .path = view_of(problem->path),
                 .text = view_of(line),
@@ -39,7 +39,7 @@ add_problems(struct remarks *remarks, const struct conf_problems *problems)
 }
 
 static void
-add_changes(struct remarks *remarks, const struct conf_changes *changes)
+add_changes(struct reload_report *reload_report, const struct conf_changes *changes)
 {
     bool needs_restart = conf_changes_need_restart(changes);
 
@@ -47,8 +47,8 @@ add_changes(struct remarks *remarks, const struct conf_changes *changes)
         const struct conf_change *change = &changes->at[i];
 
         if (change->needs_restart == needs_restart)
-            add(remarks,
-                &(struct message_remark){
+            add(reload_report,
+                &(struct message_reload_item){
                     .what = view_of(needs_restart ? "restart" : "changed"),
                     .path = view_of(change->path),
                     .from = view_of(change->from),
@@ -58,7 +58,7 @@ add_changes(struct remarks *remarks, const struct conf_changes *changes)
 }
 
 struct conf *
-remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
+reload_report_read(struct reload_report *reload_report, const struct conf *old, const char *named)
 {
     struct conf_problems problems = { 0 };
     struct conf_changes changes;
@@ -66,13 +66,13 @@ remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
     enum outcome outcome = conf_load(&next, named, &problems);
     struct report report;
 
-    add_problems(remarks, &problems);
+    add_problems(reload_report, &problems);
     conf_problems_free(&problems);
     if (outcome != DONE)
         return NULL;
     if (keyring_fetch(next, &report) != DONE) {
-        add(remarks,
-            &(struct message_remark){
+        add(reload_report,
+            &(struct message_reload_item){
                 .what = view_of("problem"),
                 .path = view_of("encryption.vault"),
                 .text = view_of(report.text),
@@ -82,7 +82,7 @@ remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
     }
     conf_take_role(next, old->cluster.role, old->cluster.own);
     conf_compare(old, next, &changes);
-    add_changes(remarks, &changes);
+    add_changes(reload_report, &changes);
     if (conf_changes_need_restart(&changes))
         conf_free(&next);
     conf_changes_free(&changes);
@@ -90,7 +90,7 @@ remarks_read(struct remarks *remarks, const struct conf *old, const char *named)
 }
 
 static void
-log_remark(const struct message_remark *m)
+log_reload_item(const struct message_reload_item *m)
 {
     char *text = view_dup(m->text), *from = view_dup(m->from), *to = view_dup(m->to);
 
@@ -105,10 +105,10 @@ log_remark(const struct message_remark *m)
 }
 
 void
-remarks_send(const struct remarks *remarks, struct inbox *inbox, uint64_t request,
+reload_report_send(const struct reload_report *reload_report, struct inbox *inbox, uint64_t request,
     const struct report *refused)
 {
-    struct view all = { remarks->at, remarks->used };
+    struct view all = { reload_report->at, reload_report->used };
     struct message message;
     struct body body;
 
@@ -116,23 +116,23 @@ remarks_send(const struct remarks *remarks, struct inbox *inbox, uint64_t reques
     if (refused)
         LOG(WARN, "reload_refused", "reason=%s", log_quote(refused->text));
     while (!refused && message_next(&all, &message))
-        log_remark(&message.remark);
+        log_reload_item(&message.reload_item);
     if (request > 0)
         inbox_post(inbox, "router",
             &(struct message){
-                .tag = SURVEYED,
-                .surveyed = { .request = request,
+                .tag = PAGE_RESPONSE,
+                .page_response = { .request = request,
                     .outcome = refused ? REFUSED : DONE,
                     .cause = refused ? refused->cause : CAUSE_NONE,
                     .reason = view_of(refused ? refused->text : ""),
-                    .count = remarks->count },
+                    .count = reload_report->count },
             },
             &body);
     body_clear(&body);
 }
 
 void
-remarks_fini(struct remarks *remarks)
+reload_report_fini(struct reload_report *reload_report)
 {
-    free(remarks->at);
+    free(reload_report->at);
 }

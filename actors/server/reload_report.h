@@ -9,21 +9,21 @@
 #include "actors/runtime/actor.h"
 #include "conf/changes.h"
 
-struct remarks { /* REMARK messages, one after the other */
+struct reload_report { /* RELOAD_ITEM messages, one after the other */
     char *at;
     size_t used, room;
     uint64_t count;
 };
 
 /* The new configuration, if a server with `old` can use it without a restart; else NULL. */
-struct conf *remarks_read(struct remarks *, const struct conf *old, const char *named);
+struct conf *reload_report_read(struct reload_report *, const struct conf *old, const char *named);
 
 /*
  * Writes the remarks to the log and, if `request` is not 0, to the router.  `refused`: the reason
  * if the new configuration is not used; else NULL.
  */
-void remarks_send(const struct remarks *, struct inbox *, uint64_t request,
+void reload_report_send(const struct reload_report *, struct inbox *, uint64_t request,
     const struct report *refused);
-void remarks_fini(struct remarks *);
+void reload_report_fini(struct reload_report *);
 
 #endif

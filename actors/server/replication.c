@@ -1,5 +1,5 @@
 /*
- * replication - the journal, the prover, and an actor for each backup without a worker.
+ * replication - the journal, the verifier, and an actor for each backup without a worker.
  *
  * The actor of a backup lives in a slot, which is part of the backup's serial number (conf/conf.h).
  * A reload stops and starts the actors of those serial numbers that end or begin.  New actors have
@@ -183,8 +183,8 @@ replication_start(struct server *s, struct report *report)
 
     if (is_encrypting(&s->primary.encrypted) && remove_plain_indexes(s, report) != DONE)
         return REFUSED;
-    s->prover = actor_start(&prover_actor, "prover", s->conf, report);
-    outcome = s->prover ? replication_start_backups(s, report) : REFUSED;
+    s->verifier = actor_start(&verifier_actor, "verifier", s->conf, report);
+    outcome = s->verifier ? replication_start_backups(s, report) : REFUSED;
     if (outcome == DONE)
         outcome = start_journal(s, report);
     return outcome == DONE ? await_recovery(s, report) : outcome;

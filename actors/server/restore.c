@@ -42,8 +42,8 @@ server_drill(struct server *s, const struct message *drill)
         inbox_post(s->inbox, "restore", drill, NULL);
     else
         inbox_post(s->inbox, "router",
-            &(struct message){ .tag = SURVEYED,
-                .surveyed = { .request = drill->drill.id,
+            &(struct message){ .tag = PAGE_RESPONSE,
+                .page_response = { .request = drill->drill.id,
                     .outcome = REFUSED,
                     .cause = report.cause,
                     .reason = view_of(report.text) } },
@@ -80,8 +80,8 @@ begin_changes(struct restore_target *target, struct report *report)
     self->server.workspace.is_new = false;
     memcpy(target->marker.id, target->known.id, PLACE_ID_BYTES);
     if (outcome == DONE && !place.marker.id[0])
-        outcome =
-            place_look_at(conf, &conf->primary, &target->marker, SCAN_PATIENCE_MS, &place, report);
+        outcome = place_look_at(conf, &conf->primary, &target->marker, SCAN_LOOK_TIMEOUT_MS, &place,
+            report);
     if (!target->marker.id[0])
         memcpy(target->marker.id, place.marker.id, PLACE_ID_BYTES);
     return outcome == DONE && !target->catalog ? open_catalog(self, report) : outcome;
@@ -117,7 +117,7 @@ open_target(struct rescuing *self, struct report *report)
             "the primary is in memory. Configure a directory or a bucket first");
     if (outcome == DONE)
         outcome =
-            place_look_at(s->conf, primary, NULL, PRIMARY_PATIENCE_MS, &target->place, report);
+            place_look_at(s->conf, primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &target->place, report);
     if (outcome == DONE)
         outcome = place_check_shape(&target->place, &target->args, report);
     if (outcome == DONE)
@@ -156,7 +156,7 @@ check_key(const struct conf *conf, struct report *report)
 
     if (!conf->encrypts || conf->keys)
         return DONE;
-    name = keeper_of(conf)->name(conf);
+    name = key_store_of(conf)->name(conf);
     report_set(report, REFUSED, CAUSE_CONFIG,
         "%s is missing, and the files are encrypted with that key: bring back your copy of the key",
         name);
@@ -173,7 +173,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
     struct place place;
 
     backend_args_of(conf, backup, &args);
-    if (place_look_at(conf, backup, NULL, PRIMARY_PATIENCE_MS, &place, report) != DONE ||
+    if (place_look_at(conf, backup, NULL, PRIMARY_LOOK_TIMEOUT_MS, &place, report) != DONE ||
         place_check_shape(&place, &args, report) != DONE)
         return REFUSED;
     if (!place.marker.name[0])
@@ -181,7 +181,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
             "%.200s has no marker of a backup. Is its disk mounted?", backup->place);
     marker = place.marker;
     marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
-    return place_look_at(conf, backup, &marker, SCAN_PATIENCE_MS, &place, report);
+    return place_look_at(conf, backup, &marker, SCAN_LOOK_TIMEOUT_MS, &place, report);
 }
 
 /* A drill needs no workspace, so its disk may be dead. */
@@ -216,7 +216,7 @@ static bool
 take_summary(struct rescuing *self, struct envelope *envelope, char **after, enum outcome *outcome,
     struct report *report)
 {
-    const struct message_surveyed *m = &envelope_message(envelope)->surveyed;
+    const struct message_page_response *m = &envelope_message(envelope)->page_response;
     struct view body = body_view(envelope_body(envelope));
     struct message summary;
     char *json;
@@ -265,7 +265,7 @@ stop(struct rescuing *self)
     struct server *s = &self->server;
     uint64_t by_ms;
 
-    actors_stop_by(clock_ms() + PRIMARY_PATIENCE_MS);
+    actors_stop_by(clock_ms() + PRIMARY_LOOK_TIMEOUT_MS);
     actor_stop(&s->restore);
     by_ms = clock_ms() + STOP_MS;
     for (size_t i = 0; i < BACKUPS_MAX; i++)
@@ -279,7 +279,7 @@ stop(struct rescuing *self)
 }
 
 enum outcome
-serve_rescue(struct conf *conf, struct rescue *wish, struct report *report)
+serve_restore(struct conf *conf, struct rescue *wish, struct report *report)
 {
     struct rescuing *self = memory_new(sizeof *self);
     enum outcome outcome;

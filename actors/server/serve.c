@@ -341,7 +341,7 @@ stop(struct server *s)
     actor_stop(&s->journal);
     actor_stop(&s->restore);
     actor_stop(&s->reader);
-    actor_stop(&s->prover);
+    actor_stop(&s->verifier);
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
         actor_stop_by(&s->backups[i], 0);
     catalog_close(&s->catalog);

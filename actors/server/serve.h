@@ -29,6 +29,6 @@ struct rescue {
 };
 
 /* Runs a server that has no clients, and whose backups only answer reads. */
-enum outcome serve_rescue(struct conf *, struct rescue *, struct report *);
+enum outcome serve_restore(struct conf *, struct rescue *, struct report *);
 
 #endif

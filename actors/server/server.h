@@ -5,7 +5,7 @@
  * server - the running actors, and the order of their start.
  *
  *     serve.c         the catalog, the reader, replication, encryption, policy, router
- *     replication.c   the journal, the prover, and an actor for each backup
+ *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
  *     rescue.c        restores and drills
  *     node.c          the role in a cluster
@@ -44,7 +44,7 @@ struct server {
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
-    struct actor *reader, *prover, *journal, *encryption, *policy, *router, *restore;
+    struct actor *reader, *verifier, *journal, *encryption, *policy, *router, *restore;
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* node.c */
@@ -66,10 +66,10 @@ struct server {
     /* reload.c */
     struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
     size_t asked_count;
-    uint64_t request;           /* the router's number for the reload in progress, or 0 */
-    bool keeps_coverage;        /* as in its RELOAD */
-    struct remarks remarks;     /* of that reload */
-    struct acceptance accepted; /* by that reload; or an empty name */
+    uint64_t request;                   /* the router's number for the reload in progress, or 0 */
+    bool keeps_coverage;                /* as in its RELOAD */
+    struct reload_report reload_report; /* of that reload */
+    struct acceptance accepted;         /* by that reload; or an empty name */
 };
 
 /* serve.c */

@@ -405,7 +405,7 @@ vault_name(const struct conf *conf)
         conf->vault.encrypted_root_key_key, conf->vault.address);
 }
 
-const struct keeper keeper_vault = {
+const struct key_store key_store_vault = {
     .read = vault_read,
     .make = vault_make,
     .rotate = vault_rotate,

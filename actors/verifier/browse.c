@@ -33,8 +33,8 @@ browse_refuse(struct host *host, uint64_t request, enum outcome outcome,
 {
     host_post(host, "router",
         &(struct message){
-            .tag = SURVEYED,
-            .surveyed = { .request = request,
+            .tag = PAGE_RESPONSE,
+            .page_response = { .request = request,
                 .outcome = outcome,
                 .cause = report->cause,
                 .reason = view_of(report->text) },
@@ -61,8 +61,9 @@ pack(const struct browse *self, const struct found *found, char *page, size_t *u
 static void
 send_page(struct host *host, const struct browse *self)
 {
-    struct message message = { .tag = SURVEYED, .surveyed = { .request = self->asked->request } };
-    struct message_surveyed *m = &message.surveyed;
+    struct message message = { .tag = PAGE_RESPONSE,
+        .page_response = { .request = self->asked->request } };
+    struct message_page_response *m = &message.page_response;
     char *page = memory_new(PAGE_BYTES_MAX);
     size_t used = 0, i = 0;
     struct body body;

@@ -4,7 +4,7 @@
 /*
  * browse - list one page of a backup's directory.
  *
- *     list the names ──▶ look up the details that the listing omits ──▶ SURVEYED
+ *     list the names ──▶ look up the details that the listing omits ──▶ PAGE_RESPONSE
  *
  * A bucket returns the time and the attributes of a file only in a request for that file. So all
  * files of a page are looked up in parallel.
@@ -13,7 +13,7 @@
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
 
-/* Sends SURVEYED only with DONE. */
+/* Sends PAGE_RESPONSE only with DONE. */
 enum outcome browse(struct host *, struct blocking, const struct message_browse *, struct report *);
 void browse_refuse(struct host *, uint64_t request, enum outcome, const struct report *);
 

@@ -39,12 +39,12 @@ struct source {
     struct backend *backend;
     struct fibers jobs, proofs, browses;
     size_t questions;
-    struct proved proved;
+    struct verified_copies proved;
     uint64_t hashing_ms; /* of the last HASHING */
     char *spare;         /* a buffer of CHUNK_BYTES, or NULL */
 };
 
-struct prover {
+struct verifier {
     struct host *host;
     struct conf *conf;                   /* held */
     struct source *sources[BACKUPS_MAX]; /* by slot */
@@ -84,7 +84,7 @@ first_bytes(const struct source *self, const char *path)
 {
     if (!path_is_internal(view_of(path)))
         return UINT64_MAX;
-    return self->proved.is_near ? PROVED_FIRST_DISK_BYTES : PROVED_FIRST_BYTES;
+    return self->proved.is_near ? VERIFIED_FIRST_DISK_BYTES : VERIFIED_FIRST_BYTES;
 }
 
 static enum outcome
@@ -96,7 +96,7 @@ read_copy(struct source *self, struct fiber *fiber, const struct task *task,
 
     if (!fingerprint_is_known(&task->wanted))
         return blocking_read(place, reading, report);
-    outcome = proved_read(&self->proved, place, reading, &task->wanted,
+    outcome = read_verified(&self->proved, place, reading, &task->wanted,
         first_bytes(self, reading->path), report);
     if (is_wrong_copy(outcome, report) && !task->is_for_reader && reading->entry.version != 0 &&
         !mtime_is_near(reading->entry.mtime_ns, task->wanted.mtime_ns))
@@ -118,8 +118,8 @@ read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
     if (task->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
         host_post(self->route.host, "journal",
-            &(struct message){ .tag = MEND,
-                .mend = { self->route.backup, view_of(reading->path),
+            &(struct message){ .tag = BAD_COPY,
+                .bad_copy = { self->route.backup, view_of(reading->path),
                     is_absent(outcome, report) } },
             NULL);
     for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
@@ -208,7 +208,7 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
 {
     struct source *self = source;
     struct question *question = arg;
-    struct proof proof = { .path = question->path, .owner = question->wanted.path };
+    struct verification proof = { .path = question->path, .owner = question->wanted.path };
     struct fingerprint found = { .size = question->wanted.row.size };
     char header[CIPHER_HEADER];
     struct reading stored = { .path = question->path,
@@ -219,7 +219,7 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
         blocking_read((struct blocking){ &proxy_kind, self->route.handle, fiber }, &stored, report);
 
     if (outcome == DONE)
-        outcome = prove_copy((struct blocking){ self->kind, self->backend, fiber }, &proof, &found,
+        outcome = verify_copy((struct blocking){ self->kind, self->backend, fiber }, &proof, &found,
             report);
     if (outcome == DONE)
         content_hash_result(proof.hash, found.hash);
@@ -233,7 +233,7 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
                 !form_fits(&self->form, proof.owner, (struct view){ header, stored.got }),
             outcome, report);
     self->questions--;
-    proof_fini(&proof);
+    verification_fini(&proof);
     item_fini(&question->wanted);
     free(question->path);
     free(question);
@@ -243,24 +243,24 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
 /* ---- the backups --------------------------------------------------------------------------- */
 
 static struct source *
-source_new(struct prover *prover, unsigned b)
+source_new(struct verifier *verifier, unsigned b)
 {
-    const struct conf_backend *backup = &prover->conf->backups[b];
+    const struct conf_backend *backup = &verifier->conf->backups[b];
     struct source *self = memory_new(sizeof *self);
-    const struct form form = form_of(prover->conf, b);
+    const struct form form = form_of(verifier->conf, b);
     const struct backend_args args = { .name = backup->name,
         .is_reader = true,
         .route = &self->route,
-        .pool = host_pool(prover->host),
+        .pool = host_pool(verifier->host),
         .encrypted = { .kind = &proxy_kind,
             .keys = form.keys,
             .is_plain = !form.encrypts,
-            .allows_other = prover->conf->allows_plain,
+            .allows_other = verifier->conf->allows_plain,
             .segments_from = form.segments_from } };
     char name[MAILBOX_NAME_BYTES];
     struct report untold;
 
-    self->route = (struct proxy_route){ .host = prover->host, .backup = backup->serial };
+    self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
     self->proved.is_near = place_kind(backup->kind)->traits & IS_NEAR;
@@ -283,7 +283,7 @@ source_free(struct source **source)
     fibers_cancel(&self->proofs);
     fibers_cancel(&self->browses);
     self->kind->close(&self->backend);
-    proved_fini(&self->proved);
+    verified_copies_fini(&self->proved);
     free(self->spare);
     free(self);
     *source = NULL;
@@ -291,7 +291,7 @@ source_free(struct source **source)
 
 /* NULL: a reload has replaced the backup. */
 static struct source *
-source_of(struct prover *self, uint64_t serial)
+source_of(struct verifier *self, uint64_t serial)
 {
     struct source **source = &self->sources[serial % BACKUPS_MAX];
     const unsigned b = conf_index_of(self->conf, serial);
@@ -306,7 +306,7 @@ source_of(struct prover *self, uint64_t serial)
 /* ---- the actor ----------------------------------------------------------------------------- */
 
 static void
-start_read(struct prover *self, uint64_t backup, const struct task *task, struct view path,
+start_read(struct verifier *self, uint64_t backup, const struct task *task, struct view path,
     struct envelope *envelope)
 {
     struct source *source = source_of(self, backup);
@@ -353,7 +353,7 @@ static void
 on_browse(void *arg, struct envelope *envelope)
 {
     const struct message_browse *m = &envelope_message(envelope)->browse;
-    struct prover *self = arg;
+    struct verifier *self = arg;
     struct source *source = source_of(self, m->backup);
 
     if (source)
@@ -364,9 +364,9 @@ on_browse(void *arg, struct envelope *envelope)
 }
 
 static void
-on_prove(void *self, struct envelope *envelope)
+on_verify_copy(void *self, struct envelope *envelope)
 {
-    const struct message_prove *m = &envelope_message(envelope)->prove;
+    const struct message_verify_copy *m = &envelope_message(envelope)->verify_copy;
     struct source *source = source_of(self, m->backup);
     struct question question = { .ticket = m->ticket };
     struct report report = { .cause = CAUSE_NONE };
@@ -400,7 +400,7 @@ on_accessed(void *self, struct envelope *envelope)
 static void
 on_reconfigure(void *arg, struct envelope *envelope)
 {
-    struct prover *self = arg;
+    struct verifier *self = arg;
 
     conf_follow(&self->conf);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
@@ -410,9 +410,9 @@ on_reconfigure(void *arg, struct envelope *envelope)
 }
 
 static void
-prover_settled(void *arg)
+verifier_settled(void *arg)
 {
-    struct prover *self = arg;
+    struct verifier *self = arg;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         struct source *source = self->sources[i];
@@ -431,9 +431,9 @@ prover_settled(void *arg)
 }
 
 static enum outcome
-prover_open(void *arg, struct host *host, const void *conf, struct report *report)
+verifier_open(void *arg, struct host *host, const void *conf, struct report *report)
 {
-    struct prover *self = arg;
+    struct verifier *self = arg;
 
     (void) report;
     self->host = host;
@@ -442,9 +442,9 @@ prover_open(void *arg, struct host *host, const void *conf, struct report *repor
 }
 
 static void
-prover_close(void *arg)
+verifier_close(void *arg)
 {
-    struct prover *self = arg;
+    struct verifier *self = arg;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         source_free(&self->sources[i]);
@@ -455,15 +455,15 @@ static const struct handler handlers[] = {
     { ACCESSED, on_accessed },
     { READ_BACKUP, on_read_backup },
     { BROWSE, on_browse },
-    { PROVE, on_prove },
+    { VERIFY_COPY, on_verify_copy },
     { RECONFIGURE, on_reconfigure },
 };
 
-const struct actor_kind prover_actor = {
-    .name = "prover",
-    .size = sizeof(struct prover),
-    .open = prover_open,
-    .close = prover_close,
-    .settled = prover_settled,
+const struct actor_kind verifier_actor = {
+    .name = "verifier",
+    .size = sizeof(struct verifier),
+    .open = verifier_open,
+    .close = verifier_close,
+    .settled = verifier_settled,
     HANDLERS(handlers),
 };

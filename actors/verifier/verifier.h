@@ -5,20 +5,20 @@
  *
  *     receives  READ_BACKUP BROWSE        from the router
  *               READ_BACKUP               from the reader
- *               ACCESSED PROVE            from the backups
+ *               ACCESSED VERIFY_COPY            from the backups
  *               RECONFIGURE               from the journal; goes on to the reader
  *     sends     ACCESS PIECE              to the backups
- *               BACKUP_RESPONSE SURVEYED  to the router
+ *               BACKUP_RESPONSE PAGE_RESPONSE  to the router
  *               BACKUP_RESPONSE HASHING   to the reader
  *
  * A backup has no key, and a worker may lie. So a backup answers with stored bytes, and the server
- * judges them (backends/place/verified_read.h). The prover touches no place. So one prover serves all
+ * judges them (backends/place/verified_read.h). The verifier touches no place. So one verifier serves all
  * backups, and a hanging place delays no other place.
  *
  * The arguments of the actor are a struct conf.
  */
 #include "actors/runtime/actor.h"
 
-extern const struct actor_kind prover_actor;
+extern const struct actor_kind verifier_actor;
 
 #endif

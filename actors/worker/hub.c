@@ -68,7 +68,7 @@ thread_main(zsock_t *pipe, void *arg)
 
     outlet_open(&self->journal, "journal");
     outlet_open(&self->reader, "reader");
-    outlet_open(&self->prover, "prover");
+    outlet_open(&self->verifier, "verifier");
     outlet_open(&self->restore, "restore");
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN)) {
@@ -82,7 +82,7 @@ thread_main(zsock_t *pipe, void *arg)
     relay_free(self);
     outlet_close(&self->journal);
     outlet_close(&self->reader);
-    outlet_close(&self->prover);
+    outlet_close(&self->verifier);
     outlet_close(&self->restore);
     OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
 }

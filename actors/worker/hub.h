@@ -4,7 +4,7 @@
 /*
  * hub - accepts workers, and carries the messages of their backup actors.
  *
- *     journal, reader, prover ──▶ the mailbox "hub" ──┐
+ *     journal, reader, verifier ──▶ the mailbox "hub" ──┐
  *                                                     ├── hub ══ link ══ worker ── backup
  *     a command's proxy ─────────▶ a socket ──────────┘
  *

@@ -70,7 +70,7 @@ answer(struct hub *self, struct forwarded *access, struct message_accessed m, st
 {
     const struct view peer = envelope_peer(access->envelope);
     const struct outlet *asker =
-        envelope_message(access->envelope)->access.for_restore ? &self->restore : &self->prover;
+        envelope_message(access->envelope)->access.for_restore ? &self->restore : &self->verifier;
 
     m.backup = envelope_message(access->envelope)->access.backup;
     m.ticket = envelope_message(access->envelope)->access.ticket;
@@ -191,8 +191,8 @@ pass_on(struct hub *self, const struct session *session, struct message message,
     if (message.tag == FOLLOW || message.tag == PROGRESS || message.tag == RESEND ||
         (message.tag == SCANNED && message.scanned.session > 0))
         post(&self->journal, &message, take);
-    else if (message.tag == PULL || message.tag == PROVE)
-        post(message.tag == PULL ? &self->reader : &self->prover, &message, NULL);
+    else if (message.tag == PULL || message.tag == VERIFY_COPY)
+        post(message.tag == PULL ? &self->reader : &self->verifier, &message, NULL);
 }
 
 void

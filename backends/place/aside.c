@@ -22,7 +22,7 @@ aside_name(const char *path, uint64_t version)
 
 /* Without hard links, a later file may get the same version. So the bytes count, too. */
 char *
-aside_name_of(const struct proof *wrong)
+aside_name_of(const struct verification *wrong)
 {
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
 
@@ -34,7 +34,7 @@ aside_name_of(const struct proof *wrong)
 
 /* The name is in the same directory, so an encrypted file stays in its account. */
 char *
-aside_name_of_newer(const struct proof *newer)
+aside_name_of_newer(const struct verification *newer)
 {
     const struct timespec time = mtime_timespec(newer->entry.mtime_ns);
     struct tm date;
@@ -45,7 +45,7 @@ aside_name_of_newer(const struct proof *newer)
 }
 
 enum outcome
-aside_link(struct blocking place, const char *owner, uint64_t seq, const struct proof *copy,
+aside_link(struct blocking place, const char *owner, uint64_t seq, const struct verification *copy,
     const char *name, struct report *report)
 {
     const struct change directory = { .kind = MKDIR,

@@ -20,15 +20,15 @@ enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a privat
 
 /* The caller frees these names. */
 char *aside_name(const char *path, uint64_t version);
-char *aside_name_of(const struct proof *wrong);
-char *aside_name_of_newer(const struct proof *newer);
+char *aside_name_of(const struct verification *wrong);
+char *aside_name_of_newer(const struct verification *newer);
 
 /*
  * Give the copy the second name. Flush before the copy is replaced. `seq` is as in a change, and
  * `owner` names the place in messages. The cause of a failure is never DAMAGED or CONFLICT.
  */
-enum outcome aside_link(struct blocking, const char *owner, uint64_t seq, const struct proof *,
-    const char *name, struct report *);
+enum outcome aside_link(struct blocking, const char *owner, uint64_t seq,
+    const struct verification *, const char *name, struct report *);
 
 /* Visit the files in ASIDE_DIRECTORY. */
 typedef void aside_visit(void *context, const char *path, uint64_t size);

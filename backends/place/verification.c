@@ -11,7 +11,7 @@ enum {
 };
 
 void
-proof_fini(struct proof *self)
+verification_fini(struct verification *self)
 {
     content_hash_free(&self->hash);
     self->entry = (struct entry){ .version = 0 };
@@ -19,7 +19,7 @@ proof_fini(struct proof *self)
 }
 
 void
-proof_add(struct proof *self, const struct reading *reading)
+verification_add(struct verification *self, const struct reading *reading)
 {
     const uint64_t known = self->hashed - reading->offset;
     struct view fresh;
@@ -36,7 +36,7 @@ proof_add(struct proof *self, const struct reading *reading)
 }
 
 static enum outcome
-refuse(const struct proof *self, struct report *report)
+refuse(const struct verification *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "%s is damaged: the bytes do not have the recorded hash. Run knarr verify --repair",
@@ -45,7 +45,7 @@ refuse(const struct proof *self, struct report *report)
 
 /* A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict. */
 static enum outcome
-judge_failure(struct blocking place, struct proof *self, enum outcome outcome,
+judge_failure(struct blocking place, struct verification *self, enum outcome outcome,
     struct report *report)
 {
     struct lookup now = { .path = self->path };
@@ -65,7 +65,7 @@ judge_failure(struct blocking place, struct proof *self, enum outcome outcome,
 }
 
 static enum outcome
-read_piece(struct blocking place, struct proof *self, size_t length, struct report *report)
+read_piece(struct blocking place, struct verification *self, size_t length, struct report *report)
 {
     struct reading reading = { .path = self->path,
         .owner = self->owner,
@@ -76,7 +76,7 @@ read_piece(struct blocking place, struct proof *self, size_t length, struct repo
     const enum outcome outcome = blocking_read(place, &reading, report);
 
     if (outcome == DONE)
-        proof_add(self, &reading);
+        verification_add(self, &reading);
     free(reading.into);
     if (outcome != DONE)
         return judge_failure(place, self, outcome, report);
@@ -84,7 +84,7 @@ read_piece(struct blocking place, struct proof *self, size_t length, struct repo
 }
 
 enum outcome
-prove_copy(struct blocking place, struct proof *self, const struct fingerprint *wanted,
+verify_copy(struct blocking place, struct verification *self, const struct fingerprint *wanted,
     struct report *report)
 {
     const bool is_known = fingerprint_is_known(wanted);

@@ -4,7 +4,7 @@
 /*
  * verification - shows that a copy is a version of a file.
  *
- * A copy with the recorded hash is right, whatever its name, time, mode or place. prove_copy() is
+ * A copy with the recorded hash is right, whatever its name, time, mode or place. verify_copy() is
  * the only judge of that: for reads, for mending, for comparisons, and before the primary releases
  * a redirected file. The hash covers the plain content, so a copy is right with any encryption.
  */
@@ -12,7 +12,7 @@
 #include "backends/backend.h"
 
 /* One copy, and the progress of its hash. Start with the first fields, and zeros. */
-struct proof {
+struct verification {
     const char *path;
     const char *owner; /* as in a reading; or NULL */
 
@@ -21,10 +21,10 @@ struct proof {
     struct content_hash *hash;
 };
 
-void proof_fini(struct proof *); /* a new proof of the same path may follow */
+void verification_fini(struct verification *); /* a new proof of the same path may follow */
 
 /* Use the bytes of a finished reading, as far as they continue the hashed bytes. */
-void proof_add(struct proof *, const struct reading *);
+void verification_add(struct verification *, const struct reading *);
 
 /*
  * Read the rest of the copy, and compare its size and hash. If the wanted hash is unknown, every
@@ -36,7 +36,7 @@ void proof_add(struct proof *, const struct reading *);
  *
  * The job pauses in a large file, so its owner must call fibers_resume().
  */
-enum outcome prove_copy(struct blocking, struct proof *, const struct fingerprint *wanted,
+enum outcome verify_copy(struct blocking, struct verification *, const struct fingerprint *wanted,
     struct report *);
 
 static inline bool

@@ -21,10 +21,10 @@ struct turn {
     bool has_come;
 };
 
-struct proved_copy {
-    struct proved_copy *prev, *next;
+struct verified_copy {
+    struct verified_copy *prev, *next;
     struct turn *turns;
-    struct proof proof;
+    struct verification proof;
     uint64_t used_ms;
     uint8_t hash[CONTENT_HASH_BYTES];        /* wanted */
     enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last proof */
@@ -32,25 +32,25 @@ struct proved_copy {
 };
 
 static void
-forget(struct proved *self, struct proved_copy *copy)
+forget(struct verified_copies *self, struct verified_copy *copy)
 {
     DL_DELETE(self->copies, copy);
     self->count--;
-    proof_fini(&copy->proof);
+    verification_fini(&copy->proof);
     free(copy);
 }
 
 void
-proved_fini(struct proved *self)
+verified_copies_fini(struct verified_copies *self)
 {
     while (self->copies)
         forget(self, self->copies);
 }
 
-static struct proved_copy *
-find_copy(struct proved *self, const char *path)
+static struct verified_copy *
+find_copy(struct verified_copies *self, const char *path)
 {
-    struct proved_copy *copy;
+    struct verified_copy *copy;
 
     while (self->count > COPIES_KEPT && !self->copies->turns)
         forget(self, self->copies);
@@ -69,15 +69,15 @@ find_copy(struct proved *self, const char *path)
 
 /* A second download shares the proof of a download in progress. */
 static void
-renew(struct proved_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
+renew(struct verified_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
 {
-    struct proof *proof = &copy->proof;
+    struct verification *proof = &copy->proof;
     const bool is_outdated = proof->entry.version != reading->entry.version ||
         memcmp(copy->hash, wanted->hash, sizeof copy->hash) != 0 ||
         clock_ms() - copy->used_ms > REST_MS;
 
     if (is_outdated || (reading->offset == 0 && proof->hashed == proof->entry.size))
-        proof_fini(proof);
+        verification_fini(proof);
     if (is_outdated && copy->verdict == RIGHT)
         copy->verdict = UNPROVED;
     memcpy(copy->hash, wanted->hash, sizeof copy->hash);
@@ -85,11 +85,11 @@ renew(struct proved_copy *copy, const struct reading *reading, const struct fing
 }
 
 static enum outcome
-judge_piece(const struct proved *self, struct proved_copy *copy, struct blocking place,
+judge_piece(const struct verified_copies *self, struct verified_copy *copy, struct blocking place,
     const struct reading *reading, const struct fingerprint *wanted, uint64_t first_bytes,
     struct report *report)
 {
-    const bool is_cheap = wanted->size <= PROVED_FIRST_BYTES && self->is_near;
+    const bool is_cheap = wanted->size <= VERIFIED_FIRST_BYTES && self->is_near;
     bool proves_first = wanted->size <= first_bytes ||
         !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
     enum outcome outcome;
@@ -98,10 +98,10 @@ judge_piece(const struct proved *self, struct proved_copy *copy, struct blocking
     if (copy->verdict != UNPROVED)
         proves_first = copy->verdict == WRONG || is_cheap;
     copy->used_ms = clock_ms();
-    proof_add(&copy->proof, reading);
+    verification_add(&copy->proof, reading);
     if (!proves_first && copy->proof.hashed < wanted->size)
         return DONE;
-    outcome = prove_copy(place, &copy->proof, wanted, report);
+    outcome = verify_copy(place, &copy->proof, wanted, report);
     copy->used_ms = clock_ms();
     if (outcome != DONE && !is_wrong_copy(outcome, report))
         return outcome;
@@ -116,23 +116,23 @@ static enum outcome
 read_and_prove(struct blocking place, struct reading *reading, const struct fingerprint *wanted,
     struct report *report)
 {
-    struct proof proof = { .path = reading->path, .owner = reading->owner };
+    struct verification proof = { .path = reading->path, .owner = reading->owner };
     enum outcome outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
 
     if (outcome != DONE)
         return outcome;
-    proof_add(&proof, reading);
-    outcome = prove_copy(place, &proof, wanted, report);
-    proof_fini(&proof);
+    verification_add(&proof, reading);
+    outcome = verify_copy(place, &proof, wanted, report);
+    verification_fini(&proof);
     return outcome;
 }
 
 enum outcome
-proved_read(struct proved *self, struct blocking place, struct reading *reading,
+read_verified(struct verified_copies *self, struct blocking place, struct reading *reading,
     const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
 {
     struct turn turn = { .fiber = place.fiber };
-    struct proved_copy *copy;
+    struct verified_copy *copy;
     enum outcome outcome;
 
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))

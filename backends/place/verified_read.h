@@ -18,24 +18,24 @@
 #include "backends/backend.h"
 
 /* Values of `first_bytes`: a client waits some seconds for such a proof. */
-enum { PROVED_FIRST_BYTES = 16 << 20, PROVED_FIRST_DISK_BYTES = 1 << 30 };
+enum { VERIFIED_FIRST_BYTES = 16 << 20, VERIFIED_FIRST_DISK_BYTES = 1 << 30 };
 
-struct proved_copy;
+struct verified_copy;
 
 /* The recent proofs in one place. Start with zeros. */
-struct proved {
-    struct proved_copy *copies; /* the least recently used first */
+struct verified_copies {
+    struct verified_copy *copies; /* the least recently used first */
     size_t count;
     bool is_near; /* set by the owner: the place is a disk or memory of this machine */
 };
 
-void proved_fini(struct proved *); /* after the end of all jobs */
+void verified_copies_fini(struct verified_copies *); /* after the end of all jobs */
 
 /*
  * Like blocking_read, for a job. A reading with `got` bytes is not read again. The hash must be known. DAMAGED: the copy is wrong. CONFLICT: the
  * copy is wrong, and earlier reads have delivered pieces of the copy.
  */
-enum outcome proved_read(struct proved *, struct blocking, struct reading *,
+enum outcome read_verified(struct verified_copies *, struct blocking, struct reading *,
     const struct fingerprint *wanted, uint64_t first_bytes, struct report *);
 
 #endif

@@ -126,15 +126,15 @@ option_mode(const struct call *call, const char *text, uint32_t *mode)
 }
 
 bool
-option_wish(const struct call *call, struct knarr_wish *wish)
+option_wish(const struct call *call, struct knarr_write_options *wish)
 {
-    *wish = (struct knarr_wish){ .wait = options.wait };
+    *wish = (struct knarr_write_options){ .wait = options.wait };
     return option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED, &wish->acks) &&
         option_seconds(call, "--timeout", options.timeout, &wish->timeout_ms);
 }
 
 bool
-option_need(const struct call *call, struct knarr_need *need)
+option_need(const struct call *call, struct knarr_read_options *need)
 {
     static const struct {
         const char *name;
@@ -146,7 +146,7 @@ option_need(const struct call *call, struct knarr_need *need)
     };
     const char *text = options.consistency;
 
-    *need = (struct knarr_need){ .consistency = KNARR_CONFIGURED };
+    *need = (struct knarr_read_options){ .consistency = KNARR_CONFIGURED };
     if (!option_number(call, "--min-seq", options.min_seq, 0, &need->min_seq))
         return false;
     for (size_t i = 0; text && i < sizeof names / sizeof *names; i++)

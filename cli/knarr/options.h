@@ -43,7 +43,7 @@ bool option_moment(const struct call *, const char *text,
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 
 /* The common options of changes, and of reads. */
-bool option_wish(const struct call *, struct knarr_wish *);
-bool option_need(const struct call *, struct knarr_need *);
+bool option_wish(const struct call *, struct knarr_write_options *);
+bool option_need(const struct call *, struct knarr_read_options *);
 
 #endif

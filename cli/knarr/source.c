@@ -212,7 +212,7 @@ start_again(struct source *self)
 
 /* The old leader may have stored the file, so only a plain replacement can be repeated. */
 static bool
-goes_to_next_leader(const struct source *self, const struct knarr_wish *wish,
+goes_to_next_leader(const struct source *self, const struct knarr_write_options *wish,
     const struct knarr_result *result)
 {
     return strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',') &&
@@ -220,8 +220,8 @@ goes_to_next_leader(const struct source *self, const struct knarr_wish *wish,
 }
 
 enum knarr_outcome
-source_put(struct source *self, struct knarr *knarr, const char *uri, const struct knarr_wish *wish,
-    struct knarr_result *result)
+source_put(struct source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
     const uint64_t left =
         self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
@@ -273,9 +273,9 @@ source_starts_with(struct source *self, uint64_t size, const char *hash)
 /* The server's file may differ from its record, so the receipt must have our hash. */
 static bool
 put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knarr, const char *uri,
-    const struct knarr_wish *wish, struct knarr_result *result)
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
-    struct knarr_wish append = *wish;
+    struct knarr_write_options append = *wish;
 
     append.how = KNARR_APPEND;
     append.version = head->version;
@@ -288,7 +288,7 @@ put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knar
 
 enum knarr_outcome
 source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
-    const struct knarr_wish *wish, struct knarr_result *result)
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
     struct knarr_entry head = { .size = 0 };
     bool is_sent;

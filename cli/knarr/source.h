@@ -55,13 +55,13 @@ bool source_starts_with(struct source *, uint64_t size, const char *hash);
 
 /* Sends the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Like source_put, but sends only the new bytes if the server's file is the start of this file, by
  * its recorded hash.
  */
 enum knarr_outcome source_put_grown(struct source *, struct knarr *, const char *uri,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 #endif

@@ -25,21 +25,21 @@ struct target {
 
 static char last_printed = '\n';
 
-struct knarr_need
-target_need(const struct knarr_need *given)
+struct knarr_read_options
+target_need(const struct knarr_read_options *given)
 {
-    struct knarr_need need = given ? *given : (struct knarr_need){ .min_seq = 0 };
+    struct knarr_read_options need = given ? *given : (struct knarr_read_options){ .min_seq = 0 };
 
-    need.proves = true;
+    need.verifies = true;
     return need;
 }
 
 static void
 get_proved(struct knarr *knarr, const char *uri,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
-    const struct knarr_need proved = target_need(need);
+    const struct knarr_read_options proved = target_need(need);
 
     past_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
 }
@@ -91,8 +91,8 @@ is_conflict(const struct knarr_result *result)
 }
 
 static enum knarr_outcome
-fill(struct target *self, struct knarr *knarr, const char *uri, const struct knarr_need *need,
-    struct knarr_result *result)
+fill(struct target *self, struct knarr *knarr, const char *uri,
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
     for (int i = 1;; i++) {
         progress_begin(&self->progress, local_name(uri), UINT64_MAX);
@@ -147,7 +147,7 @@ temporary_beside(const char *target)
 
 static enum knarr_outcome
 replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_need *need, struct progress *whole, struct knarr_result *result)
+    const struct knarr_read_options *need, struct progress *whole, struct knarr_result *result)
 {
     char *path = temporary_beside(to);
     struct target self = { .fd = mkstemp(path), .whole = whole };
@@ -172,7 +172,7 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *t
  */
 static enum knarr_outcome
 write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
     struct target self = { .fd = open(to, O_WRONLY | O_CLOEXEC) };
 
@@ -197,7 +197,7 @@ is_special(const char *target)
 
 enum knarr_outcome
 target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
-    const struct knarr_need *need, struct progress *whole, struct knarr_result *result)
+    const struct knarr_read_options *need, struct progress *whole, struct knarr_result *result)
 {
     memset(result, 0, sizeof *result);
     if (strcmp(target, "-") == 0)
@@ -209,7 +209,7 @@ target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *ta
 
 enum knarr_outcome
 target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
     struct knarr_entry masked = *entry;
     const mode_t mask = umask(0);
@@ -301,7 +301,7 @@ target_store_batch(const struct knarr_file *files, char *const targets[], const 
 
 enum knarr_outcome
 target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
     struct target self = { .fd = STDOUT_FILENO };
 

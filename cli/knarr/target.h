@@ -17,11 +17,11 @@
 
 /* Fetches a file; the umask applies.  An error of the local file becomes the result's reason. */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
-    const struct knarr_need *, struct knarr_result *);
+    const struct knarr_read_options *, struct knarr_result *);
 
 /* Like target_get, for one of many files: the mode is exact, a link is never followed, and `whole` counts the bytes. */
 enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, const char *target,
-    const struct knarr_need *, struct progress *whole, struct knarr_result *);
+    const struct knarr_read_options *, struct progress *whole, struct knarr_result *);
 
 /*
  * Stores the files of a batch that was read, with a single sync for all files.  Sets is_stored[i]
@@ -33,12 +33,12 @@ void target_store_batch(const struct knarr_file *, char *const targets[], const 
 
 /* Prints bytes [offset, offset + length) on standard output. */
 enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
-    const struct knarr_need *, struct knarr_result *);
+    const struct knarr_read_options *, struct knarr_result *);
 
 /* On a terminal, adds a newline if the content did not end with a newline. */
 void target_print_end(void);
 
 /* The options of a read that the server proves.  The argument may be NULL. */
-struct knarr_need target_need(const struct knarr_need *);
+struct knarr_read_options target_need(const struct knarr_read_options *);
 
 #endif

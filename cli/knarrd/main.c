@@ -197,7 +197,7 @@ rescue(struct run *run, const char *workspace)
 
     log_setup(LEVEL_ERROR, run->conf->log_json);
     if (outcome == DONE)
-        outcome = serve_rescue(run->conf, &wish, &run->report);
+        outcome = serve_restore(run->conf, &wish, &run->report);
     progress_end(&restored.progress);
     if (outcome == DONE && workspace && geteuid() == 0)
         fputs("The restored files belong to root. If the server has another user, give that user "

@@ -63,7 +63,7 @@ static bool
 gets(const struct conf *conf, const struct conf_backend *backup, const char *path, uint64_t size)
 {
     return backup && backup->receives &&
-        !plan_rule(conf, (unsigned) (backup - conf->backups), path, size);
+        !rules_exclusion(conf, (unsigned) (backup - conf->backups), path, size);
 }
 
 static void

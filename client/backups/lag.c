@@ -3,7 +3,7 @@
 #include <string.h>
 
 bool
-lag_is_away(const struct knarr_lag *lag)
+lag_is_away(const struct knarr_backup_status *lag)
 {
     return strcmp(lag->state, "away") == 0;
 }

@@ -8,9 +8,9 @@
 #include "client/knarr.h"
 
 /* The disk travels, within its away_days. */
-bool lag_is_away(const struct knarr_lag *);
+bool lag_is_away(const struct knarr_backup_status *);
 
-/* "SyncFile" for "put".  `op` is from struct knarr_target; an unknown name stays unchanged. */
+/* "SyncFile" for "put".  `op` is from struct knarr_path_status; an unknown name stays unchanged. */
 const char *lag_op_for_openviking(const char *op);
 
 #endif

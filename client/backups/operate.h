@@ -22,7 +22,7 @@ enum knarr_outcome operate_scan(struct knarr *, enum scan_step, struct scan_obse
 
 /* Like knarr_reload(). `keeps_coverage` is as in the message RELOAD. */
 enum knarr_outcome operate_reload(struct knarr *, bool keeps_coverage,
-    bool (*found)(void *context, const struct knarr_remark *), void *context,
+    bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *);
 
 #endif

@@ -11,16 +11,16 @@
 #include <stdio.h>
 
 struct observer {
-    bool (*tally)(void *context, const struct knarr_tally *);
-    bool (*lag)(void *context, const struct knarr_lag *);
-    bool (*target)(void *context, const struct knarr_target *);
+    bool (*primary_status)(void *context, const struct knarr_primary_status *);
+    bool (*lag)(void *context, const struct knarr_backup_status *);
+    bool (*target)(void *context, const struct knarr_path_status *);
     void *context;
 };
 
 static bool
-deliver_tally(const struct observer *observer, const struct message_tally *m)
+deliver_primary_status(const struct observer *observer, const struct message_primary_status *m)
 {
-    const struct knarr_tally tally = {
+    const struct knarr_primary_status primary_status = {
         .cache = m->cache,
         .backup = m->backup,
         .primary = m->primary,
@@ -31,13 +31,14 @@ deliver_tally(const struct observer *observer, const struct message_tally *m)
         .scanned_s = m->scanned_s,
     };
 
-    return !observer->tally || observer->tally(observer->context, &tally);
+    return !observer->primary_status ||
+        observer->primary_status(observer->context, &primary_status);
 }
 
 static bool
 deliver_lag(const struct observer *observer, const struct message_lag *m, struct texts *texts)
 {
-    struct knarr_lag lag = {
+    struct knarr_backup_status lag = {
         .backup = texts_add(texts, m->backup),
         .kind = texts_add(texts, m->kind),
         .state = texts_add(texts, m->state),
@@ -81,7 +82,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
 static bool
 deliver_target(const struct observer *observer, const struct message_target *m, struct texts *texts)
 {
-    struct knarr_target target = {
+    struct knarr_path_status target = {
         .uri = texts_add(texts, m->uri),
         .path = texts_add(texts, m->path),
         .op = texts_add(texts, m->op),
@@ -102,8 +103,8 @@ deliver_target(const struct observer *observer, const struct message_target *m, 
 static enum reading
 on_status(void *context, const struct message *message, struct texts *texts)
 {
-    if (message->tag == TALLY)
-        return read_on_if(deliver_tally(context, &message->tally));
+    if (message->tag == PRIMARY_STATUS)
+        return read_on_if(deliver_primary_status(context, &message->primary_status));
     if (message->tag == LAG)
         return read_on_if(deliver_lag(context, &message->lag, texts));
     if (message->tag == TARGET)
@@ -113,12 +114,12 @@ on_status(void *context, const struct message *message, struct texts *texts)
 
 enum knarr_outcome
 knarr_status(struct knarr *session, const char *uri,
-    bool (*tally)(void *context, const struct knarr_tally *),
-    bool (*lag)(void *context, const struct knarr_lag *),
-    bool (*target)(void *context, const struct knarr_target *), void *context,
+    bool (*primary_status)(void *context, const struct knarr_primary_status *),
+    bool (*lag)(void *context, const struct knarr_backup_status *),
+    bool (*target)(void *context, const struct knarr_path_status *), void *context,
     struct knarr_result *result)
 {
-    struct observer observer = { tally, lag, target, context };
+    struct observer observer = { primary_status, lag, target, context };
     struct pages pages = {
         .session = session,
         .request = {
@@ -204,11 +205,11 @@ knarr_findings(struct knarr *session, const char *place,
 
 /* ---- explain --------------------------------------------------------------------------------- */
 
-/* The policies for a path: an EXPLAINED, then a FATE for each backup. */
+/* The policies for a path: an EXPLAINED, then a EXPLAINED_BACKUP for each backup. */
 
 struct explainer {
     bool (*explained)(void *context, const struct knarr_explained *);
-    bool (*fate)(void *context, const struct knarr_fate *);
+    bool (*explained_backup)(void *context, const struct knarr_explained_backup *);
     void *context;
 };
 
@@ -232,15 +233,16 @@ deliver_explained(const struct explainer *explainer, const struct message_explai
 }
 
 static bool
-deliver_fate(const struct explainer *explainer, const struct message_fate *m, struct texts *texts)
+deliver_explained_backup(const struct explainer *explainer,
+    const struct message_explained_backup *m, struct texts *texts)
 {
-    struct knarr_fate fate = {
+    struct knarr_explained_backup explained_backup = {
         .backup = texts_add(texts, m->backup),
         .rule = texts_add(texts, m->rule),
         .gets = m->gets,
     };
 
-    return explainer->fate(explainer->context, &fate);
+    return explainer->explained_backup(explainer->context, &explained_backup);
 }
 
 static enum reading
@@ -248,18 +250,18 @@ on_explanation(void *context, const struct message *message, struct texts *texts
 {
     if (message->tag == EXPLAINED)
         return read_on_if(deliver_explained(context, &message->explained, texts));
-    if (message->tag == FATE)
-        return read_on_if(deliver_fate(context, &message->fate, texts));
+    if (message->tag == EXPLAINED_BACKUP)
+        return read_on_if(deliver_explained_backup(context, &message->explained_backup, texts));
     return READ_GARBLED;
 }
 
 enum knarr_outcome
 knarr_explain(struct knarr *session, const char *uri, uint64_t size,
     bool (*explained)(void *context, const struct knarr_explained *),
-    bool (*fate)(void *context, const struct knarr_fate *), void *context,
+    bool (*explained_backup)(void *context, const struct knarr_explained_backup *), void *context,
     struct knarr_result *result)
 {
-    struct explainer explainer = { explained, fate, context };
+    struct explainer explainer = { explained, explained_backup, context };
     struct pages pages = {
         .session = session,
         .request = {
@@ -278,39 +280,39 @@ knarr_explain(struct knarr *session, const char *uri, uint64_t size,
 /* Reload of the configuration, with the results from the server. */
 
 struct asker {
-    bool (*found)(void *context, const struct knarr_remark *);
+    bool (*found)(void *context, const struct knarr_reload_item *);
     void *context;
 };
 
 static enum reading
-on_remark(void *context, const struct message *message, struct texts *texts)
+on_reload_item(void *context, const struct message *message, struct texts *texts)
 {
-    const struct message_remark *m = &message->remark;
+    const struct message_reload_item *m = &message->reload_item;
     const struct asker *asker = context;
-    struct knarr_remark remark;
+    struct knarr_reload_item reload_item;
 
-    if (message->tag != REMARK)
+    if (message->tag != RELOAD_ITEM)
         return READ_GARBLED;
-    remark = (struct knarr_remark){
+    reload_item = (struct knarr_reload_item){
         .what = texts_add(texts, m->what),
         .path = texts_add(texts, m->path),
         .from = texts_add(texts, m->from),
         .to = texts_add(texts, m->to),
         .text = texts_add(texts, m->text),
     };
-    return read_on_if(!asker->found || asker->found(asker->context, &remark));
+    return read_on_if(!asker->found || asker->found(asker->context, &reload_item));
 }
 
 enum knarr_outcome
 operate_reload(struct knarr *session, bool keeps_coverage,
-    bool (*found)(void *context, const struct knarr_remark *), void *context,
+    bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *result)
 {
     struct asker asker = { found, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = RELOAD, .reload.keeps_coverage = keeps_coverage },
-        .each = on_remark,
+        .each = on_reload_item,
         .context = &asker,
     };
 
@@ -318,7 +320,7 @@ operate_reload(struct knarr *session, bool keeps_coverage,
 }
 
 enum knarr_outcome
-knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_remark *),
+knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_reload_item *),
     void *context, struct knarr_result *result)
 {
     return operate_reload(session, false, found, context, result);
@@ -331,7 +333,7 @@ knarr_accept(struct knarr *session, const char *backup, bool forced, struct knar
     struct pages pages = {
         .session = session,
         .request = { .tag = ACCEPT, .accept = { .backup = view_of(backup), .forced = forced } },
-        .each = on_remark,
+        .each = on_reload_item,
         .context = &asker,
     };
 

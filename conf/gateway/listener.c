@@ -11,7 +11,7 @@
 enum { PEM_BYTES_MAX = 256 << 10 };
 
 const char *
-door_scheme(const struct conf_door *self)
+conf_listener_scheme(const struct conf_listener *self)
 {
     return self->key_file ? "https" : "http";
 }
@@ -57,7 +57,7 @@ check_pair(struct tls *self)
 }
 
 enum outcome
-tls_init(struct tls *self, const struct conf_door *door, struct report *report)
+tls_init(struct tls *self, const struct conf_listener *door, struct report *report)
 {
     *self = (struct tls){ 0 };
     if (!door->key_file)

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-struct conf_door {
+struct conf_listener {
     char *certificate_file, *key_file; /* for TLS: absolute; both or none */
     bool has_access_log;
 };
@@ -19,11 +19,11 @@ struct tls {
     int days_left;           /* of the certificate; negative after its end */
 };
 
-const char *door_scheme(const struct conf_door *); /* "http" or "https" */
-bool host_is_loopback(const char *host);           /* only this machine can connect */
+const char *conf_listener_scheme(const struct conf_listener *); /* "http" or "https" */
+bool host_is_loopback(const char *host);                        /* only this machine can connect */
 
 /* Reads the files, and checks that the key fits the certificate. Call tls_fini() in any case. */
-enum outcome tls_init(struct tls *, const struct conf_door *, struct report *);
+enum outcome tls_init(struct tls *, const struct conf_listener *, struct report *);
 void tls_fini(struct tls *);
 
 #endif

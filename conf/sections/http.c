@@ -80,7 +80,7 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
     set_defaults(&server, self->conf);
     if (json)
         read_object(self, json, spot, &server, self->conf);
-    settle_door(self, &http->door, spot);
+    read_listener(self, &http->door, spot);
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
     if (http->auth == AUTH_KEY && !http->root_key)

@@ -39,7 +39,7 @@ settle_file(struct reader *self, char **file, const struct spot *spot)
 }
 
 void
-settle_door(struct reader *self, struct conf_door *door, const struct spot *spot)
+read_listener(struct reader *self, struct conf_listener *door, const struct spot *spot)
 {
     if (!door->certificate_file != !door->key_file)
         complain(self, spot, "TLS needs both tls_certificate_file and tls_key_file");
@@ -235,7 +235,7 @@ read_s3_api(struct reader *self, json_t *json, const struct spot *spot)
         !view_begins(view_of(s3->public_url), "https://"))
         complain(self, &(struct spot){ spot, "public_url", 0 },
             "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
-    settle_door(self, &s3->door, spot);
+    read_listener(self, &s3->door, spot);
 }
 
 void

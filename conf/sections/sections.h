@@ -35,7 +35,7 @@ extern const struct object cluster_object;
 void read_server(struct reader *, json_t *, const struct spot *);
 json_t *copy_server(const json_t *); /* without the settings for other parts of OpenViking */
 void read_s3_api(struct reader *, json_t *, const struct spot *);
-void settle_door(struct reader *, struct conf_door *, const struct spot *section);
+void read_listener(struct reader *, struct conf_listener *, const struct spot *section);
 
 /* Add the differences between two configurations to conf_changes; see conf/changes.h. */
 void compare_top(struct conf_changes *, const struct conf *was, const struct conf *is);

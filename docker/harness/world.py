@@ -10,7 +10,7 @@ import time
 from engine import ROOT, STAGES, must, run
 
 PROJECT = "knarr-rig"
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 
 
 def usual_ways():
@@ -21,7 +21,7 @@ def usual_ways():
     return {(int(one), int(other)): dict(zip(names, told)) for one, other, *told in rows}
 
 
-def until(condition, what, seconds=PATIENCE_SECONDS):
+def until(condition, what, seconds=TIMEOUT_SECONDS):
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end:
@@ -126,7 +126,7 @@ class World:
         self.inside("client", "load", "stop")
         self.clients.communicate()
         self.clients = None
-        self.knarr("sync", "wait", "--timeout", str(PATIENCE_SECONDS))
+        self.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
         judged = run("docker", "exec", PROJECT + "-judge", "judge", str(self.runs), *wishes)
         assert judged.returncode == 0, judged.stdout
         return judged.stdout.strip().splitlines()[-1]

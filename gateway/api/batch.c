@@ -31,7 +31,7 @@ struct operation {
     const json_t *json;
     const char *uri;
     char *canonical;
-    enum knarr_how how;
+    enum knarr_write_mode how;
     bool exists;
     char *decoded; /* NULL: the content came as text */
     const char *bytes;
@@ -274,7 +274,7 @@ writes_same(const struct operation *operation)
 static bool
 compare(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_need need = { .consistency = KNARR_PRIMARY };
+    const struct knarr_read_options need = { .consistency = KNARR_PRIMARY };
     EVP_MD_CTX *hash = sha256_new();
     struct knarr_result result;
     char found[SHA256_TEXT];
@@ -322,7 +322,7 @@ look(struct request *request, struct batch *batch, struct operation *operation)
 static bool
 write_one(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED,
+    const struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED,
         .how = operation->how,
         .version = operation->version };
     struct knarr_result result;

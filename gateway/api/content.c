@@ -169,12 +169,12 @@ content_overview(struct request *request)
 
 static const struct {
     const char *name;
-    enum knarr_how how;
+    enum knarr_write_mode how;
 } modes[] = { { "replace", KNARR_REPLACE }, { "append", KNARR_APPEND },
     { "create", KNARR_CREATE } };
 
 static bool
-read_mode(struct request *request, enum knarr_how *how)
+read_mode(struct request *request, enum knarr_write_mode *how)
 {
     const char *mode = "replace";
 
@@ -250,7 +250,7 @@ end_trial(struct request *request, const char *uri, struct knarr_result *result)
 void
 content_write(struct request *request)
 {
-    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
     struct knarr_result result;
     struct patience patience;
     const char *uri, *content;

@@ -22,7 +22,7 @@ struct syncing {
 /* ---- status ------------------------------------------------------------------------------ */
 
 static bool
-add_tally(void *context, const struct knarr_tally *tally)
+add_primary_status(void *context, const struct knarr_primary_status *tally)
 {
     struct syncing *self = context;
 
@@ -34,7 +34,7 @@ add_tally(void *context, const struct knarr_tally *tally)
 }
 
 static bool
-add_backup(void *context, const struct knarr_lag *lag)
+add_backup(void *context, const struct knarr_backup_status *lag)
 {
     struct syncing *self = context;
 
@@ -48,7 +48,7 @@ add_backup(void *context, const struct knarr_lag *lag)
 }
 
 static json_t *
-op_json(const struct knarr_target *target)
+op_json(const struct knarr_path_status *target)
 {
     const char *type = lag_op_for_openviking(target->op);
 
@@ -58,7 +58,7 @@ op_json(const struct knarr_target *target)
 }
 
 static json_t *
-entry_of(struct syncing *self, const struct knarr_target *target)
+entry_of(struct syncing *self, const struct knarr_path_status *target)
 {
     const char *last = json_string_value(json_object_get(self->entry, "path"));
     json_t *path = text_json(target->path);
@@ -75,7 +75,7 @@ entry_of(struct syncing *self, const struct knarr_target *target)
 }
 
 static bool
-add_target(void *context, const struct knarr_target *target)
+add_target(void *context, const struct knarr_path_status *target)
 {
     struct syncing *self = context;
     json_t *entry = entry_of(self, target), *told;
@@ -136,7 +136,8 @@ answer_status(struct request *request, const char *uri)
     self.all = json_pack("{s:o, s:O, s:O, s:{s:b}}", "path", path_json(request, uri), "entries",
         self.entries, "backups", self.backups, "capabilities", "multi_instance_safe", 0);
     if (knarr_stat(request->knarr, uri, note, NULL, &result) == KNARR_DONE)
-        knarr_status(request->knarr, uri, add_tally, add_backup, add_target, &self, &result);
+        knarr_status(request->knarr, uri, add_primary_status, add_backup, add_target, &self,
+            &result);
     json_object_set_new(self.all, "entry_count",
         json_integer((json_int_t) json_array_size(self.entries)));
     json_object_set_new(self.all, "pending_target_count", json_integer(self.pending));

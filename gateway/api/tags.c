@@ -93,7 +93,7 @@ attributes_of(const json_t *tags)
 
 void
 tags_write(struct request *request, const json_t *object, const char *uri, struct view content,
-    struct knarr_wish wish, struct knarr_result *result)
+    struct knarr_write_options wish, struct knarr_result *result)
 {
     json_t *given = json_object_get(object, "tags");
     json_t *tags = json_array_size(given) == 0 || has_mode(object, "append") ? tags_of(request, uri)

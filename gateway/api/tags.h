@@ -11,7 +11,7 @@
 bool tags_are_valid(struct request *, const json_t *object);
 /* Like knarr_write().  The file keeps its tags, unless these two members say otherwise. */
 void tags_write(struct request *, const json_t *object, const char *uri, struct view content,
-    struct knarr_wish, struct knarr_result *);
+    struct knarr_write_options, struct knarr_result *);
 
 json_t *tags_of(struct request *, const char *uri); /* a new list */
 /* True if the request has `tags` or `include_tags`. */

@@ -128,8 +128,8 @@ static bool
 has_present(struct past *self)
 {
     struct content_hash *here = content_hash_new(), *there = content_hash_new();
-    const struct knarr_need fresh = { KNARR_FRESH, .version = self->entry.version },
-                            kept = { .backup = self->backup };
+    const struct knarr_read_options fresh = { KNARR_FRESH, .version = self->entry.version },
+                                    kept = { .backup = self->backup };
     struct knarr *knarr = self->request->knarr;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool is_same;
@@ -152,7 +152,7 @@ put_back(struct past *self, uint64_t at_ns)
     const struct identity *who = &request->identity;
     char *path = past_path(at_ns, self->path);
     struct reader reader = { .uri = path, .backup = self->backup, .length = UINT64_MAX };
-    struct knarr_wish wish = { self->entry.version ? KNARR_REPLACE : KNARR_CREATE,
+    struct knarr_write_options wish = { self->entry.version ? KNARR_REPLACE : KNARR_CREATE,
         .acks = KNARR_ACKS_CONFIGURED, .attributes = self->attributes,
         .version = self->entry.version };
 

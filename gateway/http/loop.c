@@ -45,7 +45,7 @@ static _Thread_local struct loop *own_loop;
 
 void
 quick_write(struct request *request, const char *uri, struct view content,
-    const struct knarr_wish *wish, quick_end *end)
+    const struct knarr_write_options *wish, quick_end *end)
 {
     const struct identity *who = &request->identity;
     struct sessions *sessions = request->gateway->sessions;

@@ -17,9 +17,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define OF(member) offsetof(struct knarr_lag, member)
+#define OF(member) offsetof(struct knarr_backup_status, member)
 
-/* Metrics of a backup, from the numbers in struct knarr_lag. */
+/* Metrics of a backup, from the numbers in struct knarr_backup_status. */
 static const struct {
     const char *name, *type;
     size_t at;
@@ -111,7 +111,7 @@ static const struct {
 };
 
 static double
-number_at(const struct knarr_lag *lag, size_t at)
+number_at(const struct knarr_backup_status *lag, size_t at)
 {
     const uint64_t number = *(const uint64_t *) ((const char *) lag + at);
 
@@ -165,7 +165,7 @@ print_states(struct bytes *out, const struct watch_view *view)
     exposition_metric(out, name, "gauge", "1 for the present state of the backup.");
     for (size_t b = 0; b < view->count; b++)
         for (enum backup_state s = 0; s < BACKUP_STATES; s++) {
-            const struct knarr_lag *lag = &view->backups[b]->lag;
+            const struct knarr_backup_status *lag = &view->backups[b]->lag;
 
             exposition_sample(out, name, strcmp(lag->state, backup_state_name(s)) == 0, "backup",
                 lag->backup, "kind", lag->kind, "state", backup_state_name(s), NULL);
@@ -215,7 +215,7 @@ print_findings(struct bytes *out, const struct watch_view *view)
         exposition_metric(out, metrics[m][0], "gauge", metrics[m][1]);
         exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
         for (size_t b = 0; b < view->count; b++) {
-            const struct knarr_lag *lag = &view->backups[b]->lag;
+            const struct knarr_backup_status *lag = &view->backups[b]->lag;
             const uint64_t backup[] = { health_is_well(&view->health, lag->backup), lag->faults,
                 lag->scanned_s };
 
@@ -228,7 +228,7 @@ static void
 print_reads(struct bytes *out, const struct watch_view *view)
 {
     static const char by_backup[] = "knarr_backup_reads_total", by_source[] = "knarr_reads_total";
-    const struct knarr_tally *tally = &view->tally;
+    const struct knarr_primary_status *tally = &view->tally;
 
     exposition_metric(out, by_backup, "counter", "Reads that the backup was asked for.");
     for (size_t b = 0; b < view->count; b++)

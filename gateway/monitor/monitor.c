@@ -29,10 +29,10 @@ struct watch {
 /* ---- the server's answer ----------------------------------------------------------------- */
 
 struct answer { /* to one request */
-    struct knarr_tally tally;
+    struct knarr_primary_status tally;
     struct health health, ready_health;
     struct counters counters;
-    struct knarr_lag lags[BACKUPS_MAX];
+    struct knarr_backup_status lags[BACKUPS_MAX];
     size_t count;
 };
 
@@ -43,7 +43,7 @@ own(const char *text)
 }
 
 static bool
-on_tally(void *context, const struct knarr_tally *tally)
+on_primary_status(void *context, const struct knarr_primary_status *tally)
 {
     struct answer *answer = context;
 
@@ -52,7 +52,7 @@ on_tally(void *context, const struct knarr_tally *tally)
 }
 
 static void
-lag_fini(struct knarr_lag *lag)
+lag_fini(struct knarr_backup_status *lag)
 {
     free((char *) lag->backup);
     free((char *) lag->kind);
@@ -64,10 +64,10 @@ lag_fini(struct knarr_lag *lag)
 }
 
 static bool
-on_lag(void *context, const struct knarr_lag *lag)
+on_lag(void *context, const struct knarr_backup_status *lag)
 {
     struct answer *answer = context;
-    struct knarr_lag *kept = &answer->lags[answer->count];
+    struct knarr_backup_status *kept = &answer->lags[answer->count];
 
     *kept = *lag;
     kept->backup = own(lag->backup);
@@ -141,7 +141,7 @@ find(struct watch *self, const char *backup)
 
 /* A new backup lacks only old files, which counts as no lag. */
 static void
-keep(struct watch *self, struct knarr_lag *take_lag)
+keep(struct watch *self, struct knarr_backup_status *take_lag)
 {
     struct watched *backup = find(self, take_lag->backup);
     const bool is_new = strcmp(take_lag->state, "filling") == 0;
@@ -164,7 +164,7 @@ ask_server(const struct watch *self, struct knarr *knarr, struct answer *answer,
 {
     const uint64_t ready_lag_ms = self->conf->settings.ready_max_lag_s * 1000;
 
-    if (knarr_status(knarr, NULL, on_tally, on_lag, NULL, answer, result) != KNARR_DONE)
+    if (knarr_status(knarr, NULL, on_primary_status, on_lag, NULL, answer, result) != KNARR_DONE)
         return;
     if (ready_lag_ms > 0 &&
         health_fetch(knarr, ready_lag_ms, &answer->ready_health, result) != KNARR_DONE)
@@ -298,7 +298,7 @@ watch_is_late(struct watch *self, char reason[REPORT_TEXT_BYTES])
     bool is_late = false;
 
     for (size_t i = 0; i < view->count && max_lag_ms > 0 && !is_late; i++) {
-        const struct knarr_lag *lag = &view->backups[i]->lag;
+        const struct knarr_backup_status *lag = &view->backups[i]->lag;
 
         is_late = lag->lag_ms > max_lag_ms && strcmp(lag->state, "filling") != 0 &&
             !health_is_well(&self->ready_health, lag->backup);

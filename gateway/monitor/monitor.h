@@ -19,7 +19,7 @@
 struct watch;
 
 struct watched { /* one backup */
-    struct knarr_lag lag;
+    struct knarr_backup_status lag;
     const struct room *room;
     struct points points;
 };
@@ -34,7 +34,7 @@ struct watch_view {
     const char *server;     /* the server's program and version, or "" */
     struct health health;   /* the verdict, also if the server is not up */
     struct health redacted; /* the same, without the names of files */
-    struct knarr_tally tally;
+    struct knarr_primary_status tally;
     struct counters counters; /* empty if the server has not told them */
     const struct room *primary;
     struct watched *const *backups; /* from the last answer, if the server is not up */

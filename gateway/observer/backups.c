@@ -38,7 +38,7 @@ seconds(double value)
 }
 
 static json_t *
-numbers(const struct knarr_lag *lag)
+numbers(const struct knarr_backup_status *lag)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
         (json_int_t) lag->pending, "pending_bytes", (json_int_t) lag->pending_bytes, "older",
@@ -61,7 +61,7 @@ address_json(const struct conf_backend *backend)
 static json_t *
 backup_json(const struct watched *backup, const struct health *health, enum role role)
 {
-    const struct knarr_lag *lag = &backup->lag;
+    const struct knarr_backup_status *lag = &backup->lag;
     const struct pace pace = points_pace(&backup->points);
     json_t *json = numbers(lag);
 
@@ -196,7 +196,7 @@ struct failures {
 };
 
 static bool
-add_failure(void *context, const struct knarr_target *target)
+add_failure(void *context, const struct knarr_path_status *target)
 {
     struct failures *self = context;
 

@@ -45,7 +45,7 @@ add_row(struct bytes *out, const char *name, const char *state, const struct tot
 }
 
 static struct totals
-split(const struct knarr_lag *lag)
+split(const struct knarr_backup_status *lag)
 {
     const uint64_t refused = lag->quarantined + lag->dead;
     const uint64_t others = lag->pending > refused ? lag->pending - refused : 0;
@@ -66,7 +66,7 @@ queue_text(const struct watch_view *view)
         memory_print(LINE "| %-20s | %-8s | %10s | %11s | %10s | %8s |\n" LINE, "Backup", "State",
             "Pending", "In Progress", "Errors", "Lag"));
     for (size_t i = 0; i < view->count; i++) {
-        const struct knarr_lag *lag = &view->backups[i]->lag;
+        const struct knarr_backup_status *lag = &view->backups[i]->lag;
         const struct totals row = split(lag);
 
         add_row(&out, lag->backup, lag->state, &row);
@@ -101,7 +101,7 @@ print(char *take_text)
 }
 
 static json_t *
-backup_text(const struct knarr_lag *lag)
+backup_text(const struct knarr_backup_status *lag)
 {
     return print(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s",
         lag->backup, lag->state, lag->pending, lag->lag_ms / 1000));
@@ -117,7 +117,7 @@ components(const struct request *request, const struct watch_view *view, json_t 
         json_array_append_new(errors,
             print(memory_print("%s (%s)", health->items[i].text, health->items[i].remedy)));
     for (size_t i = 0; i < view->count; i++) {
-        const struct knarr_lag *lag = &view->backups[i]->lag;
+        const struct knarr_backup_status *lag = &view->backups[i]->lag;
 
         json_object_set_new_nocheck(all, lag->backup,
             component(lag->backup, health_is_well(health, lag->backup), backup_text(lag)));

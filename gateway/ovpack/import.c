@@ -140,7 +140,7 @@ check_names(const struct import *self, struct report *report)
 /* ---- a new tree -------------------------------------------------------------------------- */
 
 static enum knarr_outcome
-put_file(struct import *self, size_t i, const char *uri, const struct knarr_wish *wish)
+put_file(struct import *self, size_t i, const char *uri, const struct knarr_write_options *wish)
 {
     struct package_file file;
     struct report report;
@@ -162,7 +162,9 @@ static enum knarr_outcome
 make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
 {
     const struct pack_entry *entry = &self->package.manifest.entries[i];
-    struct knarr_wish wish = { .mode = entry->mode, .acks = acks, .mtime_ns = entry->mtime_ns };
+    struct knarr_write_options wish = { .mode = entry->mode,
+        .acks = acks,
+        .mtime_ns = entry->mtime_ns };
     struct report report;
 
     if (entry->is_directory)

@@ -57,10 +57,10 @@ struct call {
     struct root bucket;               /* .name is NULL at the level SERVICE */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
-    struct relay *relay;    /* not NULL: `body` has only the end of the content */
-    struct source *source;  /* of PutObject, on the heap */
-    struct knarr_wish wish; /* the backups to wait for */
-    uint64_t began_ns;      /* since the epoch */
+    struct relay *relay;             /* not NULL: `body` has only the end of the content */
+    struct source *source;           /* of PutObject, on the heap */
+    struct knarr_write_options wish; /* the backups to wait for */
+    uint64_t began_ns;               /* since the epoch */
     /* gateway/s3/web/web.h */
     json_t *settings;          /* of the bucket; NULL: not loaded */
     uint64_t settings_version; /* 0: no file */
@@ -91,7 +91,7 @@ struct operation {
 /* The file for the content of a call, and the conditions of the write. */
 struct destination {
     char *uri; /* on the heap, or NULL; free it also after a refusal */
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 };
 
 /* The checks of put_object() or upload_part() that need no body. */

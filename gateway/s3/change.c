@@ -41,7 +41,7 @@ end_quick_put(struct request *request, const char *uri, struct knarr_result *res
 static void
 put_quickly(struct call *call)
 {
-    struct knarr_wish wish = call->wish;
+    struct knarr_write_options wish = call->wish;
     char *uri = call->bucket.is_mapped || call_has_condition(call) || call->relay ||
             call->payload.size > call->body->buffer.length
         ? NULL

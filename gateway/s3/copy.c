@@ -106,7 +106,7 @@ add_tags_and_acl(struct call *call, const struct original *original, char *attri
 static bool
 copy_onto_itself(struct call *call, const struct object *object, char *attributes)
 {
-    struct knarr_wish wish = call->wish;
+    struct knarr_write_options wish = call->wish;
     struct knarr_result result;
 
     if (!object_may_change(call, object))

@@ -15,7 +15,7 @@
 
 enum { ATTEMPTS = 16 }; /* of a change, while other writers change the same names */
 
-const struct knarr_wish without_waiting = { .acks = 0 };
+const struct knarr_write_options without_waiting = { .acks = 0 };
 
 /* ---- names ---------------------------------------------------------------------------------- */
 
@@ -317,7 +317,7 @@ source_reply(struct call *call, const struct source *self)
 }
 
 void
-source_put(struct call *call, struct source *self, const char *uri, struct knarr_wish wish,
+source_put(struct call *call, struct source *self, const char *uri, struct knarr_write_options wish,
     struct knarr_result *result)
 {
     wish.attributes = self->attributes;
@@ -387,10 +387,10 @@ make_directory(struct call *call, const struct source *source, const struct obje
         knarr_mkdir(call->knarr, old->uri, &call->wish, result);
 }
 
-static struct knarr_wish
+static struct knarr_write_options
 wish_after(const struct call *call, const struct object *old)
 {
-    struct knarr_wish wish = call->wish;
+    struct knarr_write_options wish = call->wish;
 
     if (call_has_condition(call)) {
         wish.how = old->exists ? KNARR_REPLACE : KNARR_CREATE;
@@ -461,7 +461,7 @@ static bool
 set_attribute(struct call *call, const struct object *old, const char *name, struct view value)
 {
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
-    struct knarr_wish wish = call->wish;
+    struct knarr_write_options wish = call->wish;
     struct knarr_result result;
 
     if (value.length == 0 && !attributes_get(old->attributes, name).at)
@@ -554,7 +554,7 @@ meets(struct call *call, const struct object *old, const struct removal *removal
 static void
 try_remove(struct call *call, const struct removal *removal, struct knarr_result *result)
 {
-    struct knarr_wish wish = call->wish;
+    struct knarr_write_options wish = call->wish;
     struct object old;
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };

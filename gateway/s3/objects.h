@@ -16,7 +16,7 @@
 enum { ETAG_BYTES = 48 };
 
 /* For a change that the client has not asked for. */
-extern const struct knarr_wish without_waiting;
+extern const struct knarr_write_options without_waiting;
 
 struct object {
     bool exists;
@@ -66,7 +66,7 @@ struct source {
 };
 
 /* The outcome is in the result, unless the source has failed with a refusal. */
-void source_put(struct call *, struct source *, const char *uri, struct knarr_wish,
+void source_put(struct call *, struct source *, const char *uri, struct knarr_write_options,
     struct knarr_result *);
 /* The body of the call, with its ETag and its checksum.  Add more attributes afterwards. */
 void source_of_body(struct source *, struct call *);

@@ -156,9 +156,9 @@ read_wish(struct call *self)
 {
     const char *acks = call_header(self, "x-knarr-acks");
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
-    struct knarr_wish *wish = &self->wish;
+    struct knarr_write_options *wish = &self->wish;
 
-    *wish = (struct knarr_wish){ .acks = KNARR_ACKS_CONFIGURED,
+    *wish = (struct knarr_write_options){ .acks = KNARR_ACKS_CONFIGURED,
         .wait = acks && strcmp(acks, "all") == 0,
         .timeout_ms = self->service->gateway->conf->write_ack_timeout_ms ? 0 : WAIT_MS };
     if (acks && !wish->wait && !text_to_number(acks, &wish->acks))

@@ -48,7 +48,7 @@ relay_take(struct call *call)
 }
 
 void
-relay_finish(struct call *call, const char *uri, const struct knarr_wish *wish,
+relay_finish(struct call *call, const char *uri, const struct knarr_write_options *wish,
     struct knarr_result *result)
 {
     struct relay *self = call->relay;

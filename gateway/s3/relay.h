@@ -20,7 +20,8 @@ bool relay_take(struct call *);
  * Sends the rest of the body.  If the file or the condition has changed since the start, or the
  * relay was finished before, the call gets a refusal, and the client must send the body again.
  */
-void relay_finish(struct call *, const char *uri, const struct knarr_wish *, struct knarr_result *);
+void relay_finish(struct call *, const char *uri, const struct knarr_write_options *,
+    struct knarr_result *);
 
 /* Cancels an unfinished write.  Never blocks. */
 void relay_free(struct call *);

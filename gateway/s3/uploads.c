@@ -61,7 +61,7 @@ read_key(struct call *call, const char *directory)
     struct knarr_result result;
 
     knarr_get(call->knarr, uri, 0, OBJECT_KEY_BYTES_MAX, add_content, &key,
-        &(struct knarr_need){ .consistency = KNARR_PRIMARY }, &result);
+        &(struct knarr_read_options){ .consistency = KNARR_PRIMARY }, &result);
     free(uri);
     if (result_is(&result, CAUSE_NOT_FOUND))
         knarr_result_clear(&result);
@@ -165,7 +165,7 @@ create_upload(struct call *call)
     snprintf(id, sizeof id, "%016" PRIx64 "%016" PRIx64, call->began_ns, number);
     uri = memory_print(UPLOADS "/%s_%s/" RECORD, call->bucket.name, id);
     knarr_write(call->knarr, uri, call->key, strlen(call->key),
-        &(struct knarr_wish){ .how = KNARR_CREATE, .attributes = attributes }, &result);
+        &(struct knarr_write_options){ .how = KNARR_CREATE, .attributes = attributes }, &result);
     free(uri);
     document_begin(document, "InitiateMultipartUploadResult");
     document_text(document, "Bucket", call->bucket.name);

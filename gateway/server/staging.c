@@ -121,9 +121,10 @@ share_note(const struct gateway *gateway, const char *name, struct view note,
     char *uri = memory_print(SHARED_NOTES "/%s", name);
 
     if (knarr && note.length > 0)
-        knarr_write(knarr, uri, note.at, note.length, &(struct knarr_wish){ .acks = 0 }, result);
+        knarr_write(knarr, uri, note.at, note.length, &(struct knarr_write_options){ .acks = 0 },
+            result);
     else if (knarr)
-        knarr_remove(knarr, uri, false, &(struct knarr_wish){ .acks = 0 }, result);
+        knarr_remove(knarr, uri, false, &(struct knarr_write_options){ .acks = 0 }, result);
     session_return(gateway->sessions, &knarr, OWNER, OWNER);
     knarr_result_clear(result);
     free(uri);
@@ -216,7 +217,7 @@ staging_begin(struct request *request, struct staging *self, const char *target,
 
 enum knarr_outcome
 staging_place(struct request *request, struct staging *self, bool replaces,
-    const struct knarr_wish *wish, struct knarr_result *result)
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
     enum knarr_outcome outcome;
 

@@ -32,7 +32,7 @@ enum knarr_outcome staging_begin(struct request *, struct staging *, const char 
     const char *source, struct knarr_result *);
 /* `replaces`: an existing target is replaced.  Otherwise an existing directory is an error. */
 enum knarr_outcome staging_place(struct request *, struct staging *, bool replaces,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 void staging_end(struct request *, struct staging *);
 
 /* All three steps: renames a file or a directory, and replaces an existing target. */

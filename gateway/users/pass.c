@@ -60,7 +60,7 @@ fetch_list(struct sessions *sessions, struct report *report)
     if (knarr && knarr_describe(knarr, KEY_LIST_URI, keep_version, &found, &result) == KNARR_DONE &&
         found != version)
         knarr_get(knarr, KEY_LIST_URI, 0, KEY_LIST_BYTES_MAX, key_list_collect, &text,
-            &(struct knarr_need){ .consistency = KNARR_PRIMARY }, &result);
+            &(struct knarr_read_options){ .consistency = KNARR_PRIMARY }, &result);
     if (found == 0 && strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0)
         replace_list(json_object(), 0);
     else if (result.outcome != KNARR_DONE)

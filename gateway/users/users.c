@@ -53,7 +53,7 @@ read_from_server(const struct gateway *gateway, const char *path, struct bytes *
     text->length = 0;
     if (!knarr ||
         knarr_get(knarr, path, 0, FILE_BYTES_MAX, collect, text,
-            &(struct knarr_need){ .backup = "primary" }, &result) != KNARR_DONE)
+            &(struct knarr_read_options){ .backup = "primary" }, &result) != KNARR_DONE)
         LOG(WARN, "users_unread", "reason=%s", log_quote(result.reason));
     session_return(gateway->sessions, &knarr, account, user);
     knarr_result_clear(&result);

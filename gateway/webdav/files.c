@@ -166,7 +166,7 @@ lists_permit(struct files *self, enum presence presence)
 
 bool
 webdav_permits(struct request *request, const char *uri, enum presence presence,
-    struct knarr_wish *wish)
+    struct knarr_write_options *wish)
 {
     struct files files = { .request = request, .uri = uri };
     const char *tag;
@@ -209,7 +209,7 @@ webdav_get(struct request *request)
 void
 webdav_delete(struct request *request)
 {
-    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
     char *uri = webdav_changeable(request);
     enum presence presence;
     struct knarr_result result;
@@ -375,7 +375,7 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
 void
 webdav_lock(struct request *request)
 {
-    const struct knarr_wish wish = { .how = KNARR_CREATE, .acks = KNARR_ACKS_CONFIGURED };
+    const struct knarr_write_options wish = { .how = KNARR_CREATE, .acks = KNARR_ACKS_CONFIGURED };
     enum presence presence;
     struct webdav_body body;
     struct knarr_result result;

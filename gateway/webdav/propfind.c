@@ -312,7 +312,8 @@ learn(void *context, const struct knarr_entry *entry)
 
 /* An impossible date changes nothing, as in a PUT. False: the error is answered. */
 static bool
-set_time(struct request *request, const char *uri, const char *date, struct knarr_wish *wish)
+set_time(struct request *request, const char *uri, const char *date,
+    struct knarr_write_options *wish)
 {
     struct knarr_result result;
     struct tm parts = { 0 };
@@ -353,7 +354,7 @@ webdav_proppatch(struct request *request)
 {
     char *uri = webdav_uri(request, request->path);
     const enum presence presence = webdav_look(request, uri);
-    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
     struct webdav_body body;
 
     if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &wish) &&

@@ -107,16 +107,16 @@ is_taken(const struct knarr_result *result)
         strcmp(result->cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0;
 }
 
-static struct knarr_wish
-wish_for(const struct request *request, enum knarr_how how)
+static struct knarr_write_options
+wish_for(const struct request *request, enum knarr_write_mode how)
 {
-    return (struct knarr_wish){ .how = how,
+    return (struct knarr_write_options){ .how = how,
         .acks = KNARR_ACKS_CONFIGURED,
         .mtime_ns = time_of(request) };
 }
 
 static void
-put(struct request *request, const char *uri, const struct knarr_wish *wish,
+put(struct request *request, const char *uri, const struct knarr_write_options *wish,
     struct knarr_result *result)
 {
     request->upload.read = 0;
@@ -157,7 +157,8 @@ put_quickly(struct request *request, const char *uri)
     const struct view content = { request->upload.buffer.at, request->upload.buffer.length };
     const enum presence presence = plain_look(request, uri);
     const bool replaces = presence == IS_FILE;
-    const struct knarr_wish wish = wish_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
+    const struct knarr_write_options wish =
+        wish_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
 
     if (!conditions_are_given(request) &&
         (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))))
@@ -171,7 +172,7 @@ put_quickly(struct request *request, const char *uri)
 static bool
 put_new(struct request *request, const char *uri)
 {
-    const struct knarr_wish wish = wish_for(request, KNARR_CREATE);
+    const struct knarr_write_options wish = wish_for(request, KNARR_CREATE);
     struct knarr_result result;
     bool is_answered;
 
@@ -189,7 +190,7 @@ static void
 put_anywhere(struct request *request, const char *uri)
 {
     const enum presence presence = webdav_look(request, uri);
-    struct knarr_wish wish = wish_for(request, KNARR_REPLACE);
+    struct knarr_write_options wish = wish_for(request, KNARR_REPLACE);
     struct knarr_result result;
 
     if (presence == IS_DIRECTORY) {

@@ -44,7 +44,7 @@ bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result 
  * Checks the client's conditions for the present file.  False: the error is answered.  A change with
  * the wish then succeeds only while the file stays the same.  The wish may be NULL.
  */
-bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_wish *);
+bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_write_options *);
 
 /* ---- webdav/put.c ------------------------------------------------------------------------- */
 

@@ -65,10 +65,10 @@ on_woken(void *arg)
 
 /* Request three timer events. A test runs only long enough to see the earliest. */
 static void
-on_surveyed(void *arg, struct envelope *envelope)
+on_page_response(void *arg, struct envelope *envelope)
 {
     struct subject *self = arg;
-    uint64_t ms = envelope_message(envelope)->surveyed.count;
+    uint64_t ms = envelope_message(envelope)->page_response.count;
 
     if (posts_at_end > 0)
         host_post(self->host, "gone", &(struct message){ .tag = FATAL }, NULL);
@@ -93,7 +93,7 @@ on_ping(void *arg, struct envelope *envelope)
 }
 
 static const struct handler handlers[] = {
-    { SURVEYED, on_surveyed },
+    { PAGE_RESPONSE, on_page_response },
     { PING, on_ping },
 };
 
@@ -156,9 +156,9 @@ becomes(const atomic_int *count, int wanted)
 }
 
 static struct message
-surveyed(uint64_t wake_in_ms)
+page_response(uint64_t wake_in_ms)
 {
-    return (struct message){ .tag = SURVEYED, .surveyed = { .count = wake_in_ms } };
+    return (struct message){ .tag = PAGE_RESPONSE, .page_response = { .count = wake_in_ms } };
 }
 
 /* ---- starting ------------------------------------------------------------------------------- */
@@ -202,7 +202,7 @@ static void
 a_stranger_is_heard_only_with_what_clients_say(void)
 {
     const char *endpoint = own_endpoint();
-    struct message committed = { .tag = COMMITTED }, inner = surveyed(0),
+    struct message committed = { .tag = COMMITTED }, inner = page_response(0),
                    ping = { .tag = PING, .ping = { 3 } };
     struct envelope *envelope = NULL;
     zsock_t *stranger;
@@ -286,7 +286,7 @@ one_that_is_not_made_welcome_is_shown_out(void)
 static void
 nobody_within_speaks_as_a_client(void)
 {
-    struct message ping = { .tag = PING }, foreign = { .tag = COMMIT }, inner = surveyed(0);
+    struct message ping = { .tag = PING }, foreign = { .tag = COMMIT }, inner = page_response(0);
 
     begin(own_endpoint());
     tell(&ping);
@@ -299,7 +299,7 @@ nobody_within_speaks_as_a_client(void)
 static void
 what_is_no_message_is_passed_over(void)
 {
-    struct message inner = surveyed(0);
+    struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 1000; i++)
@@ -313,7 +313,7 @@ what_is_no_message_is_passed_over(void)
 static void
 it_settles_once_for_many(void)
 {
-    struct message inner = surveyed(0);
+    struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 10000; i++)
@@ -328,7 +328,7 @@ it_settles_once_for_many(void)
 static void
 it_is_woken_once_at_the_earliest_time_asked_for(void)
 {
-    struct message inner = surveyed(50);
+    struct message inner = page_response(50);
     uint64_t begun = clock_ms();
 
     begin(NULL);
@@ -345,7 +345,7 @@ it_is_woken_once_at_the_earliest_time_asked_for(void)
 static void
 what_was_posted_before_is_heard_before_the_end(void)
 {
-    struct message inner = surveyed(0);
+    struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 5000; i++)
@@ -357,7 +357,7 @@ what_was_posted_before_is_heard_before_the_end(void)
 static void
 one_that_is_always_woken_stops_all_the_same(void)
 {
-    struct message inner = surveyed(1);
+    struct message inner = page_response(1);
 
     begin(NULL);
     keeps_waking = 1;
@@ -418,7 +418,7 @@ last_words_told(void)
     char path[] = "/tmp/knarr-actor-log-XXXXXX";
     int log = mkstemp(path), usual = dup(STDERR_FILENO);
     struct inbox *gone = inbox_open("gone");
-    struct message inner = surveyed(0);
+    struct message inner = page_response(0);
     struct envelope *envelope;
 
     check(log >= 0 && usual >= 0);

@@ -21,17 +21,17 @@ subject_close(void *state)
 
 /* Passes the message on to the mailbox in `next`, and then tells the test. */
 static void
-on_surveyed(void *state, struct envelope *envelope)
+on_page_response(void *state, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
-    char *to = view_dup(message->surveyed.next);
+    char *to = view_dup(message->page_response.next);
 
     host_post(*(struct host **) state, to, message, NULL);
     host_post(*(struct host **) state, "slot/11", message, NULL);
     free(to);
 }
 
-static const struct handler handlers[] = { { SURVEYED, on_surveyed } };
+static const struct handler handlers[] = { { PAGE_RESPONSE, on_page_response } };
 
 static const struct actor_kind subject_kind = {
     .name = "router",
@@ -45,7 +45,7 @@ static bool
 hears(struct inbox *inbox, const char *name)
 {
     struct envelope *envelope = inbox_wait(inbox, -1, PATIENCE_MS);
-    const bool is_right = envelope && view_is(envelope_message(envelope)->surveyed.next, name);
+    const bool is_right = envelope && view_is(envelope_message(envelope)->page_response.next, name);
 
     envelope_close(&envelope);
     return is_right;
@@ -66,7 +66,8 @@ each_actor_of_a_slot_hears_what_came_before_its_start(void)
 
         snprintf(name, sizeof name, life > 0 ? "slot/1@%d" : "slot/1", life);
         inbox_post(test, "sender",
-            &(struct message){ .tag = SURVEYED, .surveyed = { .next = view_of(name) } }, NULL);
+            &(struct message){ .tag = PAGE_RESPONSE, .page_response = { .next = view_of(name) } },
+            NULL);
         check(hears(test, name));
         inbox = inbox_open(name);
         check(hears(inbox, name));

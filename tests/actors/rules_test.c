@@ -57,7 +57,7 @@ a_change_goes_where_policies_let_it(void)
 
     make_rules();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const uint64_t targets = plan_targets(&conf, RECEIVERS, &rows[i].subject);
+        const uint64_t targets = rules_targets(&conf, RECEIVERS, &rows[i].subject);
 
         if (targets != rows[i].targets)
             fprintf(stderr, "%s\n", rows[i].why);
@@ -70,10 +70,10 @@ static void
 the_rule_is_named(void)
 {
     make_rules();
-    check(strcmp(plan_rule(&conf, 1, "/d/a.zip", 0), "no zip") == 0);
-    check(!plan_rule(&conf, 1, "/d.zip/a", 2 * MIB));
-    check(strcmp(plan_rule(&conf, 2, "/d.zip/a", 2 * MIB), "no large") == 0);
-    check(!plan_rule(&conf, 0, "/d/a.zip", 2 * MIB));
+    check(strcmp(rules_exclusion(&conf, 1, "/d/a.zip", 0), "no zip") == 0);
+    check(!rules_exclusion(&conf, 1, "/d.zip/a", 2 * MIB));
+    check(strcmp(rules_exclusion(&conf, 2, "/d.zip/a", 2 * MIB), "no large") == 0);
+    check(!rules_exclusion(&conf, 0, "/d/a.zip", 2 * MIB));
     forget_rules();
 }
 
@@ -91,14 +91,15 @@ a_redirected_file_is_for_its_targets_only(void)
     policies_begin(&redirecting.redirects, 0, memory_print("zip goes"));
     policies_add_extensions(redirecting.redirects, &(struct extensions){ (char *[]){ "zip" }, 1 });
     redirecting.redirect_targets = &targets;
-    check(plan_targets(&redirecting, RECEIVERS, &zip) == (ALL | NO_LARGE));
-    check(plan_targets(&redirecting, RECEIVERS, &away) == (ALL | NO_LARGE));
-    check(plan_targets(&redirecting, RECEIVERS, &within) == (ALL | NO_LARGE));
-    check(plan_targets(&redirecting, RECEIVERS, &back) == RECEIVERS);
-    check(strcmp(plan_rule(&redirecting, 1, "/a.zip", 1), "zip goes") == 0);
-    check(!plan_rule(&redirecting, 2, "/a.zip", 1) && !plan_rule(&redirecting, 1, "/a.txt", 1));
-    check(plan_redirect(&redirecting, "/a.zip", 1, &found) && found == &targets);
-    check(!plan_redirect(&redirecting, "/a.txt", 1, &found) && !found);
+    check(rules_targets(&redirecting, RECEIVERS, &zip) == (ALL | NO_LARGE));
+    check(rules_targets(&redirecting, RECEIVERS, &away) == (ALL | NO_LARGE));
+    check(rules_targets(&redirecting, RECEIVERS, &within) == (ALL | NO_LARGE));
+    check(rules_targets(&redirecting, RECEIVERS, &back) == RECEIVERS);
+    check(strcmp(rules_exclusion(&redirecting, 1, "/a.zip", 1), "zip goes") == 0);
+    check(!rules_exclusion(&redirecting, 2, "/a.zip", 1) &&
+        !rules_exclusion(&redirecting, 1, "/a.txt", 1));
+    check(rules_redirect(&redirecting, "/a.zip", 1, &found) && found == &targets);
+    check(!rules_redirect(&redirecting, "/a.txt", 1, &found) && !found);
     policies_free(&redirecting.redirects);
 }
 
@@ -127,7 +128,7 @@ memory_is_no_part_of_a_quorum(void)
             .backup_count = rows[i].backups,
             .sync_type = rows[i].sync_type,
             .write_ack_count = rows[i].count };
-        const bool is_right = plan_quorum(&mixed, conf_receivers(&mixed)) == rows[i].quorum &&
+        const bool is_right = rules_quorum(&mixed, conf_receivers(&mixed)) == rows[i].quorum &&
             conf_quorum_needs_memory(&mixed) == rows[i].needs_memory;
 
         if (!is_right)

@@ -8,7 +8,7 @@ enum { PIECE_BYTES = 1 << 20, PIECES = 17, FILE_BYTES = PIECES * PIECE_BYTES };
 
 static struct blocking place;
 static struct fingerprint wanted = { .size = FILE_BYTES, .mtime_ns = 7 };
-static struct proved proved;
+static struct verified_copies proved;
 static struct report report;
 
 /* The copy has the wanted size and time, and maybe one other byte. */
@@ -34,18 +34,18 @@ begin(bool is_right)
 static void
 end(void)
 {
-    proved_fini(&proved);
+    verified_copies_fini(&proved);
     place.kind->close(&place.backend);
 }
 
 static enum cause
 prove(struct fiber *fiber, const char *path)
 {
-    struct proof proof = { .path = path };
-    const enum outcome outcome =
-        prove_copy((struct blocking){ place.kind, place.backend, fiber }, &proof, &wanted, &report);
+    struct verification proof = { .path = path };
+    const enum outcome outcome = verify_copy((struct blocking){ place.kind, place.backend, fiber },
+        &proof, &wanted, &report);
 
-    proof_fini(&proof);
+    verification_fini(&proof);
     return outcome == DONE ? CAUSE_NONE : report.cause;
 }
 
@@ -58,7 +58,7 @@ read_piece(uint64_t piece, uint64_t first_bytes)
         .into = bytes,
         .length = sizeof bytes };
 
-    return proved_read(&proved, place, &reading, &wanted, first_bytes, &report) == DONE
+    return read_verified(&proved, place, &reading, &wanted, first_bytes, &report) == DONE
         ? CAUSE_NONE
         : report.cause;
 }

@@ -20,7 +20,7 @@ struct file {
     /* How an answer is garbled. */
     int64_t offset_off, length_off, size_off;
     bool is_doubled, is_answer, is_page;
-    const struct knarr_need *need; /* the test's need; is_needed: every READ has the need */
+    const struct knarr_read_options *need; /* the test's need; is_needed: every READ has the need */
     bool is_needed;
 };
 
@@ -233,7 +233,9 @@ gives_up(void)
 static void
 what_a_read_needs_is_asked_and_who_had_it_is_told(void)
 {
-    const struct knarr_need need = { .consistency = KNARR_NO_OLDER, .stale_ms = 500, .min_seq = 7 };
+    const struct knarr_read_options need = { .consistency = KNARR_NO_OLDER,
+        .stale_ms = 500,
+        .min_seq = 7 };
     struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
     struct taken taken = { .at = 0 };
     struct knarr_result result = get_bytes(&file, &taken, 0, UINT64_MAX);
@@ -246,7 +248,7 @@ static void
 a_version_that_is_wanted_comes_or_nothing(void)
 {
     for (uint64_t wanted = 1; wanted <= 2; wanted++) {
-        const struct knarr_need need = { .version = wanted };
+        const struct knarr_read_options need = { .version = wanted };
         struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
         struct taken taken = { .at = 0 };
         struct knarr_result result = get_bytes(&file, &taken, 500, UINT64_MAX);

@@ -138,7 +138,7 @@ on_match(void *context, const char *uri, uint64_t line, const char *text)
 }
 
 static bool
-on_lag(void *context, const struct knarr_lag *lag)
+on_lag(void *context, const struct knarr_backup_status *lag)
 {
     check(strcmp(lag->state, "behind") == 0 && lag->pending == 4);
     ((struct reader *) context)->lags++;
@@ -146,7 +146,7 @@ on_lag(void *context, const struct knarr_lag *lag)
 }
 
 static bool
-on_target(void *context, const struct knarr_target *target)
+on_target(void *context, const struct knarr_path_status *target)
 {
     check(strcmp(target->path, "/default/resources/a") == 0 && target->latest_seq == 9);
     ((struct reader *) context)->targets++;

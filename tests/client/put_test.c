@@ -332,7 +332,7 @@ in_steps(void)
 
 struct hashing {
     struct test_bytes bytes;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 };
 
 static ssize_t

@@ -12,7 +12,7 @@ import os
 import shutil
 import subprocess
 
-PATIENCE_SECONDS = 240
+TIMEOUT_SECONDS = 240
 
 # Arguments: the bare root, the package, a cgroup's name, BOOT, more packages.  Mounts and what they hold end with the namespace.
 PREPARE = """
@@ -114,7 +114,7 @@ class Machine:
         subprocess.run(["unshare", "--mount", "sh", "-c", """
             mount -t cgroup2 none /mnt
             until find "/mnt/$1" -depth -type d -exec rmdir {} + 2>/dev/null; do [ -d "/mnt/$1" ] || break; done""", "sh",
-                        self.cgroup], timeout=PATIENCE_SECONDS)
+                        self.cgroup], timeout=TIMEOUT_SECONDS)
 
     def init(self):
         """The number of its process 1 here, once that is systemd."""
@@ -134,7 +134,7 @@ class Machine:
 
     def run(self, *words, user="root", **more):
         return subprocess.run(self.inside(*words, user=user), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE_SECONDS, **more)
+                              stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_SECONDS, **more)
 
     def has_booted(self):
         return self.init() and self.run("systemctl", "is-system-running").stdout == "running\n"

@@ -27,7 +27,7 @@ import urllib.parse
 import urllib.request
 import uuid
 
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 BUCKET = "knarr"
 
 
@@ -43,7 +43,7 @@ def free_ports(count):
     return ports
 
 
-def wait_for(port, seconds=PATIENCE_SECONDS):
+def wait_for(port, seconds=TIMEOUT_SECONDS):
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         try:
@@ -109,7 +109,7 @@ class Service:
         request = urllib.request.Request(self.url + path + ("?" + query if query else ""), method=method, headers=told,
                                          data=body if method in ("PUT", "POST") else None)
         try:
-            with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+            with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as answer:
                 return answer.status, dict(answer.headers), answer.read()
         except urllib.error.HTTPError as refusal:
             return refusal.code, dict(refusal.headers), refusal.read()
@@ -174,7 +174,7 @@ class Ceph(Service):
         """Right after their start, daemons refuse now and then."""
         for left in reversed(range(tries)):
             done = subprocess.run([words[0], "-c", self.conf, *words[1:]], stdin=subprocess.DEVNULL, text=True,
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS)
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
             if done.returncode == 0:
                 return done.stdout
             if left == 0:

@@ -322,7 +322,7 @@ hear_verified(struct envelope *envelope)
         turn_to(AWAITING);
     } else if (task == SCANNING) {
         turn_to(MENDING);
-        say_verify(VERIFY_MEND);
+        say_verify(VERIFY_REPAIR);
     } else if (task == MENDING) {
         turn_to(ARRANGING);
         say_arrange(true);

@@ -22,7 +22,7 @@ import time
 import rows
 
 # Only what hangs takes so long, however busy the machine is.
-PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
+TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 LAST_LINES = 20
 SETTLE_SECONDS = 20  # for the rows of changes that have failed
 
@@ -161,7 +161,7 @@ class Lane:
         return self._is_ready()
 
     def _is_ready(self):
-        end = time.monotonic() + PATIENCE_SECONDS
+        end = time.monotonic() + TIMEOUT_SECONDS
         said = b""
         while b"ready" not in said:
             if not select.select([self.server.stdout], [], [], 1)[0]:
@@ -170,7 +170,7 @@ class Lane:
                 if time.monotonic() < end:
                     continue
                 raise Broken("the server was not ready within %d s: %s"
-                             % (PATIENCE_SECONDS, self.last_words()))
+                             % (TIMEOUT_SECONDS, self.last_words()))
             more = os.read(self.server.stdout.fileno(), 4096)
             if not more:
                 return False
@@ -210,12 +210,12 @@ class Lane:
         if self.is_running():
             self.server.send_signal(how)
         try:
-            status = self.server.wait(PATIENCE_SECONDS)
+            status = self.server.wait(TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             self.server.kill()
             self.server.wait()
             raise Broken("the server did not end within %d s of signal %d: %s"
-                         % (PATIENCE_SECONDS, how, self.last_words()))
+                         % (TIMEOUT_SECONDS, how, self.last_words()))
         finally:
             self.server.stdout.close()
             self.tell("m %d %s" % (time.monotonic_ns(), mark))
@@ -242,7 +242,7 @@ class Lane:
 
     def wait_for_answer(self):
         """The workload's first: there is something to lose then, however slow the machine is."""
-        end = time.monotonic() + PATIENCE_SECONDS
+        end = time.monotonic() + TIMEOUT_SECONDS
         with open(self.history, "rb") as history:
             history.seek(self.workload_start)
             said = b""
@@ -384,7 +384,7 @@ class Lane:
 
     def look_for_damage(self):
         """No backup copies a torn file of the primary, so a wait for the backups would not end."""
-        for _ in range(PATIENCE_SECONDS):
+        for _ in range(TIMEOUT_SECONDS):
             if self.sync_wait(1).returncode == 0:
                 return
             with open(self.log.name, "rb") as log:
@@ -393,7 +393,7 @@ class Lane:
                     raise Broken("a file on the primary is torn: %s" % self.last_words())
 
     def wait_until_in_sync(self):
-        done = self.sync_wait(PATIENCE_SECONDS)
+        done = self.sync_wait(TIMEOUT_SECONDS)
         if done.returncode != 0:
             raise Broken("the backups do not catch up: %s%s%s"
                          % (done.stdout, done.stderr, self.last_words()))

@@ -9,7 +9,7 @@ import json
 import re
 import urllib.parse
 
-from support import PATIENCE_SECONDS, content_of, same, tree, until
+from support import TIMEOUT_SECONDS, content_of, same, tree, until
 
 
 class Answer:
@@ -77,7 +77,7 @@ def ask(place, method, path, body=None, query=None, headers=None, connection=Non
 
 
 def connect(place):
-    return http.client.HTTPConnection(urllib.parse.urlsplit(place.url).netloc, timeout=PATIENCE_SECONDS)
+    return http.client.HTTPConnection(urllib.parse.urlsplit(place.url).netloc, timeout=TIMEOUT_SECONDS)
 
 
 def write(place, uri, content, **more):

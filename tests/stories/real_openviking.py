@@ -17,7 +17,7 @@ import zlib
 
 from http_support import ask
 from services import free_ports
-from support import PATIENCE_SECONDS, content_of, until
+from support import TIMEOUT_SECONDS, content_of, until
 
 DIMENSION = 64
 
@@ -97,7 +97,7 @@ def start(place, program, home, conf):
 
 def stop(server):
     server.process.terminate()
-    server.process.wait(PATIENCE_SECONDS)
+    server.process.wait(TIMEOUT_SECONDS)
 
 
 def last_words(server):

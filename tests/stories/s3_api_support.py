@@ -15,7 +15,7 @@ import time
 import urllib.parse
 import xml.etree.ElementTree
 
-from support import PATIENCE_SECONDS, content_of, same, until
+from support import TIMEOUT_SECONDS, content_of, same, until
 
 ALL = {"access_key": "all", "secret_key": "secret of all", "buckets": ["*"]}
 
@@ -59,10 +59,10 @@ class Client:
         address = urllib.parse.urlsplit(url)
         self.host = host or address.netloc
         if address.scheme == "https":
-            self.connection = http.client.HTTPSConnection(address.netloc, timeout=PATIENCE_SECONDS,
+            self.connection = http.client.HTTPSConnection(address.netloc, timeout=TIMEOUT_SECONDS,
                                                           context=ssl._create_unverified_context())
         else:
-            self.connection = http.client.HTTPConnection(address.netloc, timeout=PATIENCE_SECONDS)
+            self.connection = http.client.HTTPConnection(address.netloc, timeout=TIMEOUT_SECONDS)
 
     def sign(self, method, path, query, headers, payload, now):
         lower = {name.lower(): " ".join(str(value).split()) for name, value in headers.items()}

@@ -27,7 +27,7 @@ import time
 import traceback
 
 # How long one step may take.
-PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
+TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
 LINK_PROTOCOL = 10  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
@@ -70,7 +70,7 @@ def needs_no_worker(reason):
         raise LeftOut("not at a worker: " + reason)
 
 
-def until(condition, what, seconds=PATIENCE_SECONDS):
+def until(condition, what, seconds=TIMEOUT_SECONDS):
     """What the condition gives as soon as it gives something true."""
     end = time.monotonic() + seconds
     while True:
@@ -165,7 +165,7 @@ class Place:
     def configure(self, items=None, knarr=None, agfs=None, server=None, **backups):
         """One backup "b1" in b1/ unless told otherwise; quick retries; no HTTP."""
         settings = {"http": False, "breaker_max_ms": 200, "journal_segment_bytes": 1 << 20,
-                    "read_patience_ms": PATIENCE_SECONDS * 1000, **(knarr or {})}
+                    "read_patience_ms": TIMEOUT_SECONDS * 1000, **(knarr or {})}
         if items is None:
             items = [backup("b1", self.path("b1"))]
         if AT_WORKERS:
@@ -173,7 +173,7 @@ class Place:
         both = {**self.primary, "knarr": settings, **(agfs or {})}
         if items:
             both["backups"] = {"retry_interval_ms": 50, "retry_backoff_base_ms": 10,
-                               "write_ack_timeout_ms": PATIENCE_SECONDS * 1000,
+                               "write_ack_timeout_ms": TIMEOUT_SECONDS * 1000,
                                "items": items, **backups}
         self.write_conf(json.dumps({"server": server or {}, "storage": {
             "workspace": self.path("data"), "agfs": both}}, indent=1))
@@ -210,7 +210,7 @@ class Place:
 
     def start(self, name="knarrd"):
         server = self.spawn(name)
-        end = time.monotonic() + PATIENCE_SECONDS
+        end = time.monotonic() + TIMEOUT_SECONDS
         said = b""
         while b"ready" not in said:
             left = end - time.monotonic()
@@ -225,7 +225,7 @@ class Place:
         server = self.servers.pop()
         server.send_signal(how)
         try:
-            return server.wait(PATIENCE_SECONDS)
+            return server.wait(TIMEOUT_SECONDS)
         finally:
             if server.poll() is None:
                 server.kill()
@@ -242,7 +242,7 @@ class Place:
 
     # ---- its clients -----------------------------------------------------------------------
 
-    def run(self, *words, stdin=None, name="knarr", patience=PATIENCE_SECONDS, **more):
+    def run(self, *words, stdin=None, name="knarr", patience=TIMEOUT_SECONDS, **more):
         is_alone = all(server.args[0].endswith("knarr-worker") for server in self.servers)
         if is_alone or "reload" in words:
             self.workers.start()
@@ -287,7 +287,7 @@ class Place:
     def entries(self, uri):
         return json.loads(self.knarr("sync", "status", uri, "--json"))["entries"]
 
-    def in_sync(self, seconds=PATIENCE_SECONDS):
+    def in_sync(self, seconds=TIMEOUT_SECONDS):
         done = self.run("sync", "wait", "--timeout", str(seconds), patience=seconds + 10)
         assert done.returncode == 0, "%s%s" % (
             done.stderr.decode(), self.run("sync", "status").stdout.decode())

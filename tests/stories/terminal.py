@@ -7,7 +7,7 @@ import struct
 import subprocess
 import termios
 
-from support import PATIENCE_SECONDS
+from support import TIMEOUT_SECONDS
 
 
 class Terminal:
@@ -27,7 +27,7 @@ class Terminal:
 
     def read(self):
         """False at the end of the output."""
-        assert select.select([self.master], [], [], PATIENCE_SECONDS)[0], "silence after: %r" % self.screen[-600:]
+        assert select.select([self.master], [], [], TIMEOUT_SECONDS)[0], "silence after: %r" % self.screen[-600:]
         try:
             more = os.read(self.master, 65536)
         except OSError:
@@ -55,6 +55,6 @@ class Terminal:
         while self.read():
             pass
         self.echoes = bool(termios.tcgetattr(self.master)[3] & termios.ECHO)
-        status = self.program.wait(PATIENCE_SECONDS)
+        status = self.program.wait(TIMEOUT_SECONDS)
         os.close(self.master)
         return status, self.screen.decode(errors="replace")

@@ -27,7 +27,7 @@ import subprocess
 import sys
 import time
 
-from support import END_SECONDS, PATIENCE_SECONDS, until
+from support import END_SECONDS, TIMEOUT_SECONDS, until
 
 VARYING = re.compile("|".join([
     r"(?<!\S)\S{40}(?!\S)",  # keys
@@ -79,7 +79,7 @@ class Shell:
             self.process.wait()
 
     def _read(self, pattern, command):
-        end = time.monotonic() + PATIENCE_SECONDS
+        end = time.monotonic() + TIMEOUT_SECONDS
         while not re.search(pattern, self.unread):
             is_readable = select.select([self.process.stdout], [], [], max(0, end - time.monotonic()))[0]
             more = self.process.stdout.read(65536) if is_readable else b""

@@ -30,7 +30,7 @@ enum { CREDIT_BYTES = 2 << 20 };
 /* What this node has at a path. */
 struct own {
     struct catalog_row row;
-    struct proof file;
+    struct verification file;
     bool has_file;
     bool is_sound;       /* the file fits the row, and has no finding */
     bool is_outdated;    /* as in encrypted_examine() */
@@ -176,8 +176,8 @@ look(struct mirror *self, struct own *own)
         own->has_file && fingerprint_fits(&wanted, found.entry.size, found.entry.mtime_ns);
     if (own->is_sound && self->offer.checks)
         own->is_sound =
-            !is_wrong_copy(prove_copy(self->place, &own->file, &wanted, &report), &report);
-    proof_fini(&own->file);
+            !is_wrong_copy(verify_copy(self->place, &own->file, &wanted, &report), &report);
+    verification_fini(&own->file);
     own->file.entry = found.entry;
 }
 

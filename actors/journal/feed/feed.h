@@ -200,7 +200,7 @@ void on_give_up(void *, struct envelope *);
 
 /* reads.c */
 void on_route(void *, struct envelope *);
-void on_mend(void *, struct envelope *);
+void on_bad_copy(void *, struct envelope *);
 /* The backups to ask for a damaged file. With a hash, every backup may have a copy. */
 size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint64_t serials[]);
 

@@ -35,7 +35,7 @@ static bool
 is_ruled_out(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
     return row->kind != MKDIR && row->kind != REMOVE &&
-        plan_rule(self->conf, b, row->path, row->size);
+        rules_exclusion(self->conf, b, row->path, row->size);
 }
 
 /* A row from before the scan of a restored primary has no file. A copy stays, as missing. */

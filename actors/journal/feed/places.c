@@ -208,7 +208,7 @@ count_older(void *context, const struct catalog_row *row)
     struct journal *self = older->journal;
 
     self->feeds[older->backup].standing.older_files += row->kind != MKDIR && row->kind != REMOVE &&
-        !plan_rule(self->conf, older->backup, row->path, row->size);
+        !rules_exclusion(self->conf, older->backup, row->path, row->size);
     return true;
 }
 

@@ -140,7 +140,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
     feed->counts.failures++;
     feed_log_failure(self, b, m->outcome, m->reason);
     if (m->cause == CAUSE_DAMAGED && row.kind != REMOVE && row.kind != MKDIR)
-        journal_mend_primary(self, path);
+        journal_repair_primary(self, path);
 }
 
 static void

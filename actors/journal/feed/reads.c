@@ -66,7 +66,7 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
     if (self->backups[b].receives) {
         if (limits_is_paused(self, b) ||
             catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS ||
-            (row->kind != REMOVE && plan_rule(self->conf, b, row->path, row->size)) ||
+            (row->kind != REMOVE && rules_exclusion(self->conf, b, row->path, row->size)) ||
             (row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps)))
             return false;
         if (m->stale_ms == 0 && (!self->feeds[b].session.is_open || feed_down_by(self, b)))
@@ -140,9 +140,9 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
 
 /* A read has skipped the backup's damaged copy. */
 void
-on_mend(void *arg, struct envelope *envelope)
+on_bad_copy(void *arg, struct envelope *envelope)
 {
-    const struct message_mend *m = &envelope_message(envelope)->mend;
+    const struct message_bad_copy *m = &envelope_message(envelope)->bad_copy;
     struct journal *self = arg;
     const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);

@@ -266,7 +266,7 @@ static const char *
 describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct report *report)
 {
     const char *rule =
-        wait->excluded >> b & 1 ? plan_rule(self->conf, b, wait->file, wait->size) : NULL;
+        wait->excluded >> b & 1 ? rules_exclusion(self->conf, b, wait->file, wait->size) : NULL;
 
     *report = (struct report){ .cause = CAUSE_NONE };
     if (wait->excluded >> b & 1) {
@@ -446,7 +446,7 @@ count_change(struct journal *self, struct wait *wait, const struct op *op, unsig
     if ((op->targets >> b & 1) || self->conf->backups[b].is_standby) {
         feed->counts.changes++;
     } else if (self->backups[b].receives && wait->file &&
-        plan_rule(self->conf, b, wait->file, op->size)) {
+        rules_exclusion(self->conf, b, wait->file, op->size)) {
         wait->excluded |= UINT64_C(1) << b;
         feed->counts.excluded++;
     }
@@ -632,7 +632,7 @@ waits_renumber(struct journal *self)
         for (struct need *row = wait->rows; row; row = row->next)
             row->pending = reload_renumber(self, row->pending);
         for (unsigned b = 0; b < self->backup_count && wait->file; b++)
-            if ((wait->targets >> b & 1) && plan_rule(self->conf, b, wait->file, wait->size))
+            if ((wait->targets >> b & 1) && rules_exclusion(self->conf, b, wait->file, wait->size))
                 wait->excluded |= UINT64_C(1) << b;
         wait->targets &= ~wait->excluded;
         wait->awaited = reload_renumber(self, wait->awaited) & wait->targets;

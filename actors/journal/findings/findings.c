@@ -109,7 +109,7 @@ note_owner(void *context, const struct catalog_redirected *file)
 {
     const struct owner *owner = context;
 
-    if (file->content_id == owner->content_id && catalog_is_keeper(file->keepers, owner->keeper))
+    if (file->content_id == owner->content_id && catalog_is_holder(file->holders, owner->keeper))
         strcpy(owner->path, file->path);
 }
 
@@ -225,7 +225,7 @@ on_list_findings(void *arg, struct envelope *envelope)
 {
     const struct message_findings *m = &envelope_message(envelope)->findings;
     struct journal *self = arg;
-    struct message_surveyed page = { .request = m->id };
+    struct message_page_response page = { .request = m->id };
     struct bytes packed = { NULL, 0, 0 };
     struct catalog_finding finding;
     struct body body;
@@ -240,5 +240,6 @@ on_list_findings(void *arg, struct envelope *envelope)
     }
     page.next = view_of(finding.path);
     body_take(&body, &packed);
-    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+    host_post(self->host, "router",
+        &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }

@@ -142,7 +142,7 @@ on_folder_news(void *arg, struct envelope *envelope)
     const struct message_folder *m = &envelope_message(envelope)->folder;
     struct journal *self = arg;
     struct watched_folder *folder = find(self, m->uri);
-    struct message_surveyed page = { .request = m->id,
+    struct message_page_response page = { .request = m->id,
         .outcome = REFUSED,
         .cause = CAUSE_INVALID_ARGUMENT };
     struct bytes packed = { NULL, 0, 0 };
@@ -154,13 +154,14 @@ on_folder_news(void *arg, struct envelope *envelope)
         catalog_number(self->catalog, folder->key) == FORGOTTEN) {
         page.reason = view_of("no watched folder has this URI; see knarr sync status");
     } else {
-        page = (struct message_surveyed){ .request = m->id, .count = 1 };
+        page = (struct message_page_response){ .request = m->id, .count = 1 };
         message_append(
             &(struct message){ .tag = KNOWN_FOLDER, .known_folder = take_news(self, folder, m) },
             &packed);
     }
     body_take(&body, &packed);
-    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+    host_post(self->host, "router",
+        &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }
 
 static void

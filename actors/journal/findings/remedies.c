@@ -113,14 +113,14 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     } else if (finding->kind ==
         FINDING_LOST) { /* a restore may have left the file out on purpose */
         if (pass->is_asked && add_path(pass, path))
-            journal_mend_primary(self, path);
+            journal_repair_primary(self, path);
     } else if (finding->kind == FINDING_ADDED || finding->kind == FINDING_BLOCKED ||
         finding->kind == FINDING_UNREAD || !finding_is_wrong_copy(finding->kind)) {
         return; /* only the operator can help */
     } else if (pass->place > 0 && strcmp(path, finding->path) == 0) {
         feed_check(self, pass->place - 1, path);
     } else if (add_path(pass, path)) {
-        journal_mend_primary(self, path);
+        journal_repair_primary(self, path);
     }
 }
 

@@ -54,13 +54,13 @@ is_busy(struct journal *self, unsigned place)
     const struct verifying *run = &self->verifying;
     const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
 
-    if (run->work < VERIFY_MEND)
+    if (run->work < VERIFY_REPAIR)
         return scanning_of(self, place)->asked.is_open;
     if (!feed)
         return remedies_are_busy(self) ||
             (run->work == VERIFY_ADOPT && self->settling.backoff_ms < DOWN_MS &&
                 catalog_has_doubts(self->catalog));
-    return run->work == VERIFY_MEND && feed->session.is_open && !feed_down_by(self, place - 1) &&
+    return run->work == VERIFY_REPAIR && feed->session.is_open && !feed_down_by(self, place - 1) &&
         (feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS));
 }
 
@@ -219,12 +219,12 @@ begin_work(struct journal *self, const struct message_verify *m, struct report *
             "a restart, a reload or another client has ended the scan. Run the command again");
     if (m->work == VERIFY_END)
         run->run = 0;
-    if (m->work != VERIFY_MEND && m->work != VERIFY_ADOPT)
+    if (m->work != VERIFY_REPAIR && m->work != VERIFY_ADOPT)
         return DONE;
     run->work = (enum verify_work) m->work;
     run->has_saved = false;
     snprintf(run->tree, sizeof run->tree, "%.*s", VIEW(m->uri));
-    for (unsigned place = 0; place < run->places && m->work == VERIFY_MEND; place++)
+    for (unsigned place = 0; place < run->places && m->work == VERIFY_REPAIR; place++)
         scanning_of(self, place)->wanted = ASKED_REMEDIES;
     return m->work == VERIFY_ADOPT ? remedies_adopt(self, report) : DONE;
 }
@@ -236,7 +236,8 @@ on_verify_places(void *arg, struct envelope *envelope)
     const struct message_verify *m = &envelope_message(envelope)->verify;
     struct journal *self = arg;
     struct report report = { CAUSE_NONE, "" };
-    struct message_surveyed page = { .request = m->id, .outcome = begin_work(self, m, &report) };
+    struct message_page_response page = { .request = m->id,
+        .outcome = begin_work(self, m, &report) };
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
 
@@ -247,5 +248,6 @@ on_verify_places(void *arg, struct envelope *envelope)
     page.cause = report.cause;
     page.reason = view_of(report.text);
     body_take(&body, &packed);
-    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+    host_post(self->host, "router",
+        &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }

@@ -47,12 +47,12 @@ has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *ro
 
     if (catalog_renamed_seq(self->catalog) <= applied_seq)
         return false;
-    others = conf_durable_receivers(self->conf) & ~plan_backups(self->conf, row->path, row->size);
+    others = conf_durable_receivers(self->conf) & ~rules_backups(self->conf, row->path, row->size);
     strcpy(path, row->path);
     for (unsigned renames = 0; others && renames < RENAMES_MAX; renames++) {
         if (!catalog_former_path(self->catalog, path, &seq) || seq <= applied_seq)
             return false;
-        if (plan_backups(self->conf, path, row->size) & others)
+        if (rules_backups(self->conf, path, row->size) & others)
             return !catalog_redirected_get(self->catalog, row->path, &redirected) ||
                 !redirected.is_released;
     }
@@ -63,12 +63,12 @@ has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *ro
 static bool
 misses_quorum(const struct journal *self, const struct catalog_row *row)
 {
-    const uint64_t targets = plan_backups(self->conf, row->path, row->size);
+    const uint64_t targets = rules_backups(self->conf, row->path, row->size);
     uint64_t open = 0;
 
     for (unsigned b = 0; b < self->backup_count; b++)
         open += (targets >> b & 1) && self->feeds[b].session.is_open;
-    return open < plan_quorum(self->conf, targets);
+    return open < rules_quorum(self->conf, targets);
 }
 
 static void
@@ -136,7 +136,7 @@ search_row(void *context, const struct catalog_row *row)
     struct search *search = context;
 
     if (has_no_backup(search->journal, row)) {
-        search->targets = plan_backups(search->journal->conf, row->path, row->size);
+        search->targets = rules_backups(search->journal->conf, row->path, row->size);
         search->is_found = search->wants_excluded == (search->targets == 0);
     }
     if (search->is_found)
@@ -158,7 +158,7 @@ may_leave_out(const struct journal *self)
             continue;
         if (self->feeds[b].standing.older_files > 0)
             has_older_files = true;
-        else if (!plan_has_excludes(self->conf, b))
+        else if (!rules_has_excludes(self->conf, b))
             return false;
     }
     return has_older_files;
@@ -171,7 +171,7 @@ search_rows(struct search *search)
 
     if (self->health.coverage.epoch != self->epoch)
         self->health.coverage = (struct coverage){ .epoch = self->epoch };
-    if (search->wants_excluded ? plan_may_exclude_everywhere(self->conf) : may_leave_out(self))
+    if (search->wants_excluded ? rules_may_exclude_everywhere(self->conf) : may_leave_out(self))
         catalog_outline_after(self->catalog, *search->after, search_row, search);
     return search->is_found;
 }

@@ -1,7 +1,7 @@
 /*
  * facts - collects the facts of the server, and answers with the verdict.
  *
- *     ASSESS ──▶ a test write, if a write has failed ──▶ the facts ──▶ health_assess() ──▶ SURVEYED
+ *     ASSESS ──▶ a test write, if a write has failed ──▶ the facts ──▶ health_assess() ──▶ PAGE_RESPONSE
  */
 
 #include "actors/journal/journal_internal.h"
@@ -121,7 +121,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
     struct collection *all = memory_new(sizeof *all);
     struct health health;
 
-    all->facts = plan_health_facts(self->conf, all->backups);
+    all->facts = rules_health_facts(self->conf, all->backups);
     if (max_lag_ms > 0)
         all->facts.max_lag_ms = max_lag_ms;
     writable_add_facts(self, &all->facts);
@@ -142,7 +142,7 @@ static void
 send_verdict(struct journal *self, const struct message_assess *request)
 {
     struct health health = assess(self, request->max_lag_ms);
-    struct message_surveyed page = { .request = request->id, .count = 1 };
+    struct message_page_response page = { .request = request->id, .count = 1 };
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
 
@@ -160,7 +160,8 @@ send_verdict(struct journal *self, const struct message_assess *request)
     }
     health_fini(&health);
     body_take(&body, &packed);
-    host_post(self->host, "router", &(struct message){ .tag = SURVEYED, .surveyed = page }, &body);
+    host_post(self->host, "router",
+        &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }
 
 static void

@@ -28,7 +28,7 @@ struct packing {
     uint64_t count;
     unsigned backup; /* for the TARGETs of removed paths */
     size_t left;
-    struct view reads; /* the SURVEY's body */
+    struct view reads; /* the STATUS_REQUEST's body */
     char last[PATH_BYTES_MAX + 1];
 };
 
@@ -139,7 +139,7 @@ add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->address = view_of(feed->address);
     lag->keep_days = feed->keep_days;
     lag->versions_bytes = feed->versions_bytes;
-    lag->has_excludes = plan_has_excludes(self->conf, b);
+    lag->has_excludes = rules_has_excludes(self->conf, b);
     lag->left_out = feed->standing.older_files;
     lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
     lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
@@ -183,16 +183,17 @@ pack_lag(struct packing *p, unsigned b)
 }
 
 static void
-pack_tally(struct packing *p)
+pack_primary_status(struct packing *p)
 {
     struct view reads = p->reads;
     struct message message;
 
     while (message_next(&reads, &message))
-        if (message.tag == TALLY) {
-            message.tally.set_aside = catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
-            message.tally.faults = findings_count_faults(p->journal, 0);
-            message.tally.scanned_s = scan_ended_s(p->journal, 0);
+        if (message.tag == PRIMARY_STATUS) {
+            message.primary_status.set_aside =
+                catalog_finding_count(p->journal->catalog, 0, FINDING_ASIDE);
+            message.primary_status.faults = findings_count_faults(p->journal, 0);
+            message.primary_status.scanned_s = scan_ended_s(p->journal, 0);
             pack(p, &message);
         }
 }
@@ -201,7 +202,7 @@ pack_tally(struct packing *p)
 static const char *
 rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const char *rule = plan_rule(self->conf, b, row->path, row->size);
+    const char *rule = rules_exclusion(self->conf, b, row->path, row->size);
 
     if (row->kind == MKDIR || row->kind == REMOVE)
         return "";
@@ -341,7 +342,7 @@ pack_all_gone(struct packing *p, unsigned b, const char *path, size_t limit)
 }
 
 static bool
-pack_targets(struct packing *p, const struct message_survey *m)
+pack_targets(struct packing *p, const struct message_status_request *m)
 {
     size_t limit = m->limit < TARGETS_MAX ? (size_t) m->limit : TARGETS_MAX;
     char *path = view_dup(m->path), *after = view_dup(m->after);
@@ -393,16 +394,17 @@ on_gather(void *arg, struct envelope *envelope)
     free(p.at);
     host_post(self->host, "router",
         &(struct message){
-            .tag = SURVEYED,
-            .surveyed = { .request = envelope_message(envelope)->measure.id, .count = p.count },
+            .tag = PAGE_RESPONSE,
+            .page_response = { .request = envelope_message(envelope)->measure.id,
+                .count = p.count },
         },
         &body);
 }
 
 void
-on_survey(void *arg, struct envelope *envelope)
+on_status_request(void *arg, struct envelope *envelope)
 {
-    const struct message_survey *m = &envelope_message(envelope)->survey;
+    const struct message_status_request *m = &envelope_message(envelope)->status_request;
     struct journal *self = arg;
     struct packing p = { .journal = self,
         .at = memory_new(PACKED_MAX),
@@ -412,7 +414,7 @@ on_survey(void *arg, struct envelope *envelope)
     struct body body;
 
     if (m->after.length == 0) {
-        pack_tally(&p);
+        pack_primary_status(&p);
         for (unsigned b = 0; b < self->backup_count; b++)
             pack_lag(&p, b);
     }
@@ -422,8 +424,8 @@ on_survey(void *arg, struct envelope *envelope)
     free(p.at);
     host_post(self->host, "router",
         &(struct message){
-            .tag = SURVEYED,
-            .surveyed = { .request = m->request,
+            .tag = PAGE_RESPONSE,
+            .page_response = { .request = m->request,
                 .count = p.count,
                 .more = has_more,
                 .next = view_of(has_more ? p.last : "") },

@@ -127,7 +127,7 @@ examine_released(struct journal *self, struct step *step, const struct op *op)
 static enum outcome
 refuse_damaged(struct journal *self, struct step *step, const char *how)
 {
-    journal_mend_primary(self, step->path);
+    journal_repair_primary(self, step->path);
     return report_set(&step->report, REFUSED, CAUSE_DAMAGED,
         "primary: %.400s is %s. Try again after knarr verify --repair", step->path, how);
 }

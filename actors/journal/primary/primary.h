@@ -95,7 +95,7 @@ enum outcome step_prove(struct journal *, struct step *);
 enum outcome step_keep_unknown(struct journal *, struct step *);
 enum outcome step_recall(struct journal *, struct step *); /* of released content */
 /* From a backup. ALREADY_EXISTS: the file is not damaged. */
-enum outcome step_mend(struct journal *, struct step *);
+enum outcome step_repair(struct journal *, struct step *);
 enum outcome step_rewrite(struct journal *, struct step *);     /* with the current encryption */
 enum outcome step_list_asides(struct journal *, struct step *); /* the catalog may have lost them */
 void on_fetched(void *, struct envelope *);

@@ -43,7 +43,7 @@ note_aside(void *journal, const char *name, uint64_t size)
 
 /* No other program can change a place in memory. */
 static enum outcome
-set_aside(struct journal *self, struct step *step, const struct proof *wrong)
+set_aside(struct journal *self, struct step *step, const struct verification *wrong)
 {
     enum outcome outcome;
     char *name;
@@ -166,7 +166,8 @@ fetch_init(struct fetch *self, struct step *step, bool wants_copy)
 
 /* A large copy may turn out to be wrong at its end. The reader then takes another copy. */
 static enum outcome
-write_again(struct journal *self, struct step *step, bool wants_copy, const struct proof *wrong)
+write_again(struct journal *self, struct step *step, bool wants_copy,
+    const struct verification *wrong)
 {
     struct fetch fetch;
     enum outcome outcome;
@@ -190,9 +191,9 @@ write_again(struct journal *self, struct step *step, bool wants_copy, const stru
 
 /* ---- steps ---------------------------------------------------------------------------------- */
 
-/* As prove_copy(). CONFLICT: the file is not damaged, but a client or another program wrote it. */
+/* As verify_copy(). CONFLICT: the file is not damaged, but a client or another program wrote it. */
 static enum outcome
-prove_primary(struct journal *self, struct step *step, struct proof *copy)
+prove_primary(struct journal *self, struct step *step, struct verification *copy)
 {
     struct fingerprint wanted;
     struct catalog_row row;
@@ -200,7 +201,7 @@ prove_primary(struct journal *self, struct step *step, struct proof *copy)
 
     catalog_row_get(self->catalog, step->path, &row);
     wanted = row_fingerprint(&row);
-    outcome = prove_copy(step->place, copy, &wanted, &step->report);
+    outcome = verify_copy(step->place, copy, &wanted, &step->report);
     if (!copy->hash || !fingerprint_is_known(&wanted) ||
         fingerprint_covers(&wanted, copy->entry.size, copy->entry.mtime_ns))
         return outcome;
@@ -214,12 +215,12 @@ prove_primary(struct journal *self, struct step *step, struct proof *copy)
 enum outcome
 step_prove(struct journal *self, struct step *step)
 {
-    struct proof copy = { .path = step->path };
+    struct verification copy = { .path = step->path };
     const enum outcome outcome = prove_primary(self, step, &copy);
 
     if (is_wrong_copy(outcome, &step->report))
         set_aside(self, step, &copy); /* a failure replaces the report */
-    proof_fini(&copy);
+    verification_fini(&copy);
     return outcome;
 }
 
@@ -228,15 +229,15 @@ enum outcome
 step_keep_unknown(struct journal *self, struct step *step)
 {
     const struct fingerprint wanted = rows_wanted(self, step->path);
-    struct proof copy = { .path = step->path };
+    struct verification copy = { .path = step->path };
     enum outcome outcome =
-        primary_is_atomic(self) ? prove_copy(step->place, &copy, &wanted, &step->report) : DONE;
+        primary_is_atomic(self) ? verify_copy(step->place, &copy, &wanted, &step->report) : DONE;
 
     if (is_wrong_copy(outcome, &step->report))
         outcome = set_aside(self, step, &copy);
     else if (is_absent(outcome, &step->report))
         outcome = step_check_parents(step, step->path);
-    proof_fini(&copy);
+    verification_fini(&copy);
     return outcome;
 }
 
@@ -279,9 +280,9 @@ note_fault(struct journal *self, const struct step *step)
 }
 
 enum outcome
-step_mend(struct journal *self, struct step *step)
+step_repair(struct journal *self, struct step *step)
 {
-    struct proof copy = { .path = step->path };
+    struct verification copy = { .path = step->path };
     enum outcome outcome = prove_primary(self, step, &copy);
     const bool stays =
         outcome == DONE ? !lacks_attributes(self, step) : step->report.cause == CAUSE_CONFLICT;
@@ -294,7 +295,7 @@ step_mend(struct journal *self, struct step *step)
         outcome = write_again(self, step, true, &copy);
     else if (is_absent(outcome, &step->report) && step_check_parents(step, step->path) == DONE)
         outcome = write_again(self, step, true, NULL);
-    proof_fini(&copy);
+    verification_fini(&copy);
     if (outcome == DONE)
         finding_clear(self, 0, step->path);
     return stays
@@ -314,7 +315,7 @@ step_rewrite(struct journal *self, struct step *step)
         return report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS,
             "the file has its encryption");
     if (outcome == DONE)
-        outcome = step_mend(self, step);
+        outcome = step_repair(self, step);
     return outcome != DONE && step->report.cause == CAUSE_ALREADY_EXISTS
         ? write_again(self, step, false, NULL)
         : outcome;

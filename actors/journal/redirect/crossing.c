@@ -32,7 +32,7 @@ struct crossing {
 static bool
 may_cross(const struct journal *self, const struct op *op)
 {
-    return op->inode != 0 && plan_crosses_rules(self->conf, op->path, op->to);
+    return op->inode != 0 && rules_differ_after_rename(self->conf, op->path, op->to);
 }
 
 static void
@@ -40,7 +40,7 @@ find_unkept(void *context, const struct catalog_redirected *file)
 {
     struct crossing *crossing = context;
 
-    if (file->is_released && file->keepers.length == 0 &&
+    if (file->is_released && file->holders.length == 0 &&
         path_is_under(view_of(file->path), view_of(crossing->op->path)))
         strcpy(crossing->last, file->path);
 }
@@ -66,13 +66,14 @@ follow_row(void *context, const struct catalog_row *row)
     struct crossing *crossing = context;
     struct journal *self = crossing->journal;
     char *former = memory_print("%s%s", crossing->op->path, row->path + strlen(crossing->op->to));
-    const uint64_t former_targets = plan_keepers(self->conf, former, row->size);
+    const uint64_t former_targets = rules_redirect_targets(self->conf, former, row->size);
     struct catalog_redirected file;
     struct report untold; /* a failure breaks the catalog */
 
     free(former);
     strcpy(crossing->last, row->path);
-    if (row->kind == MKDIR || plan_keepers(self->conf, row->path, row->size) == former_targets)
+    if (row->kind == MKDIR ||
+        rules_redirect_targets(self->conf, row->path, row->size) == former_targets)
         return;
     if (catalog_redirected_get(self->catalog, row->path, &file) && file.is_released) {
         file.is_open = file.is_moved = true;

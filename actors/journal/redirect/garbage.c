@@ -35,12 +35,12 @@ struct sweep {
 };
 
 static void
-find_garbage(void *context, uint64_t content_id, struct view keepers)
+find_garbage(void *context, uint64_t content_id, struct view holders)
 {
     struct sweep *sweep = context;
 
     sweep->found[sweep->count] = content_id;
-    sweep->sets[sweep->count++] = journal_targets(sweep->journal, keepers);
+    sweep->sets[sweep->count++] = journal_targets(sweep->journal, holders);
 }
 
 /* The file may have returned, or may be another file by now. */
@@ -136,9 +136,9 @@ struct wanted {
  * its place was down during the renaming.
  */
 static bool
-has_left(const struct journal *self, struct view keepers)
+has_left(const struct journal *self, struct view holders)
 {
-    return (size_t) __builtin_popcountll(journal_targets(self, keepers)) < keepers.length / 4;
+    return (size_t) __builtin_popcountll(journal_targets(self, holders)) < holders.length / 4;
 }
 
 static void
@@ -147,8 +147,8 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
     struct wanted *wanted = context;
 
     /* While a file is open, the backup may be a keeper whose answer is still in transit. */
-    if (!redirected->is_open && !has_left(wanted->journal, redirected->keepers) &&
-        !(journal_targets(wanted->journal, redirected->keepers) >> wanted->backup & 1))
+    if (!redirected->is_open && !has_left(wanted->journal, redirected->holders) &&
+        !(journal_targets(wanted->journal, redirected->holders) >> wanted->backup & 1))
         return;
     if (wanted->count == wanted->room) {
         wanted->room = wanted->room ? 2 * wanted->room : 1024;
@@ -231,14 +231,14 @@ struct remaining {
 };
 
 static void
-keep_others(void *context, uint64_t content_id, struct view keepers)
+keep_others(void *context, uint64_t content_id, struct view holders)
 {
     struct remaining *r = context;
 
     r->is_found = content_id == r->content_id;
-    for (size_t i = 0; i + 4 <= keepers.length && r->length + 4 <= sizeof r->ids; i += 4)
-        if (journal_targets(r->journal, (struct view){ keepers.at + i, 4 }) != r->without) {
-            memcpy(r->ids + r->length, keepers.at + i, 4);
+    for (size_t i = 0; i + 4 <= holders.length && r->length + 4 <= sizeof r->ids; i += 4)
+        if (journal_targets(r->journal, (struct view){ holders.at + i, 4 }) != r->without) {
+            memcpy(r->ids + r->length, holders.at + i, 4);
             r->length += 4;
         }
 }

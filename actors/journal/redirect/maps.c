@@ -212,8 +212,8 @@ add_entry(void *context, const struct catalog_redirected *redirected)
     struct view name = path_name(view_of(redirected->path));
     json_t *targets = json_array();
 
-    for (size_t i = 0; i + 4 <= redirected->keepers.length; i += 4) {
-        uint64_t set = journal_targets(self, (struct view){ redirected->keepers.at + i, 4 });
+    for (size_t i = 0; i + 4 <= redirected->holders.length; i += 4) {
+        uint64_t set = journal_targets(self, (struct view){ redirected->holders.at + i, 4 });
 
         if (set)
             json_array_append_new(targets, json_string(self->backups[__builtin_ctzll(set)].name));

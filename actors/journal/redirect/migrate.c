@@ -196,7 +196,7 @@ migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
     const struct conf_targets *targets;
     struct catalog_row row;
 
-    if (!plan_redirect(self->conf, path, size, &targets))
+    if (!rules_redirect(self->conf, path, size, &targets))
         return;
     if (!catalog_row_get(self->catalog, path, &row) && !row.is_doubted)
         rows_doubt_path(self, path); /* another program has added the file */
@@ -229,13 +229,13 @@ write_again(struct journal *self, const char *path)
 }
 
 static size_t
-copy_wanted(struct journal *self, struct view keepers, uint64_t wanted, char *ids)
+copy_wanted(struct journal *self, struct view holders, uint64_t wanted, char *ids)
 {
     size_t length = 0;
 
-    for (size_t i = 0; i + 4 <= keepers.length && length < 4 * BACKUPS_MAX; i += 4)
-        if (journal_targets(self, (struct view){ keepers.at + i, 4 }) & wanted) {
-            memcpy(ids + length, keepers.at + i, 4);
+    for (size_t i = 0; i + 4 <= holders.length && length < 4 * BACKUPS_MAX; i += 4)
+        if (journal_targets(self, (struct view){ holders.at + i, 4 }) & wanted) {
+            memcpy(ids + length, holders.at + i, 4);
             length += 4;
         }
     return length;
@@ -253,15 +253,15 @@ static void
 change_keepers(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
 {
     const struct fingerprint version = redirected_wanted(self, redirected);
-    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    const uint64_t holders = journal_targets(self, redirected->holders);
     const unsigned first = (unsigned) __builtin_ctzll(wanted);
 
-    if (wanted != keepers)
+    if (wanted != holders)
         note_wrong(self);
-    if (wanted & ~keepers) {
+    if (wanted & ~holders) {
         redirected->is_open = true;
         put(self, redirected);
-    } else if (wanted != keepers && fingerprint_is_known(&version) &&
+    } else if (wanted != holders && fingerprint_is_known(&version) &&
         offload_task_may_start(self, first)) {
         prove(self, first + 1, redirected->path, redirected->content_id);
     }
@@ -276,11 +276,11 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
 
     if (!catalog_redirected_get(self->catalog, task->path, &redirected) ||
         redirected.content_id != task->content_id ||
-        !plan_redirect(self->conf, task->path, redirected.size, &targets))
+        !rules_redirect(self->conf, task->path, redirected.size, &targets))
         return;
-    self->offload.unswept |= journal_targets(self, redirected.keepers) & ~targets->set;
-    redirected.keepers =
-        (struct view){ ids, copy_wanted(self, redirected.keepers, targets->set, ids) };
+    self->offload.unswept |= journal_targets(self, redirected.holders) & ~targets->set;
+    redirected.holders =
+        (struct view){ ids, copy_wanted(self, redirected.holders, targets->set, ids) };
     put(self, &redirected);
     map_changes(self, task->path);
     journal_touch(self);
@@ -295,7 +295,7 @@ migrate_proved(struct journal *self, const struct offload_task *task,
     if (task->store > 0 && m->outcome == DONE)
         release_former_keepers(self, task);
     if (m->cause == CAUSE_DAMAGED || (task->store > 0 && cause_is_absent(m->cause)))
-        journal_mend_primary(self, task->path);
+        journal_repair_primary(self, task->path);
     if (task->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
         self->migration.is_right = false;
         return;
@@ -310,12 +310,12 @@ migrate_proved(struct journal *self, const struct offload_task *task,
 static void
 check_keepers(struct journal *self, const struct catalog_redirected *redirected)
 {
-    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    const uint64_t holders = journal_targets(self, redirected->holders);
     struct catalog_row row;
 
     catalog_row_get(self->catalog, redirected->path, &row);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!(keepers >> b & 1) || !self->backups[b].receives)
+        if (!(holders >> b & 1) || !self->backups[b].receives)
             continue;
         if (!offload_task_may_start(self, b) || content_hash_view(row.hash).length == 0) {
             self->migration.is_right = false;
@@ -358,14 +358,15 @@ look_at_released(struct journal *self, struct catalog_redirected *redirected)
 {
     if (has_old_forms(self))
         map_changes(self, redirected->path); /* rewrite the map, so it needs no retired key */
-    if (plan_placement(self->conf, redirected->path, redirected->size, true, true) ==
+    if (rules_placement(self->conf, redirected->path, redirected->size, true, true) ==
         CONTENT_RETURNS) {
         write_again(self, redirected->path);
         return;
     }
     if (self->conf->keys)
         check_keepers(self, redirected);
-    change_keepers(self, redirected, plan_keepers(self->conf, redirected->path, redirected->size));
+    change_keepers(self, redirected,
+        rules_redirect_targets(self->conf, redirected->path, redirected->size));
 }
 
 /* True if the file is not the recorded version. Copies of the recorded version must stay. */
@@ -392,7 +393,7 @@ look_at_stored(struct journal *self, const char *path, const struct entry *entry
 {
     if (entry->is_directory || is_edited(self, path, entry))
         return;
-    if (plan_placement(self->conf, path, entry->size, false, false) != CONTENT_STAYS)
+    if (rules_placement(self->conf, path, entry->size, false, false) != CONTENT_STAYS)
         redirect(self, path, entry);
     else if (is_outdated)
         renew_key(self, path);

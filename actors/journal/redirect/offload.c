@@ -5,7 +5,7 @@
  *       │ a target has the file
  *     KEEP       if its copy has the recorded hash, the target links the content to a
  *       │          private name, which no rename, removal or comparison of paths touches
- *     PROVE      if the primary's bytes have another hash, they are set aside
+ *     VERIFY_COPY      if the primary's bytes have another hash, they are set aside
  *       │
  *     OFFLOAD    the router waits until no client changes the file
  *       │
@@ -112,22 +112,22 @@ rank(const struct conf_targets *targets, uint64_t backup)
 /* The keepers are sorted in the order in which readers ask for the content. */
 static size_t
 add_keeper(struct journal *self, const struct catalog_redirected *redirected, unsigned backup,
-    char *keepers)
+    char *holders)
 {
     const uint64_t added = UINT64_C(1) << backup;
     const struct conf_targets *targets;
     size_t length =
-        redirected->keepers.length < 4 * BACKUPS_MAX ? redirected->keepers.length : 4 * BACKUPS_MAX;
+        redirected->holders.length < 4 * BACKUPS_MAX ? redirected->holders.length : 4 * BACKUPS_MAX;
     size_t at = 0;
 
-    plan_redirect(self->conf, redirected->path, redirected->size, &targets);
+    rules_redirect(self->conf, redirected->path, redirected->size, &targets);
     while (at < length &&
-        rank(targets, journal_targets(self, (struct view){ redirected->keepers.at + at, 4 })) <=
+        rank(targets, journal_targets(self, (struct view){ redirected->holders.at + at, 4 })) <=
             rank(targets, added))
         at += 4;
-    memcpy(keepers, redirected->keepers.at, at);
-    journal_ids(self, added, keepers + at);
-    memcpy(keepers + at + 4, redirected->keepers.at + at, length - at);
+    memcpy(holders, redirected->holders.at, at);
+    journal_ids(self, added, holders + at);
+    memcpy(holders + at + 4, redirected->holders.at + at, length - at);
     return length + 4;
 }
 
@@ -135,7 +135,7 @@ add_keeper(struct journal *self, const struct catalog_redirected *redirected, un
 static void
 note_keeper(struct journal *self, const struct offload_task *task)
 {
-    char keepers[4 * (BACKUPS_MAX + 1)];
+    char holders[4 * (BACKUPS_MAX + 1)];
     struct catalog_redirected redirected;
     struct report report;
 
@@ -145,10 +145,10 @@ note_keeper(struct journal *self, const struct offload_task *task)
         garbage_clean(self, task->backup, task->content_id);
         return;
     }
-    if (journal_targets(self, redirected.keepers) >> task->backup & 1)
+    if (journal_targets(self, redirected.holders) >> task->backup & 1)
         return;
-    redirected.keepers =
-        (struct view){ keepers, add_keeper(self, &redirected, task->backup, keepers) };
+    redirected.holders =
+        (struct view){ holders, add_keeper(self, &redirected, task->backup, holders) };
     redirected.is_open = true;
     catalog_redirected_put(self->catalog, &redirected, &report);
     if (redirected.is_released)
@@ -159,7 +159,7 @@ note_keeper(struct journal *self, const struct offload_task *task)
 static bool
 is_taken_over(const struct catalog_redirected *redirected)
 {
-    return redirected->is_released && redirected->keepers.length == 0;
+    return redirected->is_released && redirected->holders.length == 0;
 }
 
 static void
@@ -219,7 +219,7 @@ ask_missing(struct journal *self, const struct catalog_redirected *redirected, u
 struct row {
     struct row *next;
     struct catalog_redirected redirected;
-    char keepers[4 * BACKUPS_MAX];
+    char holders[4 * BACKUPS_MAX];
     char path[];
 };
 
@@ -238,13 +238,13 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
 
 /* A file that is still redirected leaves again, under a new id and only to its new targets. */
 static void
-bring_back(struct journal *self, const struct catalog_redirected *redirected, uint64_t keepers)
+bring_back(struct journal *self, const struct catalog_redirected *redirected, uint64_t holders)
 {
     if (self->offload.recalls >= RECALLS_MAX ||
         offload_task_is_under_way(self, RECALLING, 0, redirected->content_id))
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
-        if ((keepers >> b & 1) && offload_task_may_start(self, b))
+        if ((holders >> b & 1) && offload_task_may_start(self, b))
             ask_router(self, redirected->path, redirected->content_id, true);
 }
 
@@ -252,26 +252,26 @@ static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct fingerprint version = redirected_wanted(self, redirected);
-    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    const uint64_t holders = journal_targets(self, redirected->holders);
     const uint64_t wanted = is_taken_over(redirected)
         ? UINT64_MAX
-        : plan_keepers(self->conf, redirected->path, redirected->size);
-    const enum placement placement = plan_placement(self->conf, redirected->path, redirected->size,
-        keepers != 0, redirected->is_released);
+        : rules_redirect_targets(self->conf, redirected->path, redirected->size);
+    const enum placement placement = rules_placement(self->conf, redirected->path, redirected->size,
+        holders != 0, redirected->is_released);
 
     if (!fingerprint_is_known(&version) && !is_taken_over(redirected)) {
         await_hash(self, redirected);
         return;
     }
-    if (wanted & ~keepers)
-        ask_missing(self, redirected, wanted & ~keepers);
+    if (wanted & ~holders)
+        ask_missing(self, redirected, wanted & ~holders);
     if (placement == CONTENT_LEAVES)
         release(self, redirected);
     else if (placement == CONTENT_STAYS)
         forget_row(self, redirected);
-    else if (!(wanted & ~keepers) && keepers != wanted && redirected->is_moved)
-        bring_back(self, redirected, keepers);
-    else if (!(wanted & ~keepers)) /* all targets are keepers */
+    else if (!(wanted & ~holders) && holders != wanted && redirected->is_moved)
+        bring_back(self, redirected, holders);
+    else if (!(wanted & ~holders)) /* all targets are keepers */
         close_row(self, redirected);
 }
 
@@ -281,16 +281,16 @@ take_row(void *context, const struct catalog_redirected *redirected)
     struct row ***end = context;
     size_t length = strlen(redirected->path);
     struct row *row = memory_new(sizeof *row + length + 1);
-    size_t keeper_bytes = redirected->keepers.length < sizeof row->keepers
-        ? redirected->keepers.length
-        : sizeof row->keepers;
+    size_t keeper_bytes = redirected->holders.length < sizeof row->holders
+        ? redirected->holders.length
+        : sizeof row->holders;
 
     memcpy(row->path, redirected->path, length);
     if (keeper_bytes > 0)
-        memcpy(row->keepers, redirected->keepers.at, keeper_bytes);
+        memcpy(row->holders, redirected->holders.at, keeper_bytes);
     row->redirected = *redirected;
     row->redirected.path = row->path;
-    row->redirected.keepers = (struct view){ row->keepers, keeper_bytes };
+    row->redirected.holders = (struct view){ row->holders, keeper_bytes };
     **end = row;
     *end = &row->next;
 }
@@ -337,7 +337,7 @@ offload_change_disk(struct journal *self, unsigned backup)
             row->redirected.is_open = true;
             catalog_redirected_put(self->catalog, &row->redirected, &report);
             if (row->redirected.is_released &&
-                catalog_is_keeper(row->redirected.keepers, self->ids[backup]))
+                catalog_is_holder(row->redirected.holders, self->ids[backup]))
                 map_changes(self, row->path);
             free(row);
         }
@@ -400,11 +400,11 @@ offload_recall(struct journal *self, const struct op *op)
         return;
     }
     for (unsigned b = 0; b < self->backup_count && is_released && op->is_damaged; b++)
-        if (catalog_is_keeper(redirected.keepers, self->ids[b]) && self->feeds[b].session.is_open)
+        if (catalog_is_holder(redirected.holders, self->ids[b]) && self->feeds[b].session.is_open)
             offload_task_prove(self, SETTING_ASIDE, b + 1, op->path, redirected.content_id);
     task = offload_task_start(self, RECALLING,
         (struct step){ .run = is_released ? step_recall
-                : op->is_damaged          ? step_mend
+                : op->is_damaged          ? step_repair
                                           : step_rewrite,
             .path = op->path,
             .is_long = true,

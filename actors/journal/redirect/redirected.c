@@ -107,7 +107,7 @@ note_content(struct journal *self, const char *path, const struct op *op)
 {
 
     forget(self, path, false);
-    if (!plan_keepers(self->conf, path, op->size))
+    if (!rules_redirect_targets(self->conf, path, op->size))
         return;
     put(self,
         &(struct catalog_redirected){ .path = path,
@@ -131,7 +131,7 @@ note_released(struct journal *self, const struct op *op)
     put(self,
         &(struct catalog_redirected){ .path = op->path,
             .content_id = op->content_id,
-            .keepers = body_view(&op->body),
+            .holders = body_view(&op->body),
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
@@ -257,19 +257,19 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     }
-    if (!plan_keepers(self->conf, op->path, op->size)) /* asked for before a reload */
+    if (!rules_redirect_targets(self->conf, op->path, op->size)) /* asked for before a reload */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
-    if (!journal_targets(self, redirected.keepers)) /* a reload may have removed the keeper */
+    if (!journal_targets(self, redirected.holders)) /* a reload may have removed the keeper */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
-    body_copy(&op->body, redirected.keepers);
+    body_copy(&op->body, redirected.holders);
     return DONE;
 }
 
 /* ---- finding the keepers ----------------------------------------------------------------- */
 
 struct naming {
-    struct view keepers;
+    struct view holders;
     char names[REPORT_TEXT_BYTES / 2];
 };
 
@@ -279,7 +279,7 @@ name_absent(void *context, const struct catalog_backup *row)
     struct naming *naming = context;
     size_t used = strlen(naming->names);
 
-    if (catalog_is_keeper(naming->keepers, row->id))
+    if (catalog_is_holder(naming->holders, row->id))
         snprintf(naming->names + used, sizeof naming->names - used, "%s%s", used ? ", " : "",
             row->name);
 }
@@ -300,12 +300,12 @@ static void
 see_file(void *context, const struct catalog_redirected *redirected)
 {
     struct search *search = context;
-    struct naming naming = { .keepers = redirected->keepers };
+    struct naming naming = { .holders = redirected->holders };
 
     if (search->is_found)
         return;
-    search->is_found = redirected->is_released && redirected->keepers.length > 0 &&
-        !journal_targets(search->journal, redirected->keepers);
+    search->is_found = redirected->is_released && redirected->holders.length > 0 &&
+        !journal_targets(search->journal, redirected->holders);
     if (!search->is_found) {
         search->journal->offload.reachable = redirected->content_id;
         return;
@@ -333,13 +333,13 @@ redirected_find_unreachable(struct journal *self, struct unreachable *found)
 
 /* Keepers that are up come first. Within both groups, keep the order of the targets. */
 static size_t
-order_keepers(struct journal *self, struct view keepers, uint64_t order[BACKUPS_MAX])
+order_keepers(struct journal *self, struct view holders, uint64_t order[BACKUPS_MAX])
 {
     size_t count = 0;
 
     for (unsigned down = 0; down < 2; down++)
-        for (size_t i = 0; i + 4 <= keepers.length; i += 4) {
-            uint64_t set = journal_targets(self, (struct view){ keepers.at + i, 4 });
+        for (size_t i = 0; i + 4 <= holders.length; i += 4) {
+            uint64_t set = journal_targets(self, (struct view){ holders.at + i, 4 });
             unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
 
             if (set && self->feeds[b].session.is_open != down && count < BACKUPS_MAX)
@@ -397,13 +397,13 @@ send_located(struct journal *self, const struct message_locate *m)
         catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
         redirected.path = path;
         wanted = redirected_wanted(self, &redirected);
-        naming.keepers = redirected.keepers;
-        count = order_keepers(self, redirected.keepers, order);
+        naming.holders = redirected.holders;
+        count = order_keepers(self, redirected.holders, order);
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
     if (m->mends || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
-        journal_mend_primary(self, path); /* makes the finding, and leaves an edit alone */
+        journal_repair_primary(self, path); /* makes the finding, and leaves an edit alone */
     body_init(&paths);
     if (count > 0 && fingerprint_is_known(&wanted))
         pack_paths(self, path, m->content_id != 0, &paths);
@@ -412,7 +412,7 @@ send_located(struct journal *self, const struct message_locate *m)
         &(struct message){
             .tag = LOCATED,
             .located = { .ticket = m->ticket,
-                .keepers = { (const char *) order, count * sizeof *order },
+                .holders = { (const char *) order, count * sizeof *order },
                 .absent = view_of(naming.names),
                 .wanted = fingerprint_view(&wanted) },
         },

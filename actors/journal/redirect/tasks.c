@@ -163,7 +163,7 @@ offload_task_prove(struct journal *self, enum offload_task_kind kind, uint64_t s
 
     catalog_row_get(self->catalog, path, &row);
     if (store > 0)
-        offload_task_order(self, kind, (unsigned) store - 1, TASK_PROVE, &row, content_id);
+        offload_task_order(self, kind, (unsigned) store - 1, TASK_VERIFY, &row, content_id);
     else
         offload_task_start(self, kind,
             (struct step){ .run = step_prove,

@@ -56,7 +56,7 @@ place_look_at(const struct conf *conf, const struct conf_backend *backend,
     struct backend_args args;
 
     backend_args_of(conf, backend, &args);
-    return patient_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
+    return timed_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
 }
 
 static struct encrypted_args
@@ -191,8 +191,8 @@ count_sole(void *context, const struct catalog_redirected *redirected)
 
     sole->last = redirected->content_id;
     for (size_t i = 0; i < sole->other_count; i++)
-        is_kept |= catalog_is_keeper(redirected->keepers, sole->others[i]);
-    if (!redirected->is_released || is_kept || !catalog_is_keeper(redirected->keepers, sole->id))
+        is_kept |= catalog_is_holder(redirected->holders, sole->others[i]);
+    if (!redirected->is_released || is_kept || !catalog_is_holder(redirected->holders, sole->id))
         return;
     if (sole->count++ == 0)
         snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
@@ -266,7 +266,7 @@ struct uncovered {
 static bool
 stays_covered(const struct uncovered *self, const struct catalog_row *row)
 {
-    const uint64_t targets = plan_backups(self->next, row->path, row->size);
+    const uint64_t targets = rules_backups(self->next, row->path, row->size);
 
     for (size_t b = 0; b < self->next->backup_count; b++)
         if ((targets >> b & 1) && row->position <= self->cursors[b])
@@ -282,7 +282,7 @@ count_uncovered(void *context, const struct catalog_row *row)
 
     if (row->kind == MKDIR || row->kind == REMOVE || stays_covered(self, row))
         return true;
-    lost = plan_backups(self->conf, row->path, row->size) & self->removed;
+    lost = rules_backups(self->conf, row->path, row->size) & self->removed;
     if (lost && self->count++ == 0) {
         self->backup = self->conf->backups[__builtin_ctzll(lost)].name;
         path_to_uri_or_path(row->path, self->uri);
@@ -319,7 +319,7 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
         files.cursors[b] = next->backups[b].away_days > 0
             ? journal_cursor(catalog, next->backups[b].name)
             : catalog_head(catalog);
-        if ((conf_durable_receivers(next) >> b & 1) && !plan_has_excludes(next, b))
+        if ((conf_durable_receivers(next) >> b & 1) && !rules_has_excludes(next, b))
             covered = MAX(covered, files.cursors[b]);
     }
     catalog_outline_after(catalog, covered, count_uncovered, &files);
@@ -396,7 +396,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     struct marker wanted = places->primary;
     struct place place;
     enum outcome outcome =
-        backend ? place_look_at(conf, backend, NULL, PATIENCE_MS, &place, report) : REFUSED;
+        backend ? place_look_at(conf, backend, NULL, LOOK_TIMEOUT_MS, &place, report) : REFUSED;
 
     if (outcome == DONE)
         outcome = check_free(places, backend, &place.marker, report);
@@ -412,7 +412,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     else
         outcome = marker_make_id(wanted.id, report);
     if (outcome == DONE)
-        outcome = place_look_at(conf, backend, &wanted, SCAN_PATIENCE_MS, &place, report);
+        outcome = place_look_at(conf, backend, &wanted, SCAN_LOOK_TIMEOUT_MS, &place, report);
     memcpy(self->place_id, wanted.id, sizeof self->place_id);
     return outcome;
 }
@@ -451,7 +451,8 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
     struct acceptance acceptance = { .is_forced = is_forced };
     struct catalog *catalog = NULL;
     struct place primary;
-    enum outcome outcome = place_look_at(conf, &conf->primary, NULL, PATIENCE_MS, &primary, report);
+    enum outcome outcome =
+        place_look_at(conf, &conf->primary, NULL, LOOK_TIMEOUT_MS, &primary, report);
 
     snprintf(acceptance.name, sizeof acceptance.name, "%s", name);
     places->primary = primary.marker;

@@ -33,7 +33,7 @@ enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
 enum outcome place_read_shape(const struct backend_kind *, const struct backend_args *,
     struct place *, struct report *);
 
-/* patient_look() at a configured place. */
+/* timed_look() at a configured place. */
 enum outcome place_look_at(const struct conf *, const struct conf_backend *,
     const struct marker *wanted, int patience_ms, struct place *, struct report *);
 

@@ -152,7 +152,7 @@ primary_know(const struct conf *conf, struct workspace *workspace, struct known_
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
 {
-    struct patient_question *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
+    struct timed_question *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
     enum outcome outcome = DONE;
 
     for (size_t b = 0; b < conf->backup_count; b++) {
@@ -160,8 +160,8 @@ ask_backups(const struct conf *conf, struct report *report)
         if (end->kind)
             backend_args_of(conf, &conf->backups[b], &end++->args);
     }
-    patient_look_at_all(all, (size_t) (end - all), ASK_MS);
-    for (const struct patient_question *one = all; one < end && outcome == DONE; one++)
+    timed_look_at_all(all, (size_t) (end - all), ASK_MS);
+    for (const struct timed_question *one = all; one < end && outcome == DONE; one++)
         if (one->place.marker.id[0] && !one->place.is_empty)
             outcome =
                 judge_beginning(conf->primary.place, one->args.name, &one->place.marker, report);
@@ -272,8 +272,8 @@ static enum outcome
 write_marker(struct beginning *self, const struct marker *marker, struct report *report)
 {
     struct place place;
-    const enum outcome outcome =
-        place_look_at(self->conf, &self->conf->primary, marker, SCAN_PATIENCE_MS, &place, report);
+    const enum outcome outcome = place_look_at(self->conf, &self->conf->primary, marker,
+        SCAN_LOOK_TIMEOUT_MS, &place, report);
 
     if (outcome == DONE)
         self->place = place;
@@ -437,7 +437,7 @@ judge(struct beginning *self, enum primary_verdict *verdict, struct report *repo
 {
     const struct conf *conf = self->conf;
     const enum outcome outcome =
-        place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self->place, report);
+        place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &self->place, report);
 
     *verdict = STOP;
     if (outcome != DONE)
@@ -519,7 +519,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
 
     if (outcome == DONE)
         outcome =
-            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+            place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &self.place, report);
     if (outcome == DONE && self.place.marker.name[0])
         return judge_primary(&self.known, conf->primary.place, &self.place, report) == STOP
             ? REFUSED
@@ -532,7 +532,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
         outcome = new_marker(&self, &wanted, report);
     if (outcome == DONE)
         outcome =
-            place_look_at(conf, &conf->primary, &wanted, SCAN_PATIENCE_MS, &self.place, report);
+            place_look_at(conf, &conf->primary, &wanted, SCAN_LOOK_TIMEOUT_MS, &self.place, report);
     return outcome;
 }
 

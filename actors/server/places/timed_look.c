@@ -105,7 +105,7 @@ begin(const struct backend_kind *kind, const struct backend_args *args, const st
 }
 
 enum outcome
-patient_look(const struct backend_kind *kind, const struct backend_args *args,
+timed_look(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
 {
     struct look *look = begin(kind, args, wanted);
@@ -127,7 +127,7 @@ patient_look(const struct backend_kind *kind, const struct backend_args *args,
 }
 
 void
-patient_look_at_all(struct patient_question *questions, size_t count, int patience_ms)
+timed_look_at_all(struct timed_question *questions, size_t count, int patience_ms)
 {
     const uint64_t until_ms = clock_ms() + (uint64_t) patience_ms;
     struct look **looks = memory_new((count + 1) * sizeof(struct look *));

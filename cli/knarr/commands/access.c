@@ -47,7 +47,7 @@ access_read(struct call *call, uint64_t *version)
     if (!call->knarr)
         return NULL;
     knarr_get(call->knarr, KEY_LIST_URI, 0, KEY_LIST_BYTES_MAX, key_list_collect, &text,
-        &(struct knarr_need){ .consistency = KNARR_PRIMARY }, &result);
+        &(struct knarr_read_options){ .consistency = KNARR_PRIMARY }, &result);
     *version = result.version;
     if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0)
         return json_object();
@@ -65,7 +65,7 @@ change_list(struct desk *self, enum exit_code (*edit)(struct desk *, json_t *))
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-        struct knarr_wish wish = { .acks = 0 };
+        struct knarr_write_options wish = { .acks = 0 };
         json_t *list = access_read(self->call, &wish.version);
         char *text = list && edit(self, list) == EXIT_DONE ? json_dumps(list, JSON_COMPACT) : NULL;
 

@@ -35,7 +35,7 @@ print_explained(void *context, const struct knarr_explained *explained)
 }
 
 static bool
-print_fate(void *context, const struct knarr_fate *fate)
+print_explained_backup(void *context, const struct knarr_explained_backup *fate)
 {
     (void) context;
     text_line(stdout, "backup    %s  %s%s", fate->backup,
@@ -69,7 +69,7 @@ print_explained_json(void *context, const struct knarr_explained *explained)
 }
 
 static bool
-print_fate_json(void *context, const struct knarr_fate *fate)
+print_fate_json(void *context, const struct knarr_explained_backup *fate)
 {
     struct json *json = context;
 
@@ -95,7 +95,7 @@ run_explain(struct call *call)
         return call->status;
     knarr_explain(call->knarr, call->arguments[0], size,
         options.json ? print_explained_json : print_explained,
-        options.json ? print_fate_json : print_fate, &json, &result);
+        options.json ? print_fate_json : print_explained_backup, &json, &result);
     if (result.outcome == KNARR_DONE && options.json) {
         json_close(&json, ']');
         json_close(&json, '}');

@@ -14,7 +14,7 @@
 
 /* Reads the kind of write from --mode, --append and --offset, which exclude each other. */
 static bool
-read_how(const struct call *call, struct knarr_wish *wish)
+read_how(const struct call *call, struct knarr_write_options *wish)
 {
     static const char *const names[] = {
         [KNARR_REPLACE] = "replace",
@@ -32,7 +32,7 @@ read_how(const struct call *call, struct knarr_wish *wish)
         return option_number(call, "--offset", options.offset, 0, &wish->offset);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(mode, names[i]) == 0) {
-            wish->how = (enum knarr_how) i;
+            wish->how = (enum knarr_write_mode) i;
             return true;
         }
     call_usage(call, "--mode: '%s' is none of create, replace and append", mode);
@@ -62,7 +62,7 @@ run_write(struct call *call)
     const char *uri = call->arguments[0], *file;
     struct source source = { .fd = 0 };
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 
     if (!option_wish(call, &wish) || !read_how(call, &wish) || !find_source(call, &file))
         return EXIT_USAGE;
@@ -85,7 +85,7 @@ static enum exit_code
 run_read(struct call *call)
 {
     struct knarr_result result;
-    struct knarr_need need;
+    struct knarr_read_options need;
     uint64_t offset, length;
 
     if (!option_number(call, "--offset", options.offset, 0, &offset) ||
@@ -108,7 +108,7 @@ run_truncate(struct call *call)
 {
     const char *text = options.size ? options.size : call->arguments[1];
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
     uint64_t size;
 
     if (!text)

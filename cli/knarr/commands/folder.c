@@ -76,8 +76,8 @@ struct direction {
 struct folder {
     struct copy_plan plan;
     const struct direction *direction;
-    const struct knarr_wish *wish;
-    const struct knarr_need *need;
+    const struct knarr_write_options *wish;
+    const struct knarr_read_options *need;
     struct batch *batch;
     uint64_t copied;
     enum { TIMES_UNTRIED, TIMES_KEPT, TIMES_LOST } times; /* of directories, on the server */
@@ -138,7 +138,7 @@ end_put(struct folder *self, const char *uri, uint64_t stamp, struct knarr_resul
 static void
 put_alone(struct folder *self, const char *path, const char *uri, bool has_grown)
 {
-    struct knarr_wish wish = *self->wish;
+    struct knarr_write_options wish = *self->wish;
     struct knarr_result result;
     struct source source;
 
@@ -217,7 +217,7 @@ put_file(struct folder *self, struct item *item, const char *path, const char *u
 static bool
 put_directory(struct folder *self, struct item *item, const char *path, const char *uri)
 {
-    struct knarr_wish wish = *self->wish;
+    struct knarr_write_options wish = *self->wish;
     struct knarr_result result;
     bool exists;
 
@@ -240,7 +240,7 @@ put_directory(struct folder *self, struct item *item, const char *path, const ch
 static void
 put_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
-    struct knarr_wish wish = *self->wish;
+    struct knarr_write_options wish = *self->wish;
     struct knarr_result result;
 
     (void) path;
@@ -255,7 +255,7 @@ put_attributes(struct folder *self, const struct item *item, const char *path, c
 static bool
 take_quorum(void *context, const struct knarr_explained *explained)
 {
-    struct knarr_wish *wish = context;
+    struct knarr_write_options *wish = context;
 
     if (wish->acks == KNARR_ACKS_CONFIGURED)
         wish->acks = explained->required;
@@ -265,7 +265,7 @@ take_quorum(void *context, const struct knarr_explained *explained)
 }
 
 static bool
-skip_fate(void *context, const struct knarr_fate *fate)
+skip_explained_backup(void *context, const struct knarr_explained_backup *fate)
 {
     (void) context;
     (void) fate;
@@ -274,7 +274,8 @@ skip_fate(void *context, const struct knarr_fate *fate)
 
 /* The server can only wait for all backups, so look at the count from time to time. */
 static void
-await_quorum(struct copy_plan *plan, const struct knarr_wish *wish, struct knarr_result *result)
+await_quorum(struct copy_plan *plan, const struct knarr_write_options *wish,
+    struct knarr_result *result)
 {
     const uint64_t began_ms = clock_ms();
 
@@ -301,13 +302,14 @@ static void
 await_earlier_files(struct folder *self)
 {
     struct copy_plan *plan = &self->plan;
-    struct knarr_wish wish = *self->wish;
+    struct knarr_write_options wish = *self->wish;
     struct knarr_result result;
 
     if (wish.wait)
         knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, wish.timeout_ms, &result);
     else
-        knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_fate, &wish, &result);
+        knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_explained_backup, &wish,
+            &result);
     if (!wish.wait && result.outcome == KNARR_DONE && wish.acks > 0)
         await_quorum(plan, &wish, &result);
     copy_note(plan, &result);
@@ -342,7 +344,7 @@ static void
 get_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
-    const struct knarr_need need = target_need(self->need);
+    const struct knarr_read_options need = target_need(self->need);
     bool is_stored[KNARR_BATCH_FILES];
 
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, &need);
@@ -566,7 +568,7 @@ run(struct folder *self)
 
 enum exit_code
 folder_put(struct knarr *knarr, const char *directory, const char *uri,
-    const struct knarr_wish *wish)
+    const struct knarr_write_options *wish)
 {
     return run(&(struct folder){
         .plan = { .knarr = knarr, .directory = directory, .uri = uri, .is_upload = true },
@@ -576,7 +578,7 @@ folder_put(struct knarr *knarr, const char *directory, const char *uri,
 }
 
 void
-folder_send(struct copy_plan *plan, const struct knarr_wish *wish)
+folder_send(struct copy_plan *plan, const struct knarr_write_options *wish)
 {
     struct folder self = { .plan = *plan, .direction = &upload, .wish = wish };
 
@@ -586,7 +588,7 @@ folder_send(struct copy_plan *plan, const struct knarr_wish *wish)
 
 enum exit_code
 folder_get(struct knarr *knarr, const char *uri, const char *directory,
-    const struct knarr_need *need)
+    const struct knarr_read_options *need)
 {
     if (strcmp(directory, "-") == 0)
         return call_failed("a directory cannot be printed; name one to put it in");

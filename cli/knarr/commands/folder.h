@@ -21,14 +21,14 @@ extern const struct poptOption folder_options[];
 bool folder_has_options(void); /* the user gave one of these options */
 
 enum exit_code folder_put(struct knarr *, const char *directory, const char *uri,
-    const struct knarr_wish *);
+    const struct knarr_write_options *);
 /* For a watcher. folder_send() does the work of a plan, without progress and counts. */
 struct copy_plan;
-void folder_send(struct copy_plan *, const struct knarr_wish *);
+void folder_send(struct copy_plan *, const struct knarr_write_options *);
 char *const *folder_excludes(void);
 bool folder_is_dry_run(void);
 
 enum exit_code folder_get(struct knarr *, const char *uri, const char *directory,
-    const struct knarr_need *);
+    const struct knarr_read_options *);
 
 #endif

@@ -79,7 +79,7 @@ add_other(const char *backup)
 }
 
 static bool
-add_keeper(void *context, const struct knarr_lag *lag)
+add_keeper(void *context, const struct knarr_backup_status *lag)
 {
     const bool is_behind =
         lag->pending > 0 && clock_wall_ns() - lag->lag_ms * 1000000 <= past.at_ns;
@@ -424,9 +424,9 @@ has_same_version(struct knarr *knarr, struct keeper *other, const char *path)
 enum knarr_outcome
 past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
-    struct knarr_need named = { .version = need ? need->version : 0 };
+    struct knarr_read_options named = { .version = need ? need->version : 0 };
     char *path;
 
     if (!past.chosen)

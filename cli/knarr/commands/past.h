@@ -30,7 +30,7 @@ enum knarr_outcome past_ls(struct knarr *, const char *uri, uint64_t depth, bool
     knarr_found *, void *context, struct knarr_result *);
 enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_need *, struct knarr_result *);
+    const struct knarr_read_options *, struct knarr_result *);
 
 const char *past_backup(void);
 uint64_t past_moment(void);

@@ -15,7 +15,7 @@
 #include <time.h>
 
 static bool
-find_down(void *context, const struct knarr_lag *lag)
+find_down(void *context, const struct knarr_backup_status *lag)
 {
     const struct call *call = context;
 

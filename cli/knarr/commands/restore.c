@@ -19,7 +19,7 @@
 enum { WORDS_MAX = 8 };
 
 static bool
-find_backup(void *context, const struct knarr_lag *lag)
+find_backup(void *context, const struct knarr_backup_status *lag)
 {
     const char **unknown = context;
 
@@ -44,7 +44,7 @@ mend(struct call *call, const char *backup, const char *word)
         return call_failed("there is no backup '%s'. For a file or a directory, give its URI",
             backup);
     uri = arguments_uri(word);
-    code = verify_places(call, VERIFY_ENTRIES, VERIFY_MEND, uri);
+    code = verify_places(call, VERIFY_ENTRIES, VERIFY_REPAIR, uri);
     free(uri);
     return code;
 }
@@ -82,7 +82,7 @@ run_restore(struct call *call)
 
 /* The manifests cannot show changes that have not reached a backup, but the server knows. */
 static bool
-note_lag(void *context, const struct knarr_lag *lag)
+note_lag(void *context, const struct knarr_backup_status *lag)
 {
     bool *is_followed = context;
     const bool is_stuck = lag->pending > 0 &&

@@ -55,8 +55,8 @@ static bool
 has_same_content(struct restoring *all, const char *uri, enum copy copy)
 {
     struct content_hash *here = content_hash_new(), *there = content_hash_new();
-    const struct knarr_need backup = { .backup = past_backup() },
-                            fresh = { .consistency = KNARR_FRESH };
+    const struct knarr_read_options backup = { .backup = past_backup() },
+                                    fresh = { .consistency = KNARR_FRESH };
     char path[PATH_BYTES_MAX + 1] = "";
     uint8_t hash[CONTENT_HASH_BYTES];
     struct knarr_result result;
@@ -82,7 +82,7 @@ static void
 put_back(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
 {
     struct described details = { .attributes = "" };
-    const struct knarr_wish wish = { .how = here ? KNARR_REPLACE : KNARR_CREATE,
+    const struct knarr_write_options wish = { .how = here ? KNARR_REPLACE : KNARR_CREATE,
         .version = here ? here->version : 0,
         .attributes = details.attributes,
         .mode = then->mode,
@@ -241,7 +241,7 @@ read_arguments(struct restoring *all, const struct call *call)
 
 /* A single word is a short path, unless a backup has that name. */
 static bool
-try_name(void *context, const struct knarr_lag *lag)
+try_name(void *context, const struct knarr_backup_status *lag)
 {
     struct restoring *all = context;
 

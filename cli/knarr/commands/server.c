@@ -53,7 +53,7 @@ count(struct told *told, const char *what)
 }
 
 static bool
-print_remark(void *context, const struct knarr_remark *remark)
+print_reload_item(void *context, const struct knarr_reload_item *remark)
 {
     struct told *told = context;
 
@@ -68,7 +68,7 @@ print_remark(void *context, const struct knarr_remark *remark)
 }
 
 static bool
-print_remark_json(void *context, const struct knarr_remark *remark)
+print_remark_json(void *context, const struct knarr_reload_item *remark)
 {
     struct told *told = context;
     struct json *json = &told->json;
@@ -119,7 +119,7 @@ run_reload(struct call *call)
         json_open(&told.json, NULL, '{');
         json_open(&told.json, "findings", '[');
     }
-    knarr_reload(call->knarr, options.json ? print_remark_json : print_remark, &told, &result);
+    knarr_reload(call->knarr, options.json ? print_remark_json : print_reload_item, &told, &result);
     code = result.outcome == KNARR_DONE ? conclude(&told) : call_refused(&result);
     if (options.json) {
         json_close(&told.json, ']');

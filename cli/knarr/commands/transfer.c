@@ -44,7 +44,7 @@ uri_for(const char *uri, const char *file)
  * unchanged when a backup is compared with the primary.
  */
 static enum exit_code
-put_file(struct call *call, const char *file, const char *uri, struct knarr_wish *wish)
+put_file(struct call *call, const char *file, const char *uri, struct knarr_write_options *wish)
 {
     struct knarr_result result;
     struct source source;
@@ -69,7 +69,7 @@ static enum exit_code
 run_put(struct call *call)
 {
     const char *file = call->arguments[0];
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
     enum exit_code code;
     char *uri;
 
@@ -119,7 +119,7 @@ run_import(struct call *call)
 /* get follows a path that the user has typed, so such a path never becomes a link. */
 static void
 get_link_or_file(struct call *call, const struct knarr_entry *entry, const char *target,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_read_options *need, struct knarr_result *result)
 {
     const bool is_typed = strcmp(target, call->arguments[1]) == 0;
     const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
@@ -139,7 +139,7 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, const char 
 
 static enum exit_code
 get_file(struct call *call, const struct knarr_entry *entry, const char *file,
-    const struct knarr_need *need)
+    const struct knarr_read_options *need)
 {
     char *name = uri_unescape(view_of(local_name(entry->uri)));
     char *target = local_is_directory(file) ? memory_print("%s/%s", file, name)
@@ -161,7 +161,7 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
 }
 
 static enum exit_code
-get_found(struct call *call, const struct knarr_entry *found, const struct knarr_need *need)
+get_found(struct call *call, const struct knarr_entry *found, const struct knarr_read_options *need)
 {
     const char *file = call->arguments[1];
 
@@ -187,7 +187,7 @@ run_get(struct call *call)
 {
     struct knarr_entry found = { .uri = NULL };
     struct knarr_result result;
-    struct knarr_need need;
+    struct knarr_read_options need;
     enum exit_code code;
 
     if (!option_need(call, &need))

@@ -15,7 +15,7 @@ run_mkdir(struct call *call)
 {
     const char *uri = call->arguments[0];
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 
     if (!option_wish(call, &wish) || (options.mode && !option_mode(call, options.mode, &wish.mode)))
         return EXIT_USAGE;
@@ -34,7 +34,7 @@ static enum exit_code
 run_rm(struct call *call)
 {
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
 
     if (!option_wish(call, &wish))
         return EXIT_USAGE;
@@ -60,7 +60,7 @@ static enum exit_code
 run_mv(struct call *call)
 {
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
     enum exit_code code;
     char *to;
 
@@ -85,7 +85,7 @@ run_chmod(struct call *call)
 {
     const char *uri = call->arguments[1];
     struct knarr_result result;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
     uint32_t mode;
 
     if (!option_mode(call, call->arguments[0], &mode) || !option_wish(call, &wish))

@@ -256,8 +256,8 @@ await_remedy(struct verify *self, enum verify_work remedy)
     if (!options.json)
         printf("%" PRIu64 " %s, %" PRIu64 " left\n",
             found > self->faults ? found - self->faults : 0,
-            remedy == VERIFY_MEND ? "repaired" : "adopted", self->faults);
-    if (!options.json && remedy == VERIFY_MEND && !self->is_restore && self->lacking > 0)
+            remedy == VERIFY_REPAIR ? "repaired" : "adopted", self->faults);
+    if (!options.json && remedy == VERIFY_REPAIR && !self->is_restore && self->lacking > 0)
         call_notice("if no backup has a good copy of a file, write the file again, or give the "
                     "file up: knarr rm URI");
     return true;
@@ -292,7 +292,8 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
 {
     struct verify self = { call,
         { .run = clock_wall_ns(), .uri = view_of(uri), .local = remedy == VERIFY_ADOPT },
-        .is_restore = scan == VERIFY_ENTRIES && remedy == VERIFY_MEND, .json = { stdout, false } };
+        .is_restore = scan == VERIFY_ENTRIES && remedy == VERIFY_REPAIR,
+        .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
     bool is_well = false;
@@ -331,7 +332,7 @@ enum exit_code
 run_verify(struct call *call)
 {
     return verify_places(call, reads_content || repairs ? VERIFY_CONTENT : VERIFY_ENTRIES,
-        repairs ? VERIFY_MEND : VERIFY_REPORT, "");
+        repairs ? VERIFY_REPAIR : VERIFY_REPORT, "");
 }
 
 enum exit_code

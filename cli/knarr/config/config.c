@@ -79,7 +79,7 @@ begin_adding(struct revision *revision, const char *name, json_t *take_item)
 }
 
 static bool
-judge_newest(void *context, const struct knarr_lag *lag)
+judge_newest(void *context, const struct knarr_backup_status *lag)
 {
     struct revision *revision = context;
     const struct conf *conf = revision->conf;
@@ -212,7 +212,7 @@ run_add_region(struct call *call)
 }
 
 static bool
-cross_off(void *context, const struct knarr_lag *lag)
+cross_off(void *context, const struct knarr_backup_status *lag)
 {
     const char **name = context;
 

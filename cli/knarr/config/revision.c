@@ -123,7 +123,7 @@ save(struct revision *self, const char *text)
 }
 
 static bool
-judge_remark(void *context, const struct knarr_remark *remark)
+judge_remark(void *context, const struct knarr_reload_item *remark)
 {
     struct revision *self = context;
 

@@ -20,7 +20,7 @@
 struct copying {
     struct call *call;
     struct knarr *reader, *writer;
-    struct knarr_wish wish;
+    struct knarr_write_options wish;
     struct knarr_entry source; /* with the server's spelling of the URI, on the heap */
     char *target;
     enum exit_code code;
@@ -32,10 +32,10 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct knarr_result *result)
 {
     struct progress progress;
-    struct relay relay = { self->reader, entry->uri, { .consistency = KNARR_FRESH, .proves = true },
-        .progress = &progress };
+    struct relay relay = { self->reader, entry->uri,
+        { .consistency = KNARR_FRESH, .verifies = true }, .progress = &progress };
     struct described source = { .attributes = "" };
-    struct knarr_wish wish = self->wish;
+    struct knarr_write_options wish = self->wish;
 
     knarr_describe(self->reader, entry->uri, described_take, &source, result);
     knarr_result_clear(result);

@@ -44,8 +44,8 @@ read_more(void *context, void *into, size_t room)
 }
 
 enum knarr_outcome
-relay_put(struct relay *relay, struct knarr *writer, const char *uri, const struct knarr_wish *wish,
-    struct knarr_result *result)
+relay_put(struct relay *relay, struct knarr *writer, const char *uri,
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
     struct stream self = { .relay = relay };
 

@@ -15,12 +15,12 @@
 struct relay {
     struct knarr *reader;
     const char *source; /* as in knarr_get */
-    struct knarr_need need;
+    struct knarr_read_options need;
     struct progress *progress;
 };
 
 /* After a failed read, the result has the reason of the read. */
 enum knarr_outcome relay_put(struct relay *, struct knarr *writer, const char *uri,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 
 #endif

@@ -79,9 +79,9 @@ symlink_has_hash(struct tree_file link, const char *hash)
 
 enum knarr_outcome
 symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
-    const struct knarr_wish *given, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_wish wish = *given;
+    struct knarr_write_options wish = *given;
     char target[PATH_MAX];
     struct stat found;
     const ssize_t length = read_link(link, target, &found);
@@ -135,7 +135,7 @@ enum knarr_outcome
 symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *path,
     struct knarr_result *result)
 {
-    const struct knarr_need need = { .consistency = KNARR_FRESH, .proves = true };
+    const struct knarr_read_options need = { .consistency = KNARR_FRESH, .verifies = true };
     char target[PATH_MAX] = "";
     int error = 0;
 

@@ -21,7 +21,7 @@ bool symlink_has_hash(struct tree_file, const char *hash);
 
 /* An error of the local link becomes the result's reason. */
 enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
-    const struct knarr_wish *, struct knarr_result *);
+    const struct knarr_write_options *, struct knarr_result *);
 /* Replaces a file or a link at `path` in one step, but never a directory. */
 enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, const char *path,
     struct knarr_result *);

@@ -151,7 +151,7 @@ offer_backup(void *self, const char *name)
 }
 
 static bool
-offer_lag(void *self, const struct knarr_lag *lag)
+offer_lag(void *self, const struct knarr_backup_status *lag)
 {
     offer(self, lag->backup, NULL);
     return true;

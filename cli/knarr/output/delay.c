@@ -22,7 +22,7 @@ struct backlog {
 };
 
 static bool
-add_backlog(void *context, const struct knarr_lag *lag)
+add_backlog(void *context, const struct knarr_backup_status *lag)
 {
     struct backlog *sum = context;
 

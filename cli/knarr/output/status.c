@@ -13,7 +13,7 @@
 #include <string.h>
 
 static void
-print_oldest(const struct knarr_lag *lag)
+print_oldest(const struct knarr_backup_status *lag)
 {
     if (*lag->oldest_uri && strcmp(lag->oldest_uri, "/") != 0) /* "/": the whole first copy */
         text_line(stdout, "    oldest pending: %s", lag->oldest_uri);
@@ -25,7 +25,7 @@ print_oldest(const struct knarr_lag *lag)
 
 /* Prints the state of the files that are older than the backup. */
 static void
-print_older(const struct knarr_lag *lag)
+print_older(const struct knarr_backup_status *lag)
 {
     const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
 
@@ -39,14 +39,14 @@ print_older(const struct knarr_lag *lag)
 }
 
 static const char *
-whole_text(const struct knarr_lag *lag, char text[TEXT_SIZE_BYTES])
+whole_text(const struct knarr_backup_status *lag, char text[TEXT_SIZE_BYTES])
 {
     snprintf(text, TEXT_SIZE_BYTES, "%.1f s ago", (double) lag->whole_ms / 1000);
     return lag->whole_ms == UINT64_MAX ? "none" : text;
 }
 
 bool
-status_lag(void *context, const struct knarr_lag *lag)
+status_lag(void *context, const struct knarr_backup_status *lag)
 {
     struct status *self = context;
     char bytes[TEXT_SIZE_BYTES], whole[TEXT_SIZE_BYTES];
@@ -69,7 +69,7 @@ status_lag(void *context, const struct knarr_lag *lag)
 }
 
 static void
-begin_path(struct status *self, const struct knarr_target *target)
+begin_path(struct status *self, const struct knarr_path_status *target)
 {
     if (self->current && strcmp(self->current, target->uri) == 0)
         return;
@@ -82,7 +82,7 @@ begin_path(struct status *self, const struct knarr_target *target)
 }
 
 static const char *
-state_of(const struct knarr_target *target)
+state_of(const struct knarr_path_status *target)
 {
     if (*target->excluded)
         return target->in_sync ? "excluded" : "excluded, still to be removed";
@@ -90,7 +90,7 @@ state_of(const struct knarr_target *target)
 }
 
 bool
-status_target(void *context, const struct knarr_target *target)
+status_target(void *context, const struct knarr_path_status *target)
 {
     begin_path(context, target);
     printf("    ");

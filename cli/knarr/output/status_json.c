@@ -41,7 +41,7 @@ begin_backups(struct status *self)
 }
 
 bool
-status_tally_json(void *context, const struct knarr_tally *tally)
+status_tally_json(void *context, const struct knarr_primary_status *tally)
 {
     struct status *self = context;
 
@@ -60,7 +60,7 @@ status_tally_json(void *context, const struct knarr_tally *tally)
 }
 
 bool
-status_lag_json(void *context, const struct knarr_lag *lag)
+status_lag_json(void *context, const struct knarr_backup_status *lag)
 {
     struct status *self = context;
     struct json *json = &self->json;
@@ -108,7 +108,7 @@ status_lag_json(void *context, const struct knarr_lag *lag)
 }
 
 static void
-print_op(struct json *json, const struct knarr_target *target)
+print_op(struct json *json, const struct knarr_path_status *target)
 {
     json_open(json, "op", '{');
     json_text(json, "type", lag_op_for_openviking(target->op));
@@ -118,7 +118,7 @@ print_op(struct json *json, const struct knarr_target *target)
 }
 
 static void
-keep_excluded(struct status *self, const struct knarr_target *target)
+keep_excluded(struct status *self, const struct knarr_path_status *target)
 {
     struct excluded *excluded;
 
@@ -160,7 +160,7 @@ end_entry(struct status *self)
 }
 
 static void
-begin_entry(struct status *self, const struct knarr_target *target)
+begin_entry(struct status *self, const struct knarr_path_status *target)
 {
     struct json *json = &self->json;
 
@@ -191,7 +191,7 @@ begin_entries(struct status *self)
 }
 
 bool
-status_target_json(void *context, const struct knarr_target *target)
+status_target_json(void *context, const struct knarr_path_status *target)
 {
     struct status *self = context;
     struct json *json = &self->json;

@@ -94,7 +94,7 @@ void events_mark(struct watcher *, const struct item *directory); /* before its 
 void events_read(struct watcher *);
 
 /* work.c */
-extern const struct knarr_wish watch_wish;
+extern const struct knarr_write_options watch_wish;
 struct job *job_find(struct job *queue, const char *path);
 struct job *job_add(struct job **queue, const char *path); /* or finds the job */
 void job_drop(struct job **queue, struct job *);           /* accepts NULL */

@@ -34,7 +34,7 @@ static void
 share_out(const struct conf *conf, const struct walk *walk, uint64_t wanted[BACKUPS_MAX])
 {
     for (unsigned b = 0; b < conf->backup_count; b++)
-        if (conf->backups[b].receives && !plan_rule(conf, b, walk->path, walk->entry.size))
+        if (conf->backups[b].receives && !rules_exclusion(conf, b, walk->path, walk->entry.size))
             wanted[b] += walk->entry.size;
 }
 

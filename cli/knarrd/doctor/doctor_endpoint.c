@@ -47,7 +47,7 @@ static bool
 is_gateway(const struct conf_http *http)
 {
     char *url = memory_print(strchr(http->host, ':') ? "%s://[%s]:%u/health" : "%s://%s:%u/health",
-        door_scheme(&http->door), http->host, (unsigned) http->port);
+        conf_listener_scheme(&http->door), http->host, (unsigned) http->port);
     CURL *curl = curl_easy_init();
     struct curl_header *server;
     bool is_so;
@@ -70,7 +70,7 @@ static void
 try_http(struct patient *patient)
 {
     const struct conf_http *http = &patient->conf->http;
-    const char *scheme = door_scheme(&http->door);
+    const char *scheme = conf_listener_scheme(&http->door);
     struct report report;
     int fd;
 
@@ -142,7 +142,8 @@ try_secrets(struct patient *patient)
 }
 
 static void
-try_tls(struct patient *patient, const char *label, const char *host, const struct conf_door *door)
+try_tls(struct patient *patient, const char *label, const char *host,
+    const struct conf_listener *door)
 {
     struct report report;
     struct tls tls;

@@ -50,7 +50,7 @@ open_primary(struct exporting *self, struct report *report)
     struct backend_args args;
     struct place place;
     const enum outcome outcome =
-        place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &place, report);
+        place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &place, report);
 
     if (outcome != DONE)
         return outcome;

@@ -89,7 +89,7 @@ is_owner(struct move *self)
 }
 
 static bool
-count_troubled(void *count, const struct knarr_lag *lag)
+count_troubled(void *count, const struct knarr_backup_status *lag)
 {
     *(unsigned *) count += lag->pending > 0 && (*lag->reason || strcmp(lag->state, "paused") == 0);
     return true;

@@ -34,7 +34,7 @@ enum { INODE, SIZE }; /* the first numbers of a stamp */
 /* The functions below run in the workspace. */
 static char *const tops[] = { "_system", "vectordb", ".ovgit", NULL };
 
-const struct knarr_wish without_acks = { .acks = 0 };
+const struct knarr_write_options without_acks = { .acks = 0 };
 
 struct snapshot {
     struct knarr *knarr;
@@ -322,7 +322,7 @@ save_files(struct snapshot *self, bool wants_databases)
 
 /* An absent backup must not stop the snapshots of the others. That backup has its whole point. */
 static bool
-note_working(void *names, const struct knarr_lag *lag)
+note_working(void *names, const struct knarr_backup_status *lag)
 {
     if (!*lag->reason && strcmp(lag->state, "paused") != 0)
         json_array_append_new(names, json_string(lag->backup));

@@ -20,7 +20,7 @@
 #include "client/knarr.h"
 #include "conf/conf.h"
 
-extern const struct knarr_wish without_acks;
+extern const struct knarr_write_options without_acks;
 bool result_is_done(struct knarr_result *, struct report *); /* also frees the result's copies */
 
 bool state_is_absent(struct knarr *);

@@ -58,7 +58,7 @@ settings_load(struct call *call, struct view bucket)
 
     if (knarr)
         knarr_get(knarr, uri, 0, FILE_BYTES_MAX, key_list_collect, &text,
-            &(struct knarr_need){ .consistency = KNARR_PRIMARY }, &result);
+            &(struct knarr_read_options){ .consistency = KNARR_PRIMARY }, &result);
     session_return(sessions, &knarr, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT);
     call->settings_version = result.outcome == KNARR_DONE ? result.version : 0;
     if (result_is(&result, CAUSE_NOT_FOUND))
@@ -96,7 +96,7 @@ save(struct call *call, bool removes)
     struct knarr *knarr = session_take(sessions, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT, &result);
     char *uri = memory_print(SETTINGS_URI, VIEW(view_of(call->bucket.name)));
     char *text = json_dumps(call->settings, 0);
-    struct knarr_wish wish = *call->key ? without_waiting : call->wish;
+    struct knarr_write_options wish = *call->key ? without_waiting : call->wish;
 
     wish.version = call->settings_version;
     wish.how = wish.version ? KNARR_REPLACE : KNARR_CREATE;

@@ -35,16 +35,16 @@ remove_all(void)
 }
 
 static void
-put(const char *path, uint64_t content_id, const char *keepers)
+put(const char *path, uint64_t content_id, const char *holders)
 {
     const struct catalog_redirected redirected = { .path = path,
         .content_id = content_id,
-        .keepers = view_of(keepers),
+        .holders = view_of(holders),
         .size = 10 * content_id,
         .mtime_ns = 100 * content_id,
         .mode = 0640,
-        .is_released = keepers[0],
-        .is_open = !keepers[0] };
+        .is_released = holders[0],
+        .is_open = !holders[0] };
 
     check(catalog_redirected_put(catalog, &redirected, &report) == DONE);
 }
@@ -70,12 +70,12 @@ has(bool are_open, const char *expected)
 }
 
 static void
-tell_garbage(void *context, uint64_t content_id, struct view keepers)
+tell_garbage(void *context, uint64_t content_id, struct view holders)
 {
     size_t used = strlen(told);
 
     (void) context;
-    snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s ", content_id, VIEW(keepers));
+    snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s ", content_id, VIEW(holders));
 }
 
 static bool
@@ -97,7 +97,7 @@ a_row_is_found_by_its_path_and_by_its_content(void)
         redirected.size == 70);
     check(redirected.mtime_ns == 700 && redirected.mode == 0640 && redirected.is_released &&
         !redirected.is_open);
-    check(view_is(redirected.keepers, "aaaabbbb"));
+    check(view_is(redirected.holders, "aaaabbbb"));
     check(catalog_redirected_find(catalog, 7, &redirected) && redirected.size == 70);
     check(!catalog_redirected_get(catalog, "/b", &redirected) &&
         !catalog_redirected_find(catalog, 8, &redirected));

@@ -185,14 +185,14 @@ a_checkpoint_whose_flush_failed_is_none(void)
 }
 
 static struct message_lag
-surveyed(void)
+page_response(void)
 {
     struct view page;
     struct message lag;
     bool is_told = false;
 
-    journal_send((struct message){ .tag = SURVEY, .survey = { .request = 1 } });
-    check(journal_receive(to_router)->tag == SURVEYED);
+    journal_send((struct message){ .tag = STATUS_REQUEST, .status_request = { .request = 1 } });
+    check(journal_receive(to_router)->tag == PAGE_RESPONSE);
     page = body_view(envelope_body(journal_heard));
     while (page.length > 0 && message_next(&page, &lag) && !is_told)
         is_told = lag.tag == LAG;
@@ -203,7 +203,7 @@ surveyed(void)
 static bool
 is_down(void)
 {
-    return view_is(surveyed().state, "down");
+    return view_is(page_response().state, "down");
 }
 
 static void
@@ -481,10 +481,10 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
                               .state = PLACE_OPENING } },
         &body);
     done_on_the_primary(PUT, "/d/b", "");
-    check(surveyed().held == 1);
+    check(page_response().held == 1);
     journal_send((struct message){ .tag = RETRY_PATHS,
         .retry_paths = { .request = 1, .holder = view_of("b1") } });
-    check(router_hears_the_end_of(1, CAUSE_NONE) && surveyed().held == 0);
+    check(router_hears_the_end_of(1, CAUSE_NONE) && page_response().held == 0);
     journal_end();
 }
 

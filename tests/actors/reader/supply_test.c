@@ -38,7 +38,7 @@ pull(unsigned backup, enum pull_kind kind, const char *path, const char *content
     struct fingerprint version = { .size = strlen(content) };
     struct bytes item = { NULL, 0, 0 };
 
-    content_hash_of(view_of(kind == PULL_PROOF ? content + offset : content), version.hash);
+    content_hash_of(view_of(kind == PULL_VERIFICATION ? content + offset : content), version.hash);
     form_hash(&form, path, &version);
     item_pack(&(struct item){ .row = { .path = view_of(path),
                                   .size = version.size,
@@ -58,7 +58,7 @@ a_backup_gets_no_bytes_of_an_excluded_or_internal_file(void)
 {
     begin();
     check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 4) == DONE && view_is(got, "two\n"));
-    for (enum pull_kind kind = PULL_CONTENT; kind <= PULL_PROOF; kind++) {
+    for (enum pull_kind kind = PULL_CONTENT; kind <= PULL_VERIFICATION; kind++) {
         check(pull(PLAIN_BACKUP, kind, "/default/resources/a-b.md", "TWO\n", 0) ==
             (kind == PULL_CONTENT ? REFUSED : DONE));
         check(got.length == 0);
@@ -80,7 +80,8 @@ an_encrypted_backup_never_gets_plain_bytes(void)
     check(view_is(bytes_view(&plain), CONTENT_TEXT));
     check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 4) == REFUSED);
     check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, "one\nTWO\n", 0) == REFUSED);
-    check(pull(ENCRYPTED_BACKUP, PULL_PROOF, PATH, CONTENT_TEXT, 0) == DONE && got.length == 0);
+    check(pull(ENCRYPTED_BACKUP, PULL_VERIFICATION, PATH, CONTENT_TEXT, 0) == DONE &&
+        got.length == 0);
     bytes_free(&plain);
     end();
 }
@@ -90,8 +91,9 @@ static void
 a_proof_confirms_no_guess_of_a_part_of_a_file(void)
 {
     begin();
-    check(pull(PLAIN_BACKUP, PULL_PROOF, "/default/resources/a-b.md", "T", 0) == REFUSED);
-    check(pull(PLAIN_BACKUP, PULL_PROOF, "/default/resources/a-b.md", "???\n", 3) == REFUSED);
+    check(pull(PLAIN_BACKUP, PULL_VERIFICATION, "/default/resources/a-b.md", "T", 0) == REFUSED);
+    check(
+        pull(PLAIN_BACKUP, PULL_VERIFICATION, "/default/resources/a-b.md", "???\n", 3) == REFUSED);
     end();
 }
 

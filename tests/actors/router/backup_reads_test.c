@@ -207,7 +207,7 @@ an_answer_tells_how_old_it_may_be(void)
 static void
 every_turn_is_counted_as_one_thing(void)
 {
-    struct message_tally tally;
+    struct message_primary_status primary_status;
     struct message_reads reads;
 
     scene_begin();
@@ -226,15 +226,16 @@ every_turn_is_counted_as_one_thing(void)
     has_none(FIRST);
     has_none(OWN); /* LAST backs off */
     client_hears();
-    reads = counted(FIRST, &tally);
+    reads = counted(FIRST, &primary_status);
     check(reads.hits == 1 && reads.stale == 1 && reads.misses == 2);
     check(reads.failures == 0 && reads.rested == 0);
-    reads = counted(LAST, &tally);
+    reads = counted(LAST, &primary_status);
     check(reads.hits == 1 && reads.stale == 0 && reads.misses == 0);
     check(reads.failures == 1 && reads.rested == 1);
-    reads = counted(OWN, &tally);
+    reads = counted(OWN, &primary_status);
     check(reads.hits == 0 && reads.misses == 2);
-    check(tally.cache == 1 && tally.backup == 1 && tally.primary == 2 && tally.misses == 0);
+    check(primary_status.cache == 1 && primary_status.backup == 1 && primary_status.primary == 2 &&
+        primary_status.misses == 0);
     scene_end();
 }
 

@@ -358,7 +358,8 @@ a_stranger_cannot_speak_for_an_actor(void)
         (struct message){ .tag = READ_RESPONSE,
             .read_response = { .request = UINT64_C(1) << 32 | 2 } });
     client_send(client, (struct message){ .tag = STAGED, .staged = { .request = 1 } });
-    client_send(client, (struct message){ .tag = SURVEYED, .surveyed = { .request = 1 } });
+    client_send(client,
+        (struct message){ .tag = PAGE_RESPONSE, .page_response = { .request = 1 } });
     client_send(client, (struct message){ .tag = FATAL, .fatal = { view_of("stop") } });
     check(client_asks(client, ping(1))->outcome == DONE);
     check(client_reads(client, FILE_URI, "x"));

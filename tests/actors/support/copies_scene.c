@@ -132,7 +132,7 @@ scene_begin(void)
     args.endpoint = conf->endpoint;
     args.primary.place = conf->primary.place;
     scene_journal = inbox_open("journal");
-    scene_prover = inbox_open("prover");
+    scene_prover = inbox_open("verifier");
     router = actor_start(&router_actor, "router", &args, &report);
     check(router);
     mouth = zsock_new_push(">inproc://knarr/router");
@@ -235,22 +235,23 @@ client_is_told(enum outcome outcome, enum cause cause)
 }
 
 struct message_reads
-counted(unsigned copy, struct message_tally *tally)
+counted(unsigned copy, struct message_primary_status *primary_status)
 {
     struct message_reads reads = { 0 };
     struct message message;
     struct view body;
 
     client_wants((struct message){ .tag = STATUS, .status = { .id = 2 } });
-    check(envelope_message(scene_next(scene_journal))->tag == SURVEY);
+    check(envelope_message(scene_next(scene_journal))->tag == STATUS_REQUEST);
     body = body_view(envelope_body(scene_heard));
     while (message_next(&body, &message))
-        if (message.tag == TALLY)
-            *tally = message.tally;
+        if (message.tag == PRIMARY_STATUS)
+            *primary_status = message.primary_status;
         else if (view_is(message.reads.backup, conf->backups[copy].name))
             reads = message.reads;
-    scene_send((struct message){ .tag = SURVEYED,
-                   .surveyed = { .request = envelope_message(scene_heard)->survey.request } },
+    scene_send(
+        (struct message){ .tag = PAGE_RESPONSE,
+            .page_response = { .request = envelope_message(scene_heard)->status_request.request } },
         view_of(""));
     check(client_hears()->tag == PAGE);
     return reads;

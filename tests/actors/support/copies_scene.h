@@ -2,7 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_COPIES_SCENE_H
 
 /*
- * copies_scene - a router with one client. The test acts as the journal and as the prover for
+ * copies_scene - a router with one client. The test acts as the journal and as the verifier for
  * three backups that serve reads. The clock stands still (still_clock.h).
  *
  *     scene_begin();
@@ -51,6 +51,6 @@ bool client_gets(const char *text, const char *source);
 bool client_is_told(enum outcome, enum cause);
 
 /* The counters of a copy, and the totals. */
-struct message_reads counted(unsigned copy, struct message_tally *);
+struct message_reads counted(unsigned copy, struct message_primary_status *);
 
 #endif

@@ -121,7 +121,7 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     args.conf = conf;
     to_supervisor = inbox_open("supervisor");
     to_router = inbox_open("router");
-    to_prover = inbox_open("prover");
+    to_prover = inbox_open("verifier");
     to_reader = inbox_open("reader");
     check(catalog_open(&catalog, journal_place, &report) == DONE);
     args.catalog = catalog;

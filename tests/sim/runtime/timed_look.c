@@ -65,7 +65,7 @@ look_here(struct look *self, uint64_t patience_ns)
 }
 
 enum outcome
-patient_look(const struct backend_kind *kind, const struct backend_args *args,
+timed_look(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
 {
     const uint64_t patience_ns = (uint64_t) patience_ms * MS_NS;
@@ -87,12 +87,12 @@ patient_look(const struct backend_kind *kind, const struct backend_args *args,
 
 /* A world has one thread, so the places share the time. */
 void
-patient_look_at_all(struct patient_question *questions, size_t count, int patience_ms)
+timed_look_at_all(struct timed_question *questions, size_t count, int patience_ms)
 {
     struct report untold;
 
     for (size_t i = 0; i < count; i++)
-        if (patient_look(questions[i].kind, &questions[i].args, NULL, patience_ms / (int) count,
+        if (timed_look(questions[i].kind, &questions[i].args, NULL, patience_ms / (int) count,
                 &questions[i].place, &untold) != DONE)
             questions[i].place = (struct place){ .is_empty = false };
 }

@@ -18,7 +18,7 @@ import one_machine
 from cluster_support import NAMES, in_cluster, with_encryption
 from one_machine import with_gateways
 from regions import Regions
-from support import PATIENCE_SECONDS, content_of, has, main, needs_root, replace, same, tree, until
+from support import TIMEOUT_SECONDS, content_of, has, main, needs_root, replace, same, tree, until
 
 
 def make_tree(top, count):
@@ -44,7 +44,7 @@ def begin(rig, command):
 
 
 def finish(process):
-    out, errors = process.communicate(timeout=3 * PATIENCE_SECONDS)
+    out, errors = process.communicate(timeout=3 * TIMEOUT_SECONDS)
     assert process.returncode == 0 and b"ERROR" not in errors, (process.args, errors[-2000:])
     return out
 
@@ -150,7 +150,7 @@ def large_move(rig):
         source, = os.listdir(rig.file(rig.whole(), "top"))
         assert source == target or not is_acknowledged
         rig.start_node(old)
-        until(lambda: rig.is_complete(old), "the old leader has caught up", 5 * PATIENCE_SECONDS)
+        until(lambda: rig.is_complete(old), "the old leader has caught up", 5 * TIMEOUT_SECONDS)
         rig.whole()
         for name in NAMES:
             same(os.listdir(rig.file(name, "top")), [source])

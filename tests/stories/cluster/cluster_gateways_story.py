@@ -14,7 +14,7 @@ from cluster_support import in_cluster
 from one_machine import with_gateways
 from s3_web_story import policy
 from services import Service
-from support import PATIENCE_SECONDS, has, main, same, until
+from support import TIMEOUT_SECONDS, has, main, same, until
 
 DAV = "/webdav/resources/"
 
@@ -33,7 +33,7 @@ class Gateway(Service):
     def send(self, method, path, query="", body=None, has_key=True, **headers):
         if has_key:
             headers.update(self.signed(method, path, query) if self.purpose == "s3" else {"X-API-Key": self.user_key})
-        connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=TIMEOUT_SECONDS)
         with self.rig.net.inside("out"):
             connection.request(method, path + "?" * bool(query) + query, body, headers)
         return connection

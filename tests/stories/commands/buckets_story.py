@@ -20,7 +20,7 @@ import paths  # noqa: F401
 import knarr
 from http_support import ask, serve
 from knarr.filesystem import KnarrFileSystem
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, tree, until
 
 ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 PRIMARY, BACKUP = "data/viking/default/buckets", "b1/default/buckets"
@@ -33,7 +33,7 @@ def started(place, **more):
 
 
 def client(place):
-    return knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS)
+    return knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS)
 
 
 def put(store, uri, content=b"x", **wish):
@@ -234,7 +234,7 @@ def commands(place):
     place.knarr("rm", "-r", "s3://new", "s3://copy", "s3://again")
     for word, whole in (("s3:", "s3://"), ("s3://", "s3://pics/"), ("s3://pics/a/", "s3://pics/a/b")):
         until(lambda: place.knarr("complete", "knarr ls " + word) == whole + "\n", whole)  # completion waits only a second
-    system = KnarrFileSystem(place.endpoint(), timeout=PATIENCE_SECONDS, skip_instance_cache=True)
+    system = KnarrFileSystem(place.endpoint(), timeout=TIMEOUT_SECONDS, skip_instance_cache=True)
     same((system.ls("s3://", detail=False), system.glob("s3://pics/a/*"), system.cat("s3://pics/a/b")),
          (["s3://pics"], ["s3://pics/a/b"], b"a/b"))
 

@@ -16,7 +16,7 @@ import time
 
 import paths  # noqa: F401
 from repair_story import rot
-from support import LeftOut, PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
+from support import LeftOut, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
 
 URI = "viking://resources/copy"
 MIB = 1 << 20
@@ -132,7 +132,7 @@ def interrupt(place):
     client = place.begin("import", "source", URI, "--wait")
     until(lambda: os.path.exists(on(place, "primary", "a")), "the first file")
     client.send_signal(signal.SIGTERM)  # a test runner in the background ignores SIGINT
-    has(client.communicate(timeout=PATIENCE_SECONDS)[1].decode(), "the same command goes on")
+    has(client.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), "the same command goes on")
     same(client.returncode, -signal.SIGTERM)
     same(place.knarr("import", "source", URI), "2 files: 1 sent, 1 was there\n")
 
@@ -250,7 +250,7 @@ def during_the_read(place, words, act):
         time.sleep(0.002)
     act()
     client.send_signal(signal.SIGCONT)
-    return client.wait(PATIENCE_SECONDS), client.stderr.read().decode()
+    return client.wait(TIMEOUT_SECONDS), client.stderr.read().decode()
 
 
 def files_in_use(place):
@@ -433,7 +433,7 @@ def progress_of_waits(place):
     place.knarr("import", "source", URI)
     piped = place.begin("sync", "wait")
     on_a_terminal(place, ["sync", "wait"], rb"\r0 of \d files", lambda: place.say("control", ""))
-    same(b"\r" in piped.communicate(timeout=PATIENCE_SECONDS)[1], False, "progress in a pipe")
+    same(b"\r" in piped.communicate(timeout=TIMEOUT_SECONDS)[1], False, "progress in a pipe")
 
 
 def progress_of_import(place):
@@ -488,7 +488,7 @@ def leased_file(place):
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         client = place.begin("import", "source", URI)
         until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "import asks for the file")
-    same(client.wait(PATIENCE_SECONDS), 0)
+    same(client.wait(TIMEOUT_SECONDS), 0)
     same(content_of(on(place, "primary", "a")), b"a")
 
 

@@ -14,7 +14,7 @@ from zmq.utils import z85
 
 import paths  # noqa: F401
 from services import free_ports
-from support import LINK_PROTOCOL, PATIENCE_SECONDS, backup, content_of, has, main, same, until
+from support import LINK_PROTOCOL, TIMEOUT_SECONDS, backup, content_of, has, main, same, until
 
 BACKUPS = [{"name": name, "backend": "remote"} for name in ("far", "near", "third")]
 REFUSED = "does not accept the line"
@@ -108,7 +108,7 @@ def thief_with_a_program(place):
     place.start()
     keys = bytes.fromhex(line.split("/")[1])
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-        socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
+        socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
         socket.curve_serverkey, socket.curve_secretkey = keys[:32], keys[32:]
         socket.curve_publickey = zmq.curve_public(z85.encode(keys[32:]))
         socket.connect("tcp://127.0.0.1:%d" % port)

@@ -23,7 +23,7 @@ import paths  # noqa: F401
 import knarr
 from knarr.filesystem import KnarrFileSystem
 from services import free_ports
-from support import PATIENCE_SECONDS, content_of, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, content_of, flaky, has, main, same, tree, until
 
 MIB = 1 << 20
 
@@ -31,7 +31,7 @@ MIB = 1 << 20
 def started(place, **more):
     place.configure(**more)
     place.start()
-    return knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS)
+    return knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS)
 
 
 def malformed(place):
@@ -39,7 +39,7 @@ def malformed(place):
     started(place)
     write = ["WRITE", 7, "viking://resources/a", 0, 0, 1, 0, 0, 0, 0]
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-        socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
+        socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
         socket.connect(place.endpoint())
         for request, reason in ((write[:8] + [True, 0], "WRITE: the field `wait` must be the integer 0 or 1"),
                                 (write[:8] + [2, 0], "`wait` must be the integer 0 or 1"),
@@ -77,7 +77,7 @@ def installed(place):
 
     def python(*words):
         done = subprocess.run([sys.executable, *words], cwd=place.directory, env=environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+                              capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
         same(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
@@ -172,14 +172,14 @@ def with_keys(place):
     place.configure(knarr={"endpoint": "tcp://*:%d" % port, "curve_dir": place.path("keys")})
     place.start()
     store = knarr.Client("tcp://127.0.0.1:%d" % port, server_key=place.path("keys/server"), key=place.path("keys/laptop"),
-                         account="ann", timeout=PATIENCE_SECONDS)
+                         account="ann", timeout=TIMEOUT_SECONDS)
     store.put(io.BytesIO(b"1"), "a")
     same(content_of(place.path("data/viking/ann/resources/a")), b"1")
 
 
 def with_fsspec(place):
     started(place)
-    system = KnarrFileSystem(place.endpoint(), timeout=PATIENCE_SECONDS)
+    system = KnarrFileSystem(place.endpoint(), timeout=TIMEOUT_SECONDS)
     system.pipe({"resources/d/a": b"0123456789", "viking://resources/d/e/b": b"b"})
     system.makedirs("resources/d/empty", exist_ok=True)
     same(system.cat_file("resources/d/a", 2, -3), b"23456")
@@ -208,7 +208,7 @@ def signs_in_names(place):
 def protocol_example(place):
     def run(*words):
         return subprocess.run([sys.executable, os.path.join(ROOT, "docs/examples/knarr_client.py"), place.endpoint(), *words],
-                              check=True, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout
+                              check=True, capture_output=True, text=True, timeout=TIMEOUT_SECONDS).stdout
 
     place.configure()
     place.start()

@@ -10,7 +10,7 @@ import zmq
 import paths  # noqa: F401
 import encryption_story
 from read_story import reading
-from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
+from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 PRIMARY = "data/viking"
@@ -87,7 +87,7 @@ def await_keepers(place, name, keepers=("b1", "b2")):
 def ask(place, tag, *fields, body=None):
     """The answer to one request, and its body."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-        socket.linger, socket.rcvtimeo = 0, 1000 * PATIENCE_SECONDS
+        socket.linger, socket.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
         socket.connect(place.endpoint())
         socket.send(msgpack.packb(["GREET", 1, "story", "", ""]))
         socket.recv()
@@ -189,7 +189,7 @@ def redirected(place):
 
 
 def not_served(place):
-    place.configure([reading(backup("b1", place.path("b1")))], knarr={"read_patience_ms": 1000 * PATIENCE_SECONDS})
+    place.configure([reading(backup("b1", place.path("b1")))], knarr={"read_patience_ms": 1000 * TIMEOUT_SECONDS})
     place.start()
     put(place, "small", b"pay 100")
     put(place, "large", LARGE)

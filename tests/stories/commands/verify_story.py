@@ -12,7 +12,7 @@ from proxy import Proxy
 from repair_story import repair, verify
 from s3_story import MIB, ROOT, content, not_sent_again, notes, on, store
 from services import Ceph, Swift
-from support import PATIENCE_SECONDS, backup, has, main, same, until
+from support import TIMEOUT_SECONDS, backup, has, main, same, until
 
 PARTS = {"part_bytes": 5 * MIB}
 
@@ -81,7 +81,7 @@ def not_again(place, service):
         place.start()
         proxy.judge = kill
         place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
-        same(place.servers[-1].wait(PATIENCE_SECONDS), -signal.SIGKILL)
+        same(place.servers[-1].wait(TIMEOUT_SECONDS), -signal.SIGKILL)
         place.stop()
         not_sent_again(place, proxy, service)
 

@@ -18,7 +18,7 @@ import encryption_story
 import rows
 from read_story import reading
 from repair_story import PRIMARY, ROOT, at, begin, edit, put, repair, rot, settle
-from support import (AT_WORKERS, PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until,
+from support import (AT_WORKERS, TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until,
                      without_checksums)
 
 MIB = 1 << 20
@@ -229,7 +229,7 @@ def scan_after_a_restore(place):
 def swapped(place):
     """Both files are authentic. Only the hash shows that the copy belongs to another path."""
     encryption_story.begin(place, reading(backup("b1", place.path("b1"))), *backups(place, "b2"),
-                           knarr={"read_patience_ms": 1000 * PATIENCE_SECONDS})
+                           knarr={"read_patience_ms": 1000 * TIMEOUT_SECONDS})
     files = {"small": b"ann-public", "large": LARGE}
     for name, content in files.items():
         put(place, name, content)

@@ -15,7 +15,7 @@ import knarr
 import s3_api_support
 from read_story import reading
 from repair_story import PRIMARY, ROOT, at, await_keepers, edit, put, rot
-from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
+from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
 SMALL = random.Random(1).randbytes(1000)
@@ -32,7 +32,7 @@ class Clients:
     def __init__(self, place, backups, **more):
         self.place = place
         self.store = s3_api_support.serve(place, top={"server": {"port": 0}}, items=backups, **more,
-                                          knarr={"http": True, "read_patience_ms": 1000 * PATIENCE_SECONDS})
+                                          knarr={"http": True, "read_patience_ms": 1000 * TIMEOUT_SECONDS})
         http_support.found_at(place)
         self.store.do("PUT", "/photos")
 
@@ -47,7 +47,7 @@ class Clients:
         return done.stdout
 
     def python(self, name, part=None):
-        with knarr.Client(self.place.endpoint(), timeout=PATIENCE_SECONDS) as client, client.open(ROOT + name) as file:
+        with knarr.Client(self.place.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + name) as file:
             file.seek(part.start if part else 0)
             return file.read(part.stop - part.start if part else -1)
 
@@ -168,7 +168,7 @@ def repaired_meanwhile(place):
     place.configure()
     place.start()
     put(place, "a", LARGE)
-    with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client, client.open(ROOT + "a") as file:
+    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + "a") as file:
         rot(at(place, PRIMARY, "a"), 10)
         same(file.read(100), LARGE[:100])
         until(lambda: content_of(at(place, PRIMARY, "a")) == LARGE, "the file is written again")
@@ -202,7 +202,7 @@ def good_file_stays(place):
             file.write(b"good")
         for path in at(place, PRIMARY, "d/" + name), at(place, FIRST, "d/" + name):
             rot(without_checksums(path) if "bare" in name else path, -1)
-    with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client, contextlib.suppress(OSError):
+    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client, contextlib.suppress(OSError):
         client.get(ROOT + "d/large", place.path("out/large"))
     for name in files:
         uri = ROOT + "d/" + name
@@ -251,7 +251,7 @@ def wrong_lender(place):
     shorten(without_checksums(at(place, FIRST, "short")), 100)
     shorten(without_checksums(at(place, FIRST, "large")), MIB + 100)
     rot(without_checksums(at(place, FIRST, "other")))
-    with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client:
+    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client:
         for name, content in files.items():
             with client.open(ROOT + name) as file:
                 same(file.read() == content, True, name)

@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 
 import paths  # noqa: F401
 import knarr
-from support import PATIENCE_SECONDS, backup, has, main, needs_no_worker, needs_root, replace, same, tree, until
+from support import TIMEOUT_SECONDS, backup, has, main, needs_no_worker, needs_root, replace, same, tree, until
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -213,7 +213,7 @@ def filled_by_clients(place):
     with small_ext4(place):
         place.configure()
         place.start()
-        with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client:
+        with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client:
             for size in 4 * MIB, 30000:
                 try:
                     for i in range(1000):
@@ -270,7 +270,7 @@ def few_descriptors(place):
         return place.path("bin/knarrd")
 
     refused = subprocess.run([limited_to(160), "--config", place.path("ov.conf")],
-                             capture_output=True, timeout=PATIENCE_SECONDS)
+                             capture_output=True, timeout=TIMEOUT_SECONDS)
     same(refused.returncode, 1)
     needed = int(re.search(rb"need (\d+) file descriptors, and the limit is 160",
                            refused.stderr).group(1))
@@ -311,7 +311,7 @@ def every_descriptor_limit(place):
             same(place.knarr("read", "viking://resources/a"), "limit %d" % limit)
             server.terminate()
             served += 1
-        _, said = server.communicate(timeout=PATIENCE_SECONDS)
+        _, said = server.communicate(timeout=TIMEOUT_SECONDS)
         if server.returncode != 0:
             refused += 1
             same((server.returncode, bool(said)), (1, True), "limit %d: %s" % (limit, said))

@@ -14,7 +14,7 @@ import msgpack
 import zmq
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, content_of, main, same, until
+from support import TIMEOUT_SECONDS, content_of, main, same, until
 
 MIB = 1 << 20
 PEERS = 20
@@ -54,7 +54,7 @@ def raw(place, *said):
     return peer
 
 
-def is_closed(peer, seconds=PATIENCE_SECONDS):
+def is_closed(peer, seconds=TIMEOUT_SECONDS):
     """The server hung up; whatever it said before is of no interest."""
     peer.settimeout(seconds)
     try:
@@ -83,7 +83,7 @@ class Client:
         self.socket.send_multipart(frames)
 
     def hear(self):
-        assert self.socket.poll(PATIENCE_SECONDS * 1000), "no answer"
+        assert self.socket.poll(TIMEOUT_SECONDS * 1000), "no answer"
         header = self.socket.recv_multipart()[0]
         return msgpack.unpackb(header)
 

@@ -24,7 +24,7 @@ from cryptography.hazmat.primitives.poly1305 import Poly1305
 
 import paths  # noqa: F401
 from s3_api_support import ALL, Client, after, configure
-from support import PATIENCE_SECONDS, SEED, LeftOut, has, main, same, until
+from support import TIMEOUT_SECONDS, SEED, LeftOut, has, main, same, until
 
 PASSWORD = "password"
 
@@ -71,7 +71,7 @@ class Restic:
             env={"PATH": os.environ["PATH"], "TMPDIR": self.place.directory, "RESTIC_PASSWORD": PASSWORD,
                  "AWS_ACCESS_KEY_ID": ALL["access_key"], "AWS_SECRET_ACCESS_KEY": ALL["secret_key"]})
         try:
-            said, errors = self.process.communicate(timeout=PATIENCE_SECONDS)
+            said, errors = self.process.communicate(timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:  # restic asks for a missing pack again and again
             self.process.kill()
             said, errors = self.process.communicate()

@@ -8,7 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, content_of, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, content_of, flaky, has, main, same, tree, until
 
 PAUSES_UNDER_LOAD = 100
 
@@ -63,7 +63,7 @@ def late_acks(place):
     client = place.begin("write", "viking://resources/a", "--content", "a", "--json")
     until(lambda: os.path.exists(place.path("data/viking/default/resources/a")), "it is written")
     pause(server, 1.5)
-    out, _ = client.communicate(timeout=PATIENCE_SECONDS)
+    out, _ = client.communicate(timeout=TIMEOUT_SECONDS)
     answer = json.loads(out)
     same(client.returncode, 0 if answer["acked"] == 1 else 1)
     if answer["acked"] == 1:
@@ -87,12 +87,12 @@ def paused_client(place):
     place.write("viking://resources/small", "served meanwhile")
     time.sleep(1)
     client.send_signal(signal.SIGCONT)
-    client.communicate(body[5 << 20:], timeout=PATIENCE_SECONDS)
+    client.communicate(body[5 << 20:], timeout=TIMEOUT_SECONDS)
     same(client.returncode, 0)
     client = place.begin("get", "viking://resources/big", place.path("copy"))
     time.sleep(0.05)
     pause(client, 1)
-    same(client.wait(PATIENCE_SECONDS), 0)
+    same(client.wait(TIMEOUT_SECONDS), 0)
     assert content_of(place.path("copy")) == body
 
 
@@ -103,7 +103,7 @@ def keeps_its_workspace(place):
     place.write("viking://resources/a", "before", "--wait")
     server.send_signal(signal.SIGSTOP)
     second = place.spawn()
-    same(second.wait(PATIENCE_SECONDS), 1)
+    same(second.wait(TIMEOUT_SECONDS), 1)
     has(place.said(), "another process (pid %d) is using" % server.pid)
     place.servers.remove(second)
     second.stdout.close()

@@ -14,7 +14,7 @@ import paths  # noqa: F401
 import http_support
 from http_support import ask
 from s3_api_support import ALL, Client, after, configure, md5, md5_header
-from support import PATIENCE_SECONDS, backup, content_of, has, main, needs_root, replace, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, needs_root, replace, same, until
 
 ROOT = "5f0c9a1e7b3d48266c1fe0a4"
 FILE = "/webdav/resources/a"
@@ -67,7 +67,7 @@ def hold(url, method, target, headers, body=b""):
     address = urllib.parse.urlsplit(url)
     headers = {"Host": address.netloc, "Content-Length": len(body), "Connection": "close", **headers}
     text = ("%s %s HTTP/1.1\r\n%s\r\n" % (method, target, "".join("%s: %s\r\n" % pair for pair in headers.items()))).encode() + body
-    connection = socket.create_connection((address.hostname, address.port), PATIENCE_SECONDS)
+    connection = socket.create_connection((address.hostname, address.port), TIMEOUT_SECONDS)
     connection.sendall(text[:-1])
 
     def finish():

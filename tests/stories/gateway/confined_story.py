@@ -15,7 +15,7 @@ from envelope import seal
 from http_support import ask, found_at, gateway_of
 from s3_api_support import ALL, serve
 from services import free_ports
-from support import PATIENCE_SECONDS, LeftOut, backup, content_of, has, main, replace, same, until
+from support import TIMEOUT_SECONDS, LeftOut, backup, content_of, has, main, replace, same, until
 
 KEY = os.urandom(32)
 ROOT = "the root key of HTTP"
@@ -113,7 +113,7 @@ def no_survivor(place):
     signal.pidfd_send_signal(gateway, signal.SIGSTOP)
     place.knarr("reload")
     place.stop()
-    if not select.select([gateway], [], [], PATIENCE_SECONDS)[0]:
+    if not select.select([gateway], [], [], TIMEOUT_SECONDS)[0]:
         signal.pidfd_send_signal(gateway, signal.SIGKILL)
         raise AssertionError("the gateway has outlived the server")
 

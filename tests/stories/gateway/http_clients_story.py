@@ -16,7 +16,7 @@ import tempfile
 import paths  # noqa: F401
 import registries
 from http_support import serve
-from support import PATIENCE_SECONDS, content_of, flaky, has, main, same, until
+from support import TIMEOUT_SECONDS, content_of, flaky, has, main, same, until
 
 R = "viking://resources"
 A = R + "/docs/a.txt"
@@ -38,7 +38,7 @@ class CommandLine:
 
     def run(self, *words, code=0):
         done = subprocess.run([PROGRAM, *words], cwd=self.place.directory, stdin=subprocess.DEVNULL, capture_output=True,
-                              timeout=PATIENCE_SECONDS, env=dict(os.environ, HOME=self.home))
+                              timeout=TIMEOUT_SECONDS, env=dict(os.environ, HOME=self.home))
         same(done.returncode, code, "%s\n%s%s" % (words, done.stdout.decode(), done.stderr.decode()))
         return (done.stdout if code == 0 else done.stderr).decode()
 
@@ -256,7 +256,7 @@ client.close()
 
 def python_sdk(place):
     serve(place)
-    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, place.url], capture_output=True, timeout=PATIENCE_SECONDS,
+    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, place.url], capture_output=True, timeout=TIMEOUT_SECONDS,
                           env=dict(os.environ, PYTHONPATH=SDK, HOME=place.directory))
     same(done.returncode, 0, done.stderr.decode())
 

@@ -9,7 +9,7 @@ import urllib.parse
 
 import paths  # noqa: F401
 from http_support import ask, connect, gateway_of, read, serve, write
-from support import PATIENCE_SECONDS, flaky, main, same, until
+from support import TIMEOUT_SECONDS, flaky, main, same, until
 
 A = "viking://resources/a.txt"
 SMUGGLED = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -17,7 +17,7 @@ SMUGGLED = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
 
 def dial(place):
     address = urllib.parse.urlsplit(place.url)
-    return socket.create_connection((address.hostname, address.port), PATIENCE_SECONDS)
+    return socket.create_connection((address.hostname, address.port), TIMEOUT_SECONDS)
 
 
 def say(place, *parts):

@@ -16,7 +16,7 @@ import paths  # noqa: F401
 import s3_api_support
 from http_support import ask, found_at
 from s3_api_support import ALL, Client, quote
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, same, until
 
 ROOT = {"X-API-Key": "the secret root key"}
 MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/HTTP.md")
@@ -38,7 +38,7 @@ def certify(place, days, out="crt"):
 def tls(place):
     def status(url, method, path, headers=None):
         trust = ssl.create_default_context(cafile=place.path("crt"))
-        connection = http.client.HTTPSConnection(url[len("https://"):], timeout=PATIENCE_SECONDS, context=trust)
+        connection = http.client.HTTPSConnection(url[len("https://"):], timeout=TIMEOUT_SECONDS, context=trust)
         try:
             return ask(place, method, path, headers=headers, connection=connection).status
         except (ssl.SSLError, ConnectionError):  # of the old gateway
@@ -69,7 +69,7 @@ def tls(place):
 
 
 def send(url, source, path, headers=None, times=1):
-    connection = http.client.HTTPConnection(url[len("http://"):], timeout=PATIENCE_SECONDS, source_address=(source, 0))
+    connection = http.client.HTTPConnection(url[len("http://"):], timeout=TIMEOUT_SECONDS, source_address=(source, 0))
     for _ in range(times):
         ask(None, "GET", path, headers=headers, connection=connection)
     connection.close()

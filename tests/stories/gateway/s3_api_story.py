@@ -16,7 +16,7 @@ import zlib
 import paths  # noqa: F401
 from http_support import download, found_at
 from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
-from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
 
 MIB = 1 << 20
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
@@ -301,7 +301,7 @@ def begin_request(s3, method, path, body, headers=None, query=None):
     """Sends only the head, and returns the socket and the first line of the answer."""
     target, headers = s3.prepare(method, path, body, {"Content-Length": len(body), **(headers or {})}, query)
     address = urllib.parse.urlsplit(s3.url)
-    connection = socket.create_connection((address.hostname, address.port), PATIENCE_SECONDS).makefile("rwb")
+    connection = socket.create_connection((address.hostname, address.port), TIMEOUT_SECONDS).makefile("rwb")
     connection.write(("%s %s HTTP/1.1\r\nExpect: 100-continue\r\n%s\r\n" % (
         method, target, "".join("%s: %s\r\n" % pair for pair in headers.items()))).encode())
     connection.flush()
@@ -419,7 +419,7 @@ def receipts_name_the_copies(place):
 def a_batch_waits_once(place):
     s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], knarr={"durability": "process"})
     keys = range(1000)
-    timeout_ms = 17 * PATIENCE_SECONDS  # a wait for each key would take too long, even in 16 lanes
+    timeout_ms = 17 * TIMEOUT_SECONDS  # a wait for each key would take too long, even in 16 lanes
     for key in keys:
         s3.do("PUT", "/photos/%d" % key)
     place.in_sync()
@@ -427,7 +427,7 @@ def a_batch_waits_once(place):
     body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%d</Key></Object>" % key for key in keys)
     began = time.monotonic()
     reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": str(timeout_ms)}, {"delete": ""})
-    assert time.monotonic() - began < PATIENCE_SECONDS
+    assert time.monotonic() - began < TIMEOUT_SECONDS
     same((reply.texts("Error/Code"), s3.pages("photos")), (["ServiceUnavailable"] * len(keys), []))
 
 
@@ -481,7 +481,7 @@ def a_long_operation_is_not_silent(place):
     s3.do("PUT", "/photos/a", b"content", {"x-knarr-acks": "1"})
     place.say("control", "put down")
     target, headers = s3.prepare("PUT", "/photos/b", headers={
-        "x-amz-copy-source": "photos/a", "x-knarr-acks": "1", "x-knarr-timeout-ms": PATIENCE_SECONDS * 1000})
+        "x-amz-copy-source": "photos/a", "x-knarr-acks": "1", "x-knarr-timeout-ms": TIMEOUT_SECONDS * 1000})
     s3.connection.request("PUT", target, b"", headers)
     response = s3.connection.getresponse()
     same((response.status, response.readline()[:5]), (200, b"<?xml"))

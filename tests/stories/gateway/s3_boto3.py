@@ -17,7 +17,7 @@ from botocore.exceptions import ClientError
 
 import paths  # noqa: F401
 from s3_endpoint import files
-from support import PATIENCE_SECONDS, same
+from support import TIMEOUT_SECONDS, same
 
 PART = 5 << 20
 BUCKET = {"Bucket": "boto"}
@@ -71,15 +71,15 @@ def links(s3):
     link = {**BUCKET, "Key": "by link"}
     headers = {"Content-Type": "text/plain"}
     url = s3.generate_presigned_url("put_object", {**link, "ContentType": "text/plain"})
-    urllib.request.urlopen(urllib.request.Request(url, b"linked", headers, method="PUT"), timeout=PATIENCE_SECONDS)
-    same(urllib.request.urlopen(s3.generate_presigned_url("get_object", link), timeout=PATIENCE_SECONDS).read(), b"linked")
+    urllib.request.urlopen(urllib.request.Request(url, b"linked", headers, method="PUT"), timeout=TIMEOUT_SECONDS)
+    same(urllib.request.urlopen(s3.generate_presigned_url("get_object", link), timeout=TIMEOUT_SECONDS).read(), b"linked")
 
 
 def main(url, style):
     resolve = socket.getaddrinfo  # no name server knows the buckets
     socket.getaddrinfo = lambda host, *rest, **more: resolve("127.0.0.1", *rest, **more)
     s3 = boto3.client("s3", endpoint_url=url, verify=os.environ.get("SSL_CERT_FILE"), config=Config(
-        s3={"addressing_style": style}, retries={"total_max_attempts": 1}, read_timeout=PATIENCE_SECONDS))
+        s3={"addressing_style": style}, retries={"total_max_attempts": 1}, read_timeout=TIMEOUT_SECONDS))
     s3.meta.events.register("before-send.s3", note)
     s3.create_bucket(**BUCKET)
     same([one["Name"] for one in s3.list_buckets()["Buckets"]], ["boto"])

@@ -15,7 +15,7 @@ import urllib.request
 import paths  # noqa: F401
 import registries
 from s3_endpoint import Endpoint, files, same_files
-from support import PATIENCE_SECONDS, LeftOut, content_of, has, main, needs_root, same, until
+from support import TIMEOUT_SECONDS, LeftOut, content_of, has, main, needs_root, same, until
 
 # "sub-a" and "sub0" sort around "sub/".
 NAMES = ("empty", "a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=?", ".hidden", "sub-a", "sub0", "sub/a",
@@ -54,14 +54,14 @@ def client(s3, *first, **variables):
     """A function that runs the program with more words, and returns its output."""
     def call(*words, code=0):
         done = subprocess.run([*first, *words], cwd=s3.place.directory, env=environment(s3, **variables), text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE_SECONDS)
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECONDS)
         same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
         return done.stdout + done.stderr
     return call
 
 
 def fetch(link):
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link.strip(), timeout=PATIENCE_SECONDS) as answer:
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link.strip(), timeout=TIMEOUT_SECONDS) as answer:
         return answer.read()
 
 
@@ -159,7 +159,7 @@ def with_boto3(s3, url, style, **variables):
     """The forms of bodies, and the hosts."""
     top = make_files(s3.place)
     program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "s3_boto3.py")
-    said = client(s3, "python3", program, KNARR_STORY_PATIENCE=str(PATIENCE_SECONDS), **variables)(url, style)
+    said = client(s3, "python3", program, KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
     same_files(s3.stored("boto"), files(top))
     return said
 

@@ -17,7 +17,7 @@ import urllib.parse
 import paths  # noqa: F401
 import s3_api_support
 from http_support import ask, connect, found_at, gateway_of, serve
-from support import PATIENCE_SECONDS, content_of, main, same, until
+from support import TIMEOUT_SECONDS, content_of, main, same, until
 
 ROOT = "a root key"
 STATUS = "/api/v1/system/status"
@@ -37,7 +37,7 @@ def both_doors(place, has_tls=False):
 
 
 def dial(url, first=b"", source="127.0.0.1"):
-    connection = socket.create_connection(("127.0.0.1", urllib.parse.urlsplit(url).port), PATIENCE_SECONDS, (source, 0))
+    connection = socket.create_connection(("127.0.0.1", urllib.parse.urlsplit(url).port), TIMEOUT_SECONDS, (source, 0))
     connection.sendall(first)
     return connection
 
@@ -134,7 +134,7 @@ def hashed(key):
 
 def hashes_have_few_slots(place):
     def status(key, source="127.0.0.1"):
-        with contextlib.closing(http.client.HTTPConnection(place.url[7:], timeout=PATIENCE_SECONDS, source_address=(source, 0))) as one:
+        with contextlib.closing(http.client.HTTPConnection(place.url[7:], timeout=TIMEOUT_SECONDS, source_address=(source, 0))) as one:
             return ask(place, "GET", STATUS, headers={"X-API-Key": key}, connection=one).status
 
     def register(**secrets):

@@ -9,7 +9,7 @@ import subprocess
 
 import paths  # noqa: F401
 from http_support import dav, on_primary, serve
-from support import PATIENCE_SECONDS, content_of, main, same, tree
+from support import TIMEOUT_SECONDS, content_of, main, same, tree
 
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 
@@ -32,7 +32,7 @@ def make_files(place, name):
 
 def run(place, *words, stdin=None, code=0):
     done = subprocess.run(words, cwd=place.directory, env={**os.environ, "HOME": place.directory}, input=stdin,
-                          capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+                          capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
     return done.stdout + done.stderr
 

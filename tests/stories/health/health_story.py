@@ -18,7 +18,7 @@ from http_support import ask, serve
 from monitoring_story import metrics_with
 from receiver import Receiver
 from repair_story import PRIMARY, ROOT, at, await_keepers, put
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 MIB = 1 << 20
@@ -94,7 +94,7 @@ def expect_refusal(place, code, *words):
     same(tree(place.directory), before)
     has(content_of(HERE + "/../../../docs/operations/problems.md").decode(), "`%s`" % code, refusal["fix"])
     has(refusal["detail"], *words)
-    same(place.spawn().wait(PATIENCE_SECONDS), 1)
+    same(place.spawn().wait(TIMEOUT_SECONDS), 1)
     place.stop()
     has(place.said(), refusal["detail"])
     return refusal["detail"]
@@ -136,7 +136,7 @@ def closed_directories(place):
         mode = os.stat(path).st_mode
         os.chmod(path, 0o500)
         has([check["detail"] for check in doctor(place) if (check["label"], check["status"]) == ("Server", "FAIL")][0], path)
-        assert place.spawn().wait(PATIENCE_SECONDS) != 0
+        assert place.spawn().wait(TIMEOUT_SECONDS) != 0
         place.stop()
         os.chmod(path, mode)
 

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 from model import ROOT, Files
-from support import PATIENCE_SECONDS, Place, backup, content_of, replace, same, tree, until
+from support import TIMEOUT_SECONDS, Place, backup, content_of, replace, same, tree, until
 
 import knarr
 
@@ -139,7 +139,7 @@ class Installation:
             self.knarr("prune", name, "--versions-before", "0s", "--yes")
 
     def client(self):
-        return knarr.Client(self.place.endpoint(), timeout=PATIENCE_SECONDS)
+        return knarr.Client(self.place.endpoint(), timeout=TIMEOUT_SECONDS)
 
     def is_directory(self, path):
         with self.client() as client, contextlib.suppress(FileNotFoundError):

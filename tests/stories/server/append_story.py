@@ -8,7 +8,7 @@ import signal
 import paths  # noqa: F401
 from remote_story import Worker
 from repair_story import PRIMARY, ROOT, at, edit, put, repair, rot
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, same, until
 
 LOG = bytes(range(256)) * (5 << 12)  # 5 MiB
 PLACES = PRIMARY, "b1"
@@ -157,7 +157,7 @@ def dies_in_append(fault):
     def story(place):
         begin(place, fault)
         client = place.begin("write", ROOT + "log", "--append", "--content", "0123456789")
-        place.servers[-1].wait(PATIENCE_SECONDS)
+        place.servers[-1].wait(TIMEOUT_SECONDS)
         client.kill()
         same(os.path.getsize(at(place, PRIMARY, "log")), len(LOG) + 5)
         start_again(place)

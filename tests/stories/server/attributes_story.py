@@ -24,7 +24,7 @@ from repair_story import ask, repair, rot
 from restore_story import lose
 from s3_story import store
 from services import Ceph, Swift
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, same, until
 from versions_story import moment
 
 ROOT = "viking://resources/"
@@ -58,7 +58,7 @@ def fill(place, **more):
 def final_answer(place, request):
     """The frames; None if the answer is to retry, as from a backup that is not open yet."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-        socket.linger, socket.rcvtimeo = 0, 1000 * PATIENCE_SECONDS
+        socket.linger, socket.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
         socket.connect(place.endpoint())
         socket.send(msgpack.packb(["GREET", 1, "story", "", ""]))
         socket.recv()

@@ -11,7 +11,7 @@ import sys
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, content_of, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, content_of, has, main, same, tree, until
 
 MIB = 1 << 20
 CLIENT = """
@@ -19,7 +19,7 @@ import sys
 sys.path.insert(0, %r)
 import knarr
 print(getattr(knarr.Client(sys.argv[1], timeout=%d), sys.argv[2])(*sys.argv[3:]))
-""" % (os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../client/python"), PATIENCE_SECONDS)
+""" % (os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../client/python"), TIMEOUT_SECONDS)
 
 
 def peak_kb(process):
@@ -242,7 +242,7 @@ def across_a_restart(place, directory, *words):
     until(lambda: os.path.isdir(directory) and os.listdir(directory), "the first file")
     same(place.stop(), 0)
     place.start()
-    errors = client.communicate(timeout=PATIENCE_SECONDS)[1]
+    errors = client.communicate(timeout=TIMEOUT_SECONDS)[1]
     same(client.returncode, 0, errors)
 
 
@@ -280,7 +280,7 @@ def through_a_pipe(place):
     os.mkfifo(pipe)
     reader = subprocess.Popen(["cat", pipe], stdout=subprocess.PIPE)
     place.knarr("get", "viking://resources/a", pipe)
-    same(reader.communicate(timeout=PATIENCE_SECONDS)[0], b"abc")
+    same(reader.communicate(timeout=TIMEOUT_SECONDS)[0], b"abc")
     same(stat.S_ISFIFO(os.stat(pipe).st_mode), True)
 
 
@@ -370,7 +370,7 @@ def many_at_once(place):
     clients = [place.begin("write", "viking://resources/hot", "--content", "version %d " % i * 1000)
                for i in range(16)]
     for client in clients:
-        same(client.wait(PATIENCE_SECONDS), 0, client.stderr.read())
+        same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
     place.in_sync()
     found = place.knarr("read", "viking://resources/hot")
     assert found in ["version %d " % i * 1000 for i in range(16)], found[:40]

@@ -12,7 +12,7 @@ import paths  # noqa: F401
 from content_story import peak_kb
 from s3_story import MIB, READS, store
 from services import Ceph
-from support import PATIENCE_SECONDS, main, same
+from support import TIMEOUT_SECONDS, main, same
 
 OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))
 # The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else.  What is kept in memory for each file
@@ -96,7 +96,7 @@ def one_large(place):
             hole = bytes(MIB)
             for at in range(0, size, MIB):
                 same(client.stdout.read(MIB) == places.get(at, hole), True, "what is there at %d" % at)
-            same((client.stdout.read(), client.wait(PATIENCE_SECONDS)), (b"", 0))
+            same((client.stdout.read(), client.wait(TIMEOUT_SECONDS)), (b"", 0))
         metrics = json.loads(place.knarr("sync", "status", "--json"))["read_route_metrics"]
         same((metrics["backup_hits"] > 0, metrics["primary_hits"]), (True, 0), metrics)
         assert peak_kb(server) < LARGE_MEMORY_KB, "%d KiB" % peak_kb(server)

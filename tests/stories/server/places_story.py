@@ -14,7 +14,7 @@ import subprocess
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
-from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, replace, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, replace, same, tree, until
 
 ROOT = "viking://resources/"
 QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
@@ -24,7 +24,7 @@ READS = {"operations": [{"operation": "read", "priority": 10}, {"operation": "wr
 def stops(place, *parts):
     """The start is refused, with exit status 1 and one sentence."""
     server = place.spawn()
-    same(server.wait(PATIENCE_SECONDS), 1, place.last_words())
+    same(server.wait(TIMEOUT_SECONDS), 1, place.last_words())
     has(place.last_words(), *parts)
 
 
@@ -81,7 +81,7 @@ def first_backup_hangs(place):
     needs_no_worker("a start does not wait for workers")
     with_one_write(place, flaky("b", place.path("b"), place.say("b.control", "")), backup("c", place.path("c")))
     shutil.rmtree(place.path("data"))
-    place.say("b.control", "all slow %d" % (PATIENCE_SECONDS * 1000))
+    place.say("b.control", "all slow %d" % (TIMEOUT_SECONDS * 1000))
     stops(place, "is new and empty, but backup 'c' has files")
 
 
@@ -244,7 +244,7 @@ def starts_are_killed(place):
     with_one_write(place, backup("b", place.path("b")))
     for fault in ("when=1 do=kill-after", "when=1 do=kill", "when=2 do=kill", "when=2 do=kill-after"):
         place.server_environment = {"KNARR_FAULT": "call=rename path=viking/.knarr-place " + fault}
-        same(place.spawn().wait(PATIENCE_SECONDS), -signal.SIGKILL, fault)
+        same(place.spawn().wait(TIMEOUT_SECONDS), -signal.SIGKILL, fault)
     place.server_environment = {}
     place.start()
     place.write(ROOT + "b", "two", "--wait")
@@ -398,7 +398,7 @@ def filling_is_counted(place):
     place.start()
     place.write(ROOT + "old", "x")
     same(place.stop(), 0)
-    control = place.say("b.control", "put slow %d path=old" % (PATIENCE_SECONDS * 1000))  # a failure would end the fill
+    control = place.say("b.control", "put slow %d path=old" % (TIMEOUT_SECONDS * 1000))  # a failure would end the fill
     place.configure([flaky("b", place.path("b"), control)], knarr=QUICK)
     place.start()
     until(lambda: "of 3 older files and directories are left" in place.knarr("sync", "status"), "all are counted")
@@ -724,7 +724,7 @@ def crash_after_the_first_open(place):
     needs_no_worker("the story kills the server at a fault point")
     place.configure(knarr={**QUICK, "checkpoint_interval_ms": 3600000})
     place.server_environment = {"KNARR_FAULT": "call=point:checkpointed when=2 do=kill"}  # the start has the first
-    same(place.spawn().wait(PATIENCE_SECONDS), -signal.SIGKILL)
+    same(place.spawn().wait(TIMEOUT_SECONDS), -signal.SIGKILL)
     place.server_environment = {}
     os.rename(place.path("b1"), place.path("unmounted"))
     place.start()

@@ -8,7 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until, without_checksums
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 MIB = 1 << 20
@@ -207,7 +207,7 @@ def half_way(place):
     client = place.begin("get", ROOT + "large", place.path("got"))
     until(lambda: hits(place) > 8, "it has begun")
     place.say("control", "read fail retry io")
-    same(client.wait(PATIENCE_SECONDS), 0, client.stderr.read())
+    same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
     same(content_of(place.path("got")) == bytes, True)
     same((reads(place)["failures"] > 0, hits(place) < 60), (True, True))
 

@@ -8,7 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, until
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -440,7 +440,7 @@ def changed_while_it_runs(place):
                                ROOT + "%d.%s" % (number + 1, ("txt", "zip")[number % 2]))]
         same(json.loads(place.knarr("reload", "--json"))["status"], "done")
         for client in traffic:
-            same(client.communicate(timeout=PATIENCE_SECONDS)[1], b"")
+            same(client.communicate(timeout=TIMEOUT_SECONDS)[1], b"")
         same(content_of(place.path("got")), b"x" * 20 * MIB)
     same(place.knarr("read", ROOT + "6.zip"), "x" * MIB)
     for number in range(6):

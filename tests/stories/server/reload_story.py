@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from crash import Lane
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_no_worker, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_no_worker, same, tree, until
 
 RELOADS = 20
 KILLS = 40
@@ -71,7 +71,7 @@ def transfers_go_on(place):
             same([client.poll() for client in (upload, download)], [None, None])
             reload(place, local(place, "b1", **({} if number % 2 else WITH_READS)))
     for client in (upload, download):
-        same((client.communicate(timeout=PATIENCE_SECONDS), client.returncode), ((b"", b""), 0))
+        same((client.communicate(timeout=TIMEOUT_SECONDS), client.returncode), ((b"", b""), 0))
     same(content_of(place.path("data/viking/default/resources/new")) == b"".join(pieces), True, "the upload")
 
 
@@ -90,8 +90,8 @@ def waits_go_on(place):
         time.sleep(0.1)
     same([client.poll() for client in clients], [None] * 3)
     place.say("control", "")
-    out, _ = clients[0].communicate(timeout=PATIENCE_SECONDS)
-    same([client.wait(PATIENCE_SECONDS) for client in clients], [0, 0, 0])
+    out, _ = clients[0].communicate(timeout=TIMEOUT_SECONDS)
+    same([client.wait(TIMEOUT_SECONDS) for client in clients], [0, 0, 0])
     same(json.loads(out)["acked"], 2)
     same(names(place, "slow"), ["a", "b"])
 
@@ -104,7 +104,7 @@ def waits_end(place):
     client = place.begin("write", ROOT + "a", "--content", "a", "--wait")
     until(lambda: names(place, "b1") == ["a"], "it is written")
     reload(place, local(place, "b1"))
-    same(client.wait(PATIENCE_SECONDS), 0)
+    same(client.wait(TIMEOUT_SECONDS), 0)
 
 
 def waits_for_no_removal(place):
@@ -118,7 +118,7 @@ def waits_for_no_removal(place):
     until(lambda: names(place, "b1") == names(place, "b2") == ["a.tmp"], "it is written")
     reload(place, backups[0],
            *[dict(one, excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}]) for one in backups[1:]])
-    out, _ = client.communicate(timeout=PATIENCE_SECONDS)
+    out, _ = client.communicate(timeout=TIMEOUT_SECONDS)
     same((client.returncode, json.loads(out)["acked"]), (0, 1))
 
 

@@ -24,7 +24,7 @@ from envelope import unseal
 from regions import Regions
 from services import free_ports
 from repair_story import ask
-from support import (LINK_PROTOCOL, PATIENCE_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of,
+from support import (LINK_PROTOCOL, TIMEOUT_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of,
                      tree, until)
 
 MIB = 1 << 20
@@ -55,7 +55,7 @@ class Worker:
     def stop(self, how=signal.SIGTERM):
         self.place.servers.remove(self.process)
         self.process.send_signal(how)
-        status = self.process.wait(PATIENCE_SECONDS)
+        status = self.process.wait(TIMEOUT_SECONDS)
         self.process.stdout.close()
         return status
 
@@ -383,7 +383,7 @@ def of_another_version(place):
     place.start()
     for version, more in ((3, [1, 0, 0, 0, 1, 1]), (LINK_PROTOCOL + 1, ["a field of the future"])):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-            socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
+            socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
@@ -425,7 +425,7 @@ class Server:
 
     def hailed(self):
         """The sender of the next HAIL."""
-        while self.socket.poll(PATIENCE_SECONDS * 1000):
+        while self.socket.poll(TIMEOUT_SECONDS * 1000):
             peer, head, *header = self.socket.recv_multipart()
             if header and msgpack.unpackb(header[0])[0] == "HAIL":
                 return peer
@@ -525,7 +525,7 @@ def is_told(place, endpoint, key):
         events = socket.get_monitor_socket()
         socket.connect(endpoint)
         socket.send(b"")
-        while events.poll(PATIENCE_SECONDS * 1000):
+        while events.poll(TIMEOUT_SECONDS * 1000):
             event = recv_monitor_message(events)["event"]
             if event in (zmq.EVENT_HANDSHAKE_FAILED_AUTH, zmq.EVENT_DISCONNECTED,
                          zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL):

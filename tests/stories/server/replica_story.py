@@ -7,7 +7,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, seconds_of, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, seconds_of, tree, until
 
 FOR_EVER = 3600000  # ms, or until the backup is told something else
 
@@ -321,7 +321,7 @@ def retried_for_long(place):
     time.sleep(1.5)  # it looks twice a second
     same(retrying.poll(), None)
     place.say("control", "")
-    same(retrying.wait(PATIENCE_SECONDS), 0)
+    same(retrying.wait(TIMEOUT_SECONDS), 0)
     same(replica(place), {b"a": b"1"})
 
 

@@ -26,7 +26,7 @@ from support import Place, backup, files_in, has, is_internal, main, same, secon
 
 AT_ONCE = 6
 BACKLOG = 400
-PATIENCE_SECONDS = 20
+TIMEOUT_SECONDS = 20
 SILENT_SECONDS = 15  # of a lease, until another machine may take the primary
 DENIED = lambda ask: (403, [], b"<?xml version='1.0'?><Error><Code>AccessDenied</Code></Error>")
 
@@ -51,7 +51,7 @@ def side_by_side(place):
 
                 def judge(method, path):
                     if method == awaited and "/resources/" in path and "list-type" not in path:
-                        together.wait(PATIENCE_SECONDS)
+                        together.wait(TIMEOUT_SECONDS)
                 proxy.judge = judge
                 for done in [clients.submit(place.knarr, words[0], ROOT + str(i), *words[1:]) for i in range(AT_ONCE)]:
                     done.result()
@@ -141,7 +141,7 @@ def beside_a_backlog(place):
         proxy.judge = judge
         place.configure([{"name": "b1", "backend": "memory"}], agfs=primary)
         place.start()
-        until(lambda: len(fetched) > 1, "it is being filled", PATIENCE_SECONDS)
+        until(lambda: len(fetched) > 1, "it is being filled", TIMEOUT_SECONDS)
         same(place.knarr("read", ROOT + "a"), "x")
         same(len(fetched) < BACKLOG / 2, True)
         place.in_sync()
@@ -206,14 +206,14 @@ def one_server(place):
         other = another(place, service)
         try:
             refused = other.spawn()
-            same(refused.wait(PATIENCE_SECONDS), 1)
+            same(refused.wait(TIMEOUT_SECONDS), 1)
             has(other.said(), "another server (%s:%s) uses" % (socket.gethostname(), place.path("data")))
             has(other.refused("accept", "primary"), "another server")
             same(place.knarr("read", ROOT + "a"), "x")
             place.stop(signal.SIGKILL)
             same(seconds_of(place.start) < SILENT_SECONDS, True)
             place.stop(signal.SIGKILL)
-            same(other.spawn().wait(PATIENCE_SECONDS), 1)
+            same(other.spawn().wait(TIMEOUT_SECONDS), 1)
             has(other.said(), "knarr accept primary")
             same(SILENT_SECONDS <= seconds_of(lambda: other.knarr("accept", "primary")), True)
             other.start()
@@ -224,7 +224,7 @@ def one_server(place):
             same(other.knarr("read", ROOT + "a"), "x")
             same(other.stop(), 0)
             same(leases(service), [])
-            same(place.spawn().wait(PATIENCE_SECONDS), 1)
+            same(place.spawn().wait(TIMEOUT_SECONDS), 1)
             has(place.said(), "another server (elsewhere:%s) uses" % other.path("data"))
         finally:
             other.close()
@@ -257,7 +257,7 @@ def frozen(place, successor_stays=True):
             first.send_signal(signal.SIGCONT)
             place.refused("write", ROOT + "b", "--content", "x")
             proxy.judge = lambda method, path: None
-            same(first.wait(PATIENCE_SECONDS), 1)
+            same(first.wait(TIMEOUT_SECONDS), 1)
             same([request for request in proxy.count() if not re.search(r"^GET .*knarr-(lease|place)", request)], [])
             has(place.said(), "another server (%s:%s) uses" % (socket.gethostname(), other.path("data")))
             same((objects(service)["a"], len(leases(service))), (5, successor_stays))

@@ -8,7 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, content_of, failed_operations, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, failed_operations, flaky, has, main, same, tree, until
 
 GUIDE = """{
 "storage": {
@@ -35,7 +35,7 @@ GUIDE = """{
 def fails(place, code, *parts):
     """The server ends by itself with this status and these words on standard error."""
     server = place.spawn()
-    same(server.wait(PATIENCE_SECONDS), code, place.last_words())
+    same(server.wait(TIMEOUT_SECONDS), code, place.last_words())
     has(place.last_words(), *parts)
 
 
@@ -142,7 +142,7 @@ def second_instance(place):
     place.configure()
     server = place.start()
     second = place.spawn()
-    same(second.wait(PATIENCE_SECONDS), 1)
+    same(second.wait(TIMEOUT_SECONDS), 1)
     has(place.said(), "another process (pid %d) is using" % server.pid)
     place.servers.remove(second)
     second.stdout.close()
@@ -261,7 +261,7 @@ def stops(place):
     clients = [place.begin("write", "viking://resources/f%d" % i, "--content", "c%d" % i)
                for i in range(40)]
     same(place.stop(), 0)
-    answered = [i for i, client in enumerate(clients) if client.wait(PATIENCE_SECONDS) == 0]
+    answered = [i for i, client in enumerate(clients) if client.wait(TIMEOUT_SECONDS) == 0]
     place.start()
     for i in answered:
         same(place.knarr("read", "viking://resources/f%d" % i), "c%d" % i)

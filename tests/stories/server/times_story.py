@@ -14,7 +14,7 @@ from remote_story import FAR, Worker
 from restore_story import lose
 from s3_endpoint import Endpoint
 from s3_story import store
-from support import PATIENCE_SECONDS, LeftOut, Place, backup, has, main, same
+from support import TIMEOUT_SECONDS, LeftOut, Place, backup, has, main, same
 from versions_story import keeping, moment
 
 S = 10 ** 9
@@ -83,7 +83,7 @@ def versions(place):
 def shown(place):
     serve(place)
     put(place)
-    client = knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS)
+    client = knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS)
     for name, mtime_ns in TIMES.items():
         same(json.loads(place.knarr("stat", ROOT + "/" + name, "--json"))["mtime_ns"], mtime_ns)
         same(client.stat(ROOT + "/" + name).mtime_ns, mtime_ns)

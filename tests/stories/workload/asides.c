@@ -47,7 +47,7 @@ take_line(void *context, const char *uri, uint64_t line, const char *text)
 }
 
 static bool
-take_lag(void *context, const struct knarr_lag *lag)
+take_lag(void *context, const struct knarr_backup_status *lag)
 {
     struct aside *self = context;
 
@@ -57,7 +57,7 @@ take_lag(void *context, const struct knarr_lag *lag)
 }
 
 static bool
-take_target(void *context, const struct knarr_target *target)
+take_target(void *context, const struct knarr_path_status *target)
 {
     struct aside *self = context;
 

@@ -26,10 +26,10 @@ gather(void *context, const void *bytes, size_t length, uint64_t size)
 }
 
 /* Pick the consistency and the file, often the file that the client has just changed. */
-static struct knarr_need
+static struct knarr_read_options
 pick(struct plan *plan, const struct step *last, uint64_t seq, char path[PLAN_PATH_BYTES])
 {
-    struct knarr_need need = { .consistency = KNARR_CONFIGURED };
+    struct knarr_read_options need = { .consistency = KNARR_CONFIGURED };
 
     plan_file(plan, path);
     if (seq == 0 || plan_chance(plan, 2))
@@ -37,8 +37,8 @@ pick(struct plan *plan, const struct step *last, uint64_t seq, char path[PLAN_PA
     if (plan_chance(plan, 2))
         strcpy(path, last->path);
     if (plan_chance(plan, 2))
-        return (struct knarr_need){ .consistency = KNARR_PRIMARY };
-    return (struct knarr_need){ .consistency = KNARR_ANY, .min_seq = seq };
+        return (struct knarr_read_options){ .consistency = KNARR_PRIMARY };
+    return (struct knarr_read_options){ .consistency = KNARR_ANY, .min_seq = seq };
 }
 
 void
@@ -49,7 +49,7 @@ glance_take(struct knarr *knarr, struct plan *plan, const struct diary *diary, c
     struct knarr_result result;
     struct glance glance = { 0 };
     char path[PLAN_PATH_BYTES];
-    const struct knarr_need need = pick(plan, last, seq, path);
+    const struct knarr_read_options need = pick(plan, last, seq, path);
     char *file = memory_print("%s%s", uri, path);
 
     glance.begin_ns = clock_ns();

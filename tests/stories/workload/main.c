@@ -78,7 +78,7 @@ next_bytes(void *context, void *into, size_t room)
 
 static void
 write_body(struct client *self, const struct step *step, uint64_t id, const char *uri,
-    const struct knarr_wish *wish, struct knarr_result *result)
+    const struct knarr_write_options *wish, struct knarr_result *result)
 {
     struct stream stream = { .id = id, .size = step->size };
     char *bytes;
@@ -93,7 +93,7 @@ write_body(struct client *self, const struct step *step, uint64_t id, const char
     free(bytes);
 }
 
-static enum knarr_how
+static enum knarr_write_mode
 how_of(enum op_kind kind)
 {
     if (kind == OP_WRITE_AT)
@@ -114,7 +114,7 @@ static void
 ask(struct client *self, const struct step *step, uint64_t id, struct knarr_result *result)
 {
     char attributes[32] = "";
-    const struct knarr_wish wish = {
+    const struct knarr_write_options wish = {
         .attributes = attributes,
         .how = how_of(step->kind),
         .offset = step->offset,
