@@ -310,7 +310,7 @@ struct knarr_path_status {
     bool quarantined, in_sync;
 };
 
-/* See FINDING in docs/PROTOCOL.md. */
+/* See FINDING in docs/reference/protocol.md. */
 struct knarr_finding {
     const char *kind, *path, *uri;
     uint64_t size, since_ns;
@@ -335,7 +335,7 @@ enum knarr_outcome knarr_status(struct knarr *, const char *uri,
     bool (*target)(void *context, const struct knarr_path_status *), void *context,
     struct knarr_result *);
 
-/* A problem or a note. docs/operations/problems.md explains each code. */
+/* A problem or a note. docs/reference/problems.md explains each code. */
 struct knarr_health_item {
     bool is_problem;
     const char *code, *subject, *text; /* all texts are valid until the callback returns */
@@ -351,7 +351,7 @@ enum knarr_outcome knarr_health(struct knarr *, uint64_t max_lag_ms,
     bool (*found)(void *context, const struct knarr_health_item *), void *context,
     struct knarr_result *);
 
-/* A number for monitoring. docs/PROTOCOL.md lists the names under COUNTER. */
+/* A number for monitoring. docs/reference/protocol.md lists the names under COUNTER. */
 struct knarr_counter {
     const char *name, *subject, *outcome; /* valid until the callback returns */
     uint64_t value;

@@ -78,11 +78,10 @@ file(GLOB pages_8 docs/man/*.8)
 install(FILES ${pages_1} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages_5} DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
-install(FILES README.md LICENSE SECURITY.md CHANGELOG.md docs/OPERATIONS.md docs/HTTP.md docs/S3.md docs/ACCESS.md docs/PROTOCOL.md docs/examples/minimal.conf
-        DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY docs/monitoring docs/operations DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES docs/RECIPES.md docs/DAY.md docs/OPENVIKING.md docs/PYTHON.md docs/MANIFEST.md docs/ENVELOPE.md docs/CLUSTER.md docs/SCALE.md
-  packaging/copyright ${CMAKE_BINARY_DIR}/install/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES README.md LICENSE SECURITY.md CHANGELOG.md docs/examples/minimal.conf packaging/copyright
+              ${CMAKE_BINARY_DIR}/install/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# The pages keep their paths, which links and messages use.
+install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN generators EXCLUDE PATTERN man EXCLUDE)
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 

@@ -1,4 +1,4 @@
-# knarr-sim: the whole server in simulated worlds (tests/sim/, docs/SIMULATION.md).
+# knarr-sim: the whole server in simulated worlds (tests/sim/, docs/contributors/simulation.md).
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS tests/sim/*.c)
 # The simulator defines the threads and processes that the server starts, so the linker leaves
 # out timed_look.c and child.c.

@@ -81,7 +81,7 @@ struct conf_targets {
 
 /*
  * The numbers in storage.agfs.knarr. conf/settings.def has a row for each setting, and
- * docs/operations/configuration.md has the same table.
+ * docs/reference/configuration.md has the same table.
  */
 struct conf_settings {
 #define SETTING(type, name, initial, least, most, unit, doc) type name;

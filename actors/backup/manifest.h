@@ -3,7 +3,7 @@
 /*
  * manifest - the rows of a backup and its cursor, in the backup's own place.
  *
- * The manifest is a chain of files, the segments. docs/MANIFEST.md has the format. A catalog in
+ * The manifest is a chain of files, the segments. docs/reference/manifest.md has the format. A catalog in
  * the directory of the process is its index. The index is only a cache.
  *
  *     manifest_announce ─────────────────────────────────────────┐

@@ -1,7 +1,7 @@
 /*
  * The secrets of a row: the hash and the attributes. A plain hash would confirm a guess of the
  * content. So with encryption, a secret is stored like a small file of the account _system
- * (docs/ENVELOPE.md).
+ * (docs/reference/envelope.md).
  */
 
 #include "actors/catalog/catalog_internal.h"

@@ -4,7 +4,7 @@
  * form - rows and content as one backup stores them.
  *
  * A backup has no key, and a plain hash would confirm a guess of the content. So an encrypted
- * backup knows a version only by a keyed hash (docs/MANIFEST.md). That hash also covers the root
+ * backup knows a version only by a keyed hash (docs/reference/manifest.md). That hash also covers the root
  * key, the account and the layout. A copy with the same keyed hash is thus right as it is, and a new
  * key makes every copy outdated.
  */

@@ -10,7 +10,7 @@
  *     knarr never writes to a place that is not its own.
  *
  * A backup calls judge_backup() when opening the place. A start calls judge_primary()
- * before opening the journal. docs/operations/disks.md has both tables.
+ * before opening the journal. docs/users/disks.md has both tables.
  */
 
 #include "backends/place/place.h"

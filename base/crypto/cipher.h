@@ -2,7 +2,7 @@
 #define BASE_CRYPTO_CIPHER_H
 
 /*
- * cipher - encrypted files in two layouts. docs/ENVELOPE.md specifies the format.
+ * cipher - encrypted files in two layouts. docs/reference/envelope.md specifies the format.
  *
  *     LAYOUT_WHOLE      the layout of OpenViking: a single authentication tag
  *     LAYOUT_SEGMENTS   a tag for each 64 KiB, so that parts can be read separately

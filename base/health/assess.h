@@ -16,7 +16,7 @@
 
 enum { DEFAULT_MAX_LAG_MS = 300000 };
 
-/* docs/operations/status.md explains the states. */
+/* docs/users/status.md explains the states. */
 enum backup_state {
     STATE_IDLE,
     STATE_FILLING,

@@ -1,4 +1,4 @@
-# A server with two backups: a worker and a bucket. See docs/operations/install.md#containers.
+# A server with two backups: a worker and a bucket. See docs/users/install.md#containers.
 x-knarr: &knarr { image: "${KNARR_IMAGE:-knarr}", read_only: true, cap_drop: [ALL], restart: unless-stopped, stop_grace_period: 20s }
 services:
   knarr:

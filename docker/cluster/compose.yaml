@@ -1,4 +1,4 @@
-# Three nodes, three members of etcd, and HAProxy, for a trial on one machine (docs/CLUSTER.md).
+# Three nodes, three members of etcd, and HAProxy, for a trial on one machine (docs/users/cluster.md).
 #
 #     export KNARR_ROOT_KEY=$(openssl rand -hex 16)
 #     docker compose up -d                      or docker-compose

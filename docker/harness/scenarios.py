@@ -12,11 +12,11 @@ from world import until
 
 PARTS = ("worker-b", "store-c", "server")
 KNARR = ("server", "worker-b")
-IMAGE_MAX_MB = 40  # docs/operations/install.md has it, too
+IMAGE_MAX_MB = 40  # docs/users/install.md has it, too
 
 
 def imaged(world, pace):
-    """As docs/operations/install.md has it: the image is small, and its own health check finds the server well."""
+    """As docs/users/install.md has it: the image is small, and its own health check finds the server well."""
     size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.image))
     assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
     until(lambda: world.docker("inspect", "server", "-f", "{{.State.Health.Status}}").strip() == "healthy",

@@ -1,4 +1,4 @@
-# A cluster of three nodes (docs/CLUSTER.md), instead of server.yaml.  The cluster needs an etcd, but not that of Kubernetes.
+# A cluster of three nodes (docs/users/cluster.md), instead of server.yaml.  The cluster needs an etcd, but not that of Kubernetes.
 apiVersion: v1
 kind: ConfigMap
 metadata:

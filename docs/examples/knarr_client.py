@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""knarr_client.py ENDPOINT put FILE URI | get URI FILE [MIN_SEQ] | ls URI    (see docs/PROTOCOL.md)"""
+"""knarr_client.py ENDPOINT put FILE URI | get URI FILE [MIN_SEQ] | ls URI    (see docs/reference/protocol.md)"""
 import collections, io, msgpack, os, sys, zmq
 
 class Knarr:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Store a file, wait for the backups, and read the file again.  PYTHON.md has more."""
+"""Store a file, wait for the backups, and read the file again.  docs/reference/python.md has more."""
 
 import knarr
 

@@ -2,7 +2,7 @@
 #define GATEWAY_S3_SERVICE_H
 
 /*
- * service - the S3 API: the state that its requests share.  docs/S3.md describes the behaviour.
+ * service - the S3 API: the state that its requests share.  docs/reference/s3.md describes the behaviour.
  *
  *     protocol.c     address, signature, rights, the answer
  *     dispatch/      the table of operations, and the row for a request

@@ -136,7 +136,7 @@ openviking_opens_what_we_seal_and_we_what_it_did(void)
     keys_free(&keys);
 }
 
-/* The vector is in docs/ENVELOPE.md. A program in a different language made the vector. */
+/* The vector is in docs/reference/envelope.md. A program in a different language made the vector. */
 static void
 segments_are_as_specified(void)
 {

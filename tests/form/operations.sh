@@ -1,5 +1,5 @@
 #!/bin/sh
-# The table of settings in docs/operations/configuration.md is what conf/settings.def says, row by row.
+# The table of settings in docs/reference/configuration.md is what conf/settings.def says, row by row.
 #
 #     operations.sh           compare
 #     operations.sh print     the rows, to be put there
@@ -18,7 +18,7 @@ if [ "${1-}" = print ]; then
 fi
 rows >"${TMPDIR:-/tmp}/settings.$$"
 trap 'rm -f "${TMPDIR:-/tmp}/settings.$$"' EXIT
-sed -n '/^<!-- settings -->$/,/^<!-- end of settings -->$/p' docs/operations/configuration.md | grep '^| `' |
+sed -n '/^<!-- settings -->$/,/^<!-- end of settings -->$/p' docs/reference/configuration.md | grep '^| `' |
     diff -u - "${TMPDIR:-/tmp}/settings.$$" || {
     echo "The rows come from: tests/form/operations.sh print" >&2
     exit 1

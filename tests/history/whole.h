@@ -1,5 +1,5 @@
 /*
- * whole - reads the whole point of a backup as docs/MANIFEST.md specifies, without the backup's code.
+ * whole - reads the whole point of a backup as docs/reference/manifest.md specifies, without the backup's code.
  *
  * The rows become further entries of the backup's snapshot:
  *

@@ -23,7 +23,8 @@ done
 for script in bash-completion/completions/knarr zsh/site-functions/_knarr fish/vendor_completions.d/knarr.fish; do
     [ -s "$place/share/$script" ]
 done
-for text in README.md LICENSE OPERATIONS.md HTTP.md PROTOCOL.md minimal.conf monitoring/knarr.rules.yml; do
+for text in README.md LICENSE minimal.conf docs/README.md docs/users/restore.md docs/reference/http.md \
+    docs/reference/protocol.md docs/reference/monitoring/knarr.rules.yml; do
     [ -s "$place/share/doc/knarr/$text" ]
 done
 

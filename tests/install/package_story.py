@@ -160,8 +160,8 @@ SENTENCES = [  # with the text that names the services of the sentence
     ("the unit lets the gateways confine themselves", gateways_are_confined, ""),
     ("the journal's lines have their priority", journal_has_priorities, ""),
     ("a paused disk can be ejected", disk_is_ejected, ""),
-    ("a first day", *told("docs/DAY.md", document("docs/DAY.md"))),
-    *(("recipe: " + recipe.split("\n")[0], *told("docs/RECIPES.md", recipe, beginning)) for recipe in recipes),
+    ("a first day", *told("docs/users/first-day.md", document("docs/users/first-day.md"))),
+    *(("recipe: " + recipe.split("\n")[0], *told("docs/users/recipes.md", recipe, beginning)) for recipe in recipes),
 ]
 
 

@@ -103,7 +103,7 @@ def disk_comes_later(machine):
 
 
 def watches_a_folder(machine):
-    """A private folder, with the lines of operations/files.md."""
+    """A private folder, with the lines of docs/users/files.md."""
     machine.shell("install -d -m 700 -o ann /home/ann/docs; echo one >/home/ann/docs/a")
     configure(machine, folders=[{"path": "/home/ann/docs", "uri": "viking://resources/docs"}])
     machine.say("systemctl", "reload", "knarr")

@@ -1,5 +1,5 @@
 # promtool test rules tests/monitoring/rules_test.yml
-rule_files: [../../docs/monitoring/knarr.rules.yml]
+rule_files: [../../docs/reference/monitoring/knarr.rules.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

@@ -1,5 +1,5 @@
 /*
- * knarr-sim - the whole server in simulated worlds (docs/SIMULATION.md).
+ * knarr-sim - the whole server in simulated worlds (docs/contributors/simulation.md).
  *
  *     knarr-sim --seed N [--scenario S] [--trace]    one world; shrink a failure
  *               [--chance N] [--deeds LIST]          repeat a shrunk failure

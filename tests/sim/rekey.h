@@ -2,7 +2,7 @@
 #define TESTS_SIM_REKEY_H
 
 /*
- * rekey - operators replace the root key, as docs/operations/encryption.md describes.
+ * rekey - operators replace the root key, as docs/users/encryption.md describes.
  *
  *     key rotate ──▶ a start ──▶ plan --apply ──▶ key audit ──▶ delete the old key ──▶ a start
  */

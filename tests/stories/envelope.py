@@ -1,4 +1,4 @@
-"""envelope - sealed files, as somebody would write and read them who has docs/ENVELOPE.md only.
+"""envelope - sealed files, as somebody would write and read them who has docs/reference/envelope.md only.
 
 Version 1 is OpenViking's own; so what `seal` makes stands for its files here.
 """

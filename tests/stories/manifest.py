@@ -1,4 +1,4 @@
-"""manifest - reads a backup's manifest as docs/MANIFEST.md specifies it, without knarr's code."""
+"""manifest - reads a backup's manifest as docs/reference/manifest.md specifies it, without knarr's code."""
 
 import hashlib
 import io

@@ -3,7 +3,7 @@
 
     transcript.py DOCUMENT SHELL...    run the commands in this shell, and write their output into the document
 
-For example, on a new machine with knarr: `transcript.py docs/DAY.md ssh ann@machine bash`.  The commands change that machine.
+For example, on a new machine with knarr: `transcript.py docs/users/first-day.md ssh ann@machine bash`.  The commands change that machine.
 documents_story.py runs the same commands in a temporary directory, and compares the output.
 
 A document has three kinds of steps:

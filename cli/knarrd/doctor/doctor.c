@@ -16,7 +16,7 @@
 enum { WORKSPACE_MS = 10000 };
 
 static const char config_fix[] =
-    "correct these settings; ov.conf(5) and docs/OPERATIONS.md say what each setting may be";
+    "correct these settings; ov.conf(5) and docs/reference/configuration.md have the values";
 
 /* All problems, one per line. */
 static char *

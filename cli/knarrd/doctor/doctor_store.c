@@ -21,7 +21,7 @@ fix_at_store(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "correct the keys, or give them that right; docs/operations/buckets.md has all they "
+        return "correct the keys, or give them that right; docs/users/buckets.md has all they "
                "need";
     case CAUSE_CONFIG: return "correct that setting";
     case CAUSE_NO_SPACE: return "remove something there, or let the bucket have more";

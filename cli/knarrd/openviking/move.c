@@ -158,7 +158,8 @@ go_forward(struct move *self)
         return false;
     printf("OpenViking now stores its files in knarr. The old files stay in %s.\n"
            "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n"
-           "After each boot, start knarr before OpenViking (OPENVIKING.md has a systemd unit):\n"
+           "After each boot, start knarr before OpenViking (docs/users/openviking.md has a systemd "
+           "unit):\n"
            "    knarrd --config %s\n",
         self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
         self->file, self->old_file, self->knarr_file, self->knarr_file);
@@ -194,8 +195,9 @@ go_back(struct move *self)
         return move_errno(self, "replace", place);
     if (!settings_switch_back(self))
         return false;
-    printf("OpenViking stores its files in %s again, and you can stop knarr.\n"
-           "OpenViking's own backups lack the changes since the move: see OPENVIKING.md.\n",
+    printf(
+        "OpenViking stores its files in %s again, and you can stop knarr.\n"
+        "OpenViking's own backups lack the changes since the move: see docs/users/openviking.md.\n",
         place);
     return state_mark(workspace, false, &self->report);
 }

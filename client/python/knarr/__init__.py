@@ -1,4 +1,4 @@
-"""The Python client of knarr.  docs/PYTHON.md is the guide.
+"""The Python client of knarr.  docs/reference/python.md is the guide.
 
     with knarr.Client() as store:
         store.put("a.jpg", "photos/a.jpg", wait=True)

@@ -1,4 +1,4 @@
-"""A connection to the server, as docs/PROTOCOL.md describes it.  For a single thread at a time."""
+"""A connection to the server, as docs/reference/protocol.md describes it.  For a single thread at a time."""
 
 import errno
 import itertools
@@ -26,7 +26,7 @@ CAUSES = {
 class Error(OSError):
     """A refusal by the server.  Also an instance of Python's class for the cause, such as FileNotFoundError.
 
-    cause   a name from docs/PROTOCOL.md: "not_found"
+    cause   a name from docs/reference/protocol.md: "not_found"
     retry   True: the same request may succeed later
     seq     not 0: the primary has the change, but too few backups have acknowledged the change
     """

@@ -96,7 +96,7 @@ def upgrade(rig):
 @in_cluster(with_gateways)
 def balancer(rig):
     """Without --retry, curl repeats no request."""
-    assert content_of(one_machine.HERE + "/haproxy.cfg") in content_of(one_machine.HERE + "/../../docs/CLUSTER.md")
+    assert content_of(one_machine.HERE + "/haproxy.cfg") in content_of(one_machine.HERE + "/../../docs/users/cluster.md")
     start_balancer(rig)
     rig.knarr("write", "s3://photos/a", "--content", "hello")
     link = shell(rig, "aws --endpoint-url $S3 s3 presign s3://photos/a").decode().strip()
@@ -192,7 +192,7 @@ def with_far_worker(rig, name, conf):
 
 @in_cluster(with_far_worker, starts=False)
 def invited_worker(rig):
-    """By the steps of docs/CLUSTER.md."""
+    """By the steps of docs/users/cluster.md."""
     def copy_keys():
         for name in "bc":
             shutil.copytree(rig.path("a/keys"), rig.path(name, "keys"), dirs_exist_ok=True)

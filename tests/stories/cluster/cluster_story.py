@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The operator's side of a cluster (docs/CLUSTER.md)."""
+"""The operator's side of a cluster (docs/users/cluster.md)."""
 
 import glob
 import io

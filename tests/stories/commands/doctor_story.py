@@ -199,7 +199,7 @@ def flipped_byte(place):
     assert at > 0
     change(path, at, b"C")
     checks = finds(place, "Journal", "FAIL", "damaged at byte")
-    has(checks["Journal"]["fix"], "docs/operations/restore.md")
+    has(checks["Journal"]["fix"], "docs/users/restore.md")
 
 
 def damaged_catalog(place):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The commands of docs/RECIPES.md, docs/DAY.md and README.md, straight from the documents (see transcript.py).
+"""The commands of docs/users/recipes.md, docs/users/first-day.md and README.md, straight from the documents (see transcript.py).
 
 An ordinary user runs the commands in a temporary directory, which stands for /home/ann and /mnt.  Free ports stand for the
 usual ports, and a local Swift stands for s3.example.com.
@@ -9,7 +9,6 @@ accepts a refusal, but no mistake in the arguments.
 """
 
 import contextlib
-import glob
 import json
 import os
 import re
@@ -120,8 +119,12 @@ def unplugged(place):
         shell.compare(document("README.md"))
 
 
-REFERENCE = ("README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md",
-             "docs/INTERNALS.md", *sorted(glob.glob("docs/operations/*.md", root_dir=os.path.join(HERE, "../../.."))))
+# The other pages have transcripts or stories of their own.
+REFERENCE = ("README.md", "docs/README.md",
+             *("docs/reference/%s.md" % name for name in ("http", "python", "envelope", "configuration", "problems")),
+             *("docs/contributors/%s.md" % name for name in ("architecture", "internals")),
+             *("docs/users/%s.md" % name for name in ("buckets", "checks", "clients", "clouds", "disks", "encryption", "files", "install",
+                                                      "migration", "restore", "rules", "status", "versions", "workers")))
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
 SHORT = "plan", "promote"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
@@ -184,12 +187,12 @@ def comparison(_):
         assert not is_equal("down 1\n", found), found
 
 
-beginning, *recipes = document("docs/RECIPES.md").split("\n## ")
+beginning, *recipes = document("docs/users/recipes.md").split("\n## ")
 stories = [("the comparison ignores only the parts that vary", comparison),
            ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
-           ("the start of the S3 API", told(document("docs/S3.md").split("\n## Settings")[0])),
+           ("the start of the S3 API", told(document("docs/reference/s3.md").split("\n## Settings")[0])),
            ("the programs understand every command of the reference", reference),
-           ("a newcomer's day", told(document("docs/DAY.md").split("\n## A copy on another machine")[0]))]
+           ("a newcomer's day", told(document("docs/users/first-day.md").split("\n## A copy on another machine")[0]))]
 stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes
             if not NEEDS_PACKAGE.search(recipe)]
 

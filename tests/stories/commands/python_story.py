@@ -70,8 +70,8 @@ def failure(kind, function, *arguments, **more):
 def installed(place):
     """From a copy, because pip builds in the source tree.  The examples of the documents run as printed."""
     shutil.copytree(os.path.join(ROOT, "client/python"), place.path("source/client/python"))
-    os.mkdir(place.path("source/docs"))
-    for name in ("pyproject.toml", "docs/PYTHON.md"):
+    os.makedirs(place.path("source/docs/reference"))
+    for name in ("pyproject.toml", "docs/reference/python.md"):
         shutil.copy(os.path.join(ROOT, name), place.path("source", name))
     environment = {**place.environment(), "PYTHONPATH": place.path("site")}
 
@@ -86,7 +86,7 @@ def installed(place):
     started(place)
     with open(place.path("a.jpg"), "wb") as file:
         file.write(b"photo")
-    examples = re.findall(r"```python\n(.*?)```", content_of(os.path.join(ROOT, "docs/PYTHON.md")).decode(), re.S)
+    examples = re.findall(r"```python\n(.*?)```", content_of(os.path.join(ROOT, "docs/reference/python.md")).decode(), re.S)
     same([python("-c", text) for text in examples], ["['viking://resources/photos/a.jpg'] 5\n", "['resources/table.csv']\n"])
     same(content_of(place.path("copy.jpg")), b"photo")
     same(content_of(place.path("b1/default/resources/table.csv")), b"a,b\n1,2\n")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""docs/operations/clouds.md: a backup behind `rclone serve s3`, on a real OpenSSH server that allows only SFTP.
+"""docs/users/clouds.md: a backup behind `rclone serve s3`, on a real OpenSSH server that allows only SFTP.
 
 The commands and the unit come from the document. The test takes the part of systemd.
 """
@@ -22,7 +22,7 @@ from services import free_ports
 from support import LeftOut, content_of, has, main, replace, same, tree, until
 from transcript import Shell
 
-DOCUMENT = content_of(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/operations/clouds.md")).decode()
+DOCUMENT = content_of(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/users/clouds.md")).decode()
 UNIT = dict(re.findall(r"^(EnvironmentFile|ExecStart)=(.*)$", DOCUMENT, re.M))
 SYSTEM = """
 sudo() { [ "$1" != -u ] || shift 2; "$@"; }

@@ -19,7 +19,7 @@ from s3_api_support import ALL, Client, quote
 from support import TIMEOUT_SECONDS, backup, content_of, has, main, same, until
 
 ROOT = {"X-API-Key": "the secret root key"}
-MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/HTTP.md")
+MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/reference/http.md")
 
 
 def serve(place, door=None, **more):

@@ -12,7 +12,7 @@ from support import content_of, flaky, has, main, same, until
 
 A = "viking://resources/a.txt"
 HERE = os.path.dirname(os.path.abspath(__file__))
-MONITORING = os.path.join(HERE, "../../../docs/monitoring")
+MONITORING = os.path.join(HERE, "../../../docs/reference/monitoring")
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
 
 

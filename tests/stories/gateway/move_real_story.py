@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""docs/OPENVIKING.md with the real OpenViking: from PyPI, unless $KNARR_OPENVIKING_0_5_2 names its openviking-server."""
+"""docs/users/openviking.md with the real OpenViking: from PyPI, unless $KNARR_OPENVIKING_0_5_2 names its openviking-server."""
 
 import io
 import os

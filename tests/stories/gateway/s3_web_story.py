@@ -375,7 +375,7 @@ def a_primary_in_a_bucket(place):
 
 
 def a_backup_in_a_bucket(place):
-    """The service has Amazon's limit for metadata.  The names are the table in docs/S3.md."""
+    """The service has Amazon's limit for metadata.  The names are the table in docs/reference/s3.md."""
     names = {"a b/ä&=,;:$'(x)*~!.jpg": None, "a+b@c?d#e%f": "a!2Bb!40c!3Fd!23e!25f", "tab\t": "tab!09", "hi!41": "hi!2141",
              "dir/": "dir/!25", "x//y": "x/!25/y", "%a": "!25!2525a", "x/../z": "x/!25!252E./z", ".knarr-a": "!25!252Eknarr-a",
              ".hidden": None, "a": "!25=a", "a/b": None}

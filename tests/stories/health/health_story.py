@@ -92,7 +92,7 @@ def expect_refusal(place, code, *words):
     before = tree(place.directory)
     (refusal,) = [check for check in doctor(place) if (check["label"], check["status"]) == ("Server", "FAIL")]
     same(tree(place.directory), before)
-    has(content_of(HERE + "/../../../docs/operations/problems.md").decode(), "`%s`" % code, refusal["fix"])
+    has(content_of(HERE + "/../../../docs/reference/problems.md").decode(), "`%s`" % code, refusal["fix"])
     has(refusal["detail"], *words)
     same(place.spawn().wait(TIMEOUT_SECONDS), 1)
     place.stop()

@@ -223,7 +223,7 @@ def sealed(place):
 
 
 def moved_and_replaced(place):
-    """A backup that was the server's own, as docs/operations/workers.md has it; then with a new worker and an empty place."""
+    """A backup that was the server's own, as docs/users/workers.md has it; then with a new worker and an empty place."""
     place.configure([backup("far", place.path("far"))])
     place.start()
     put(place, "a", MIB, "x", "--wait")

@@ -353,7 +353,7 @@ def rights(place, service):
             check = examined(place, "Backup store" + label)
             has(check["detail"], "the keys need the right s3:" + right)
             has(check["fix"], "the keys")
-    with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "operations", "buckets.md")) as file:
+    with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "users", "buckets.md")) as file:
         has(file.read(), *("`%s`" % right for right in RIGHTS))
 
 

@@ -698,7 +698,7 @@ def asked(place, proxy, command):
 
 
 def requests(place, service):
-    """As many as docs/PERFORMANCE.md tells: with the primary in the store, and with a backup there."""
+    """As many as docs/reference/performance.md tells: with the primary in the store, and with a backup there."""
     with open(place.path("large"), "w") as file:
         file.truncate(20 * MIB)
     with Proxy(service) as proxy:
@@ -711,7 +711,7 @@ def requests(place, service):
             found.append([asked(place, proxy, command) for command in OPERATIONS.values()])
             same(place.stop(), 0)
             shutil.rmtree(place.path("data"))  # a workspace keeps its primary
-    with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "PERFORMANCE.md")) as file:
+    with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "reference", "performance.md")) as file:
         told = [line.split(" | ")[:3] for line in file if line.startswith("| ")]
     same([row for row in zip(OPERATIONS, *found) if ["| " + row[0], *row[1:]] not in told], [])
 

@@ -415,7 +415,7 @@ def without_backups(place):
 
 
 def way_of_a_write(place):
-    """Each actor gets the messages of docs/ARCHITECTURE.md, in that order. A timer may add messages to one attempt."""
+    """Each actor gets the messages of docs/contributors/architecture.md, in that order. A timer may add messages to one attempt."""
     def by_actor(messages):
         return sorted(messages, key=lambda message: message[0])
 
@@ -424,7 +424,7 @@ def way_of_a_write(place):
         place.write("viking://resources/a.txt", "x", "--wait")
         return by_actor(re.findall(r" received actor=(\S+) message=(\S+)", place.said()[before:]))
 
-    with open(os.path.join(os.path.dirname(__file__), "../../../docs/ARCHITECTURE.md")) as file:
+    with open(os.path.join(os.path.dirname(__file__), "../../../docs/contributors/architecture.md")) as file:
         rows = re.findall(r"^\| (\S+) \| ([A-Z_, ]+) \| \d", file.read(), re.M)
     documented = by_actor((actor, tag) for actor, tags in rows for tag in tags.split(", "))
     place.configure(knarr={"log_level": "debug"})
