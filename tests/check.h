@@ -4,7 +4,7 @@
 /*
  * check - a test is a list of sentences, with a function that checks each sentence.
  *
- * The first false condition prints its location and ends the program. With an argument on the
+ * The first false condition prints its file and line, and ends the program. With an argument on the
  * command line, only sentences that contain the argument run.
  */
 
@@ -15,7 +15,7 @@
 #define check(condition)                                                                          \
     do {                                                                                          \
         if (!(condition)) {                                                                       \
-            fprintf(stderr, "%s:%d: %s: not so: %s\n", __FILE__, __LINE__, __func__, #condition); \
+            fprintf(stderr, "%s:%d: %s: failed: %s\n", __FILE__, __LINE__, __func__, #condition); \
             exit(1);                                                                              \
         }                                                                                         \
     } while (0)

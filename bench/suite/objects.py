@@ -230,9 +230,9 @@ def far_away(bench, store, place):
             return lambda i: server.load('write', 'new', threads=threads, size=KIB, tag=f'{threads}-{i}',
                                          seconds=3 * bench.seconds)
         write(1)('first')  # the directory is known then
-        slow.judge = lambda method, path: slowly
+        slow.choose_fault = lambda method, path: slowly
         results = interleave(bench.rounds(3), bench.image.settle, write(16), write(1))
-        slow.judge = lambda method, path: None
+        slow.choose_fault = lambda method, path: None
         return row('S3', 'the same, a service that takes 100 ms for each request, 16 clients ÷ one', results,
                    number('rate'), 14)
 

@@ -172,7 +172,7 @@ def holds(machine, sentence, story, text):
             say(shell, LOGIN)
             story(machine, shell)
     except AssertionError:
-        print("NOT SO", sentence, traceback.format_exc(-2), machine.say("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
+        print("FAILED", sentence, traceback.format_exc(-2), machine.say("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
               sep="\n", flush=True)
         return False
     print("ok", sentence, flush=True)

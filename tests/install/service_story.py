@@ -223,7 +223,7 @@ def tell(machine):
         try:
             story(machine)
         except Exception:
-            print("NOT SO", sentence)
+            print("FAILED", sentence)
             print(machine.run("journalctl", "-u", "knarr*", "-n", "40", "--no-pager").stdout)
             raise
         print("ok", sentence, flush=True)

@@ -12,37 +12,37 @@ import paths  # noqa: F401
 from http_support import ask, serve
 from s3_api_support import ALL, after, configure
 from services import free_ports
-from support import Place, has, main, same
+from support import Site, has, main, same
 
 
-def no_libraries(place):
+def no_libraries(site):
     for name in "knarr", "knarrd", "knarr-worker", "knarr-gateway":
-        has(subprocess.check_output(["file", os.path.join(place.programs, name)], text=True), "static-pie linked")
+        has(subprocess.check_output(["file", os.path.join(site.programs, name)], text=True), "static-pie linked")
 
 
-def copy_over_tls(place):
+def copy_over_tls(site):
     """A second server is the bucket."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost", "-keyout", "key", "-out", "crt"],
-                   cwd=place.directory, check=True, capture_output=True)
+                   cwd=site.directory, check=True, capture_output=True)
     s3_port, port = free_ports(2)
-    os.mkdir(place.path("store"))
-    store = Place(place.programs, place.path("store"))
-    configure(store, {"listen": "127.0.0.1:%d" % s3_port, "tls_certificate_file": place.path("crt"), "tls_key_file": place.path("key")})
-    after(store, lambda: place.clients.append(store.start()))
+    os.mkdir(site.path("store"))
+    store = Site(site.programs, site.path("store"))
+    configure(store, {"listen": "127.0.0.1:%d" % s3_port, "tls_certificate_file": site.path("crt"), "tls_key_file": site.path("key")})
+    after(store, lambda: site.clients.append(store.start()))
     store.knarr("mkdir", "s3://bucket")
 
-    place.configure()
-    place.knarr("keygen", place.path("keys/server"))
-    bucket = {"bucket": "bucket", "region": "us-east-1", "endpoint": "https://localhost:%d" % s3_port, "ca_file": place.path("crt"),
+    site.configure()
+    site.knarr("keygen", site.path("keys/server"))
+    bucket = {"bucket": "bucket", "region": "us-east-1", "endpoint": "https://localhost:%d" % s3_port, "ca_file": site.path("crt"),
               "access_key": ALL["access_key"], "secret_key": ALL["secret_key"]}
-    serve(place, items=[{"name": "far", "backend": "s3", "s3": bucket}],
-          knarr={"endpoint": "tcp://127.0.0.1:%d" % port, "curve_dir": place.path("keys")})
-    place.write("viking://resources/d/a", "hello")
-    package = ask(place, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
+    serve(site, items=[{"name": "far", "backend": "s3", "s3": bucket}],
+          knarr={"endpoint": "tcp://127.0.0.1:%d" % port, "curve_dir": site.path("keys")})
+    site.write("viking://resources/d/a", "hello")
+    package = ask(site, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
     form = b'--cut\r\nContent-Disposition: form-data; name="file"; filename="d.ovpack"\r\n\r\n%s\r\n--cut--\r\n' % package
-    kept = ask(place, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
-    ask(place, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
-    place.in_sync()
+    kept = ask(site, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
+    ask(site, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
+    site.in_sync()
     same(store.knarr("read", "s3://bucket/default/resources/e/d/a"), "hello")
 
 

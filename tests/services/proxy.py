@@ -2,7 +2,7 @@
 
     with Proxy(service) as proxy:       .url, to be used instead of the service's
         proxy.count()                   what was asked since the last call: {"PUT /bucket/key": 1, ...}
-        proxy.judge = f                 f(method, path) is asked for each request: how it goes wrong, or None
+        proxy.choose_fault = f          f(method, path) is asked for each request: how it goes wrong, or None
 
     refuse     503 SlowDown, and the service never hears of it
     cut        the connection ends before the service hears of it
@@ -39,7 +39,7 @@ class Server(ThreadingHTTPServer):
 class Proxy:
     def __init__(self, service):
         self.target = service
-        self.judge = lambda method, path: None
+        self.choose_fault = lambda method, path: None
         self.asked = collections.Counter()
         self.failed = collections.Counter()
         self.lock = threading.Lock()
@@ -99,7 +99,7 @@ class Proxy:
         body = client.rfile.read(int(client.headers.get("Content-Length") or 0))
         with self.lock:
             self.asked["%s %s" % (client.command, client.path)] += 1
-        fault = self.judge(client.command, client.path)
+        fault = self.choose_fault(client.command, client.path)
         if fault:
             with self.lock:
                 self.failed[fault] += 1

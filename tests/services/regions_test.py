@@ -69,8 +69,8 @@ def takes(seconds, source, target):
     until(is_so, "a way of %g s" % seconds)
 
 
-def far_as_told(place):
-    with Regions("home", "far", "farther", programs=place.programs) as net:
+def far_as_told(site):
+    with Regions("home", "far", "farther", programs=site.programs) as net:
         net.link("home", "far", delay_ms=50)
         net.link("home", "farther", delay_ms=80, one_way=True)
         server = listen(net, "home")
@@ -84,9 +84,9 @@ def far_as_told(place):
         takes(0, home, farther)
 
 
-def arrivals(place, seed=1, **conditions):
+def arrivals(site, seed=1, **conditions):
     """The numbers of those of PACKETS datagrams that arrive, as they do."""
-    with Regions("home", "far", seed=seed, programs=place.programs) as net:
+    with Regions("home", "far", seed=seed, programs=site.programs) as net:
         home, far = mailbox(net, "home"), mailbox(net, "far")
         net.link("home", "far", **conditions)
         for number in range(PACKETS):
@@ -96,29 +96,29 @@ def arrivals(place, seed=1, **conditions):
         return [int(word) for word in iter(lambda: far.recv(100), b"end")]
 
 
-def loses(place):
-    found = arrivals(place, loss=0.1)
+def loses(site):
+    found = arrivals(site, loss=0.1)
     assert found == sorted(set(found)), "some arrived twice, or too late"
     same(0.08 < 1 - len(found) / PACKETS < 0.12, True, "%d arrived" % len(found))
-    assert arrivals(place, loss=0.1) == found, "others are lost with the same seed"
-    assert arrivals(place, loss=0.1, seed=2) != found, "the same are lost with another seed"
+    assert arrivals(site, loss=0.1) == found, "others are lost with the same seed"
+    assert arrivals(site, loss=0.1, seed=2) != found, "the same are lost with another seed"
 
 
-def duplicates(place):
-    found = arrivals(place, duplicate=0.1)
+def duplicates(site):
+    found = arrivals(site, duplicate=0.1)
     assert sorted(set(found)) == list(range(PACKETS)), "some are lost"
     same(0.08 < len(found) / PACKETS - 1 < 0.12, True, "%d arrived" % len(found))
 
 
-def reorders(place):
-    found = arrivals(place, reorder=0.1)
+def reorders(site):
+    found = arrivals(site, reorder=0.1)
     assert sorted(found) == list(range(PACKETS)), "some are lost, or arrived twice"
     assert found != sorted(found), "none is overtaken"
-    assert arrivals(place, delay_ms=5, jitter_ms=5) == sorted(found), "jitter alone changed their order"
+    assert arrivals(site, delay_ms=5, jitter_ms=5) == sorted(found), "jitter alone changed their order"
 
 
-def cut_and_healed(place):
-    with Regions("home", "far", programs=place.programs) as net:
+def cut_and_healed(site):
+    with Regions("home", "far", programs=site.programs) as net:
         server = listen(net, "home")
         far, home = connect(net, "far", server)
         net.cut("home", "far")
@@ -136,8 +136,8 @@ def cut_and_healed(place):
         same((home.recv(100), far.recv(100)), (b"from far", b"from home"), "once it is healed")
 
 
-def cut_one_way(place):
-    with Regions("home", "far", programs=place.programs) as net:
+def cut_one_way(site):
+    with Regions("home", "far", programs=site.programs) as net:
         home, far = mailbox(net, "home"), mailbox(net, "far")
         net.cut("home", "far", one_way=True)
         home.sendto(b"?", far.getsockname())
@@ -145,8 +145,8 @@ def cut_one_way(place):
         same((home.recv(100), hears(far)), (b"!", None))
 
 
-def no_faster_than_told(place):
-    with Regions("home", "far", programs=place.programs) as net:
+def no_faster_than_told(site):
+    with Regions("home", "far", programs=site.programs) as net:
         net.link("home", "far", rate_mbit=40)
         far, home = connect(net, "far", listen(net, "home"))
         began = time.monotonic()
@@ -158,8 +158,8 @@ def no_faster_than_told(place):
         same(took >= 0.4, True, "2 MB at 40 Mbit/s within %g s" % took)
 
 
-def speaks_ipv6(place):
-    with Regions("home", "far", programs=place.programs) as net:
+def speaks_ipv6(site):
+    with Regions("home", "far", programs=site.programs) as net:
         net.link("home", "far", delay_ms=20)
         far, home = connect(net, "far", listen(net, "home", 6))
         takes(0.02, far, home)
@@ -174,9 +174,9 @@ with Regions("home", "far", programs=sys.argv[1]) as net:
 """
 
 
-def inhabited(place, *before):
+def inhabited(site, *before):
     """Another test, whose region has a process that left its parent."""
-    return subprocess.Popen([*before, sys.executable, "-c", INHABITED, place.programs], cwd=HERE, text=True,
+    return subprocess.Popen([*before, sys.executable, "-c", INHABITED, site.programs], cwd=HERE, text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
@@ -191,16 +191,16 @@ def namespaces():
     return found
 
 
-def ends_with_its_processes(place):
-    with Regions("home", "far", programs=place.programs) as net, net.inside("far"):
+def ends_with_its_processes(site):
+    with Regions("home", "far", programs=site.programs) as net, net.inside("far"):
         namespace = os.readlink("/proc/thread-self/ns/net")
         subprocess.run(["setsid", "--fork", "sleep", "3600"], check=True)
         assert namespace in namespaces()
     assert namespace not in namespaces(), "somebody still lives there"
 
 
-def killed(place):
-    test = inhabited(place)
+def killed(site):
+    test = inhabited(site)
     namespace = os.readlink("/proc/%d/ns/net" % int(test.stdout.readline()))
     assert namespace != os.readlink("/proc/self/ns/net")
     test.kill()
@@ -208,8 +208,8 @@ def killed(place):
     until(lambda: namespace not in namespaces(), "an empty region")
 
 
-def says_what_is_missing(place):
-    test = inhabited(place, "setpriv", "--bounding-set", "-sys_admin")
+def says_what_is_missing(site):
+    test = inhabited(site, "setpriv", "--bounding-set", "-sys_admin")
     has(test.communicate()[1], "cannot make a network namespace", "Operation not permitted")
     same(test.returncode, 1)
 

@@ -1,7 +1,7 @@
 """http_support - a server with its gateway, and a plain HTTP client.
 
-    serve(place)                     configure, start it on a free port; place.url is there then
-    ask(place, "GET", "/health")     an Answer: status, headers, body, json(), result()
+    serve(site)                     configure, start it on a free port; site.url is there then
+    ask(site, "GET", "/health")     an Answer: status, headers, body, json(), result()
 """
 
 import http.client
@@ -33,33 +33,33 @@ class Answer:
         return found["error"]
 
 
-def serve(place, server=None, **more):
-    """As place.configure(), and the settings of the section `server`."""
+def serve(site, server=None, **more):
+    """As site.configure(), and the settings of the section `server`."""
     more["knarr"] = {"http": True, **(more.get("knarr") or {})}
-    place.configure(server={"port": 0, **(server or {})}, **more)
-    told = len(addresses(place))
-    place.start()
-    until(lambda: len(addresses(place)) > told, "the gateway is ready")
-    found_at(place)
+    site.configure(server={"port": 0, **(server or {})}, **more)
+    told = len(addresses(site))
+    site.start()
+    until(lambda: len(addresses(site)) > told, "the gateway is ready")
+    await_gateway(site)
 
 
-def gateway_of(place):
+def gateway_of(site):
     """Its process, a child of the server; or None."""
-    children = content_of("/proc/%d/task/%d/children" % ((place.servers[-1].pid,) * 2)).split()
+    children = content_of("/proc/%d/task/%d/children" % ((site.servers[-1].pid,) * 2)).split()
     return int(children[0]) if children else None
 
 
-def addresses(place):
-    return re.findall(r"http_ready url=(https?://\S+)", place.said())
+def addresses(site):
+    return re.findall(r"http_ready url=(https?://\S+)", site.logged())
 
 
-def found_at(place):
+def await_gateway(site):
     """The address that the last gateway has told."""
-    place.url = until(lambda: addresses(place), "the gateway is ready")[-1]
-    return place
+    site.url = until(lambda: addresses(site), "the gateway is ready")[-1]
+    return site
 
 
-def ask(place, method, path, body=None, query=None, headers=None, connection=None):
+def ask(site, method, path, body=None, query=None, headers=None, connection=None):
     """`body`: bytes, or what becomes JSON."""
     headers = dict(headers or {})
     if body is not None and not isinstance(body, (bytes, str)) and not hasattr(body, "read"):
@@ -67,7 +67,7 @@ def ask(place, method, path, body=None, query=None, headers=None, connection=Non
         headers.setdefault("Content-Type", "application/json")
     if query:
         path += "?" + urllib.parse.urlencode(query)
-    mine = connection or connect(place)
+    mine = connection or connect(site)
     mine.request(method, path, body, headers)
     response = mine.getresponse()
     answer = Answer(response, response.read())
@@ -76,31 +76,31 @@ def ask(place, method, path, body=None, query=None, headers=None, connection=Non
     return answer
 
 
-def connect(place):
-    return http.client.HTTPConnection(urllib.parse.urlsplit(place.url).netloc, timeout=TIMEOUT_SECONDS)
+def connect(site):
+    return http.client.HTTPConnection(urllib.parse.urlsplit(site.url).netloc, timeout=TIMEOUT_SECONDS)
 
 
-def write(place, uri, content, **more):
-    return ask(place, "POST", "/api/v1/content/write", {"uri": uri, "content": content, **more}).result()
+def write(site, uri, content, **more):
+    return ask(site, "POST", "/api/v1/content/write", {"uri": uri, "content": content, **more}).result()
 
 
-def read(place, uri):
-    return ask(place, "GET", "/api/v1/content/read", query={"uri": uri}).result()
+def read(site, uri):
+    return ask(site, "GET", "/api/v1/content/read", query={"uri": uri}).result()
 
 
-def download(place, uri, **headers):
-    return ask(place, "GET", "/api/v1/content/download", query={"uri": uri}, headers=headers)
+def download(site, uri, **headers):
+    return ask(site, "GET", "/api/v1/content/download", query={"uri": uri}, headers=headers)
 
 
-def dav(place, method, path, body=None, **headers):
+def dav(site, method, path, body=None, **headers):
     """`path` below resources/, as people write it."""
     headers = {name.replace("_", "-"): value for name, value in headers.items()}
-    return ask(place, method, "/webdav/resources/" + urllib.parse.quote(path), body, headers=headers)
+    return ask(site, method, "/webdav/resources/" + urllib.parse.quote(path), body, headers=headers)
 
 
-def destination(place, path, **headers):
-    return {"Destination": place.url + "/webdav/resources/" + urllib.parse.quote(path), **headers}
+def destination(site, path, **headers):
+    return {"Destination": site.url + "/webdav/resources/" + urllib.parse.quote(path), **headers}
 
 
-def on_primary(place, path=""):
-    return tree(place.path("data/viking/default/resources", path))
+def on_primary(site, path=""):
+    return tree(site.path("data/viking/default/resources", path))

@@ -1,6 +1,6 @@
 """moved - an installation of OpenViking for `knarr init --openviking`, and the servers that the command starts.
 
-    with Installation(place, AGFS) as it:      the configuration is in home/, the workspace in home/data/
+    with Installation(site, AGFS) as it:      the configuration is in home/, the workspace in home/data/
         it.start(PROGRAM)
         it.init()
 """
@@ -26,9 +26,9 @@ def listens(port):
 
 
 class Installation(contextlib.AbstractContextManager):
-    def __init__(self, place, agfs, name="home", **sections):
+    def __init__(self, site, agfs, name="home", **sections):
         port, = free_ports(1)
-        self.place, self.home, self.started, self.headers = place, place.path(name), {}, {}
+        self.site, self.home, self.started, self.headers = site, site.path(name), {}, {}
         self.conf, self.own, self.data, self.log = (self.home + "/" + x for x in ("ov.conf", "knarr.conf", "data", "log"))
         self.url = "http://127.0.0.1:%d" % port
         os.mkdir(self.home)
@@ -43,14 +43,14 @@ class Installation(contextlib.AbstractContextManager):
             self.process = subprocess.Popen(
                 [program, "--config", "ov.conf"], cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env={"PATH": os.environ["PATH"], "HOME": self.home, "LITELLM_LOCAL_MODEL_COST_MAP": "True"},
-                **self.place.as_user)
-        self.place.clients.append(self.process)
+                **self.site.as_user)
+        self.site.clients.append(self.process)
         self.started["OpenViking"] = self.process.pid
         until(lambda: is_ready(self), "OpenViking is ready")
 
     def run(self, *words, code=0):
-        done = subprocess.run([self.place.programs + "/knarr", *words], cwd=self.home, env=self.place.environment(), text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.place.as_user)
+        done = subprocess.run([self.site.programs + "/knarr", *words], cwd=self.home, env=self.site.environment(), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.site.as_user)
         self.started.update((name, int(pid)) for name, pid in re.findall(r"Started (\w+) as process (\d+)", done.stdout))
         if "Started knarr" in done.stdout:
             self.s3_port = int(json.loads(content_of(self.own))["s3_api"]["listen"].split(":")[1])

@@ -1,6 +1,6 @@
 """real_openviking - a real OpenViking server, with a stand-in for its language models.
 
-    server = start(place, PROGRAM, HOME, CONFIGURATION)     server.url is for http_support.ask()
+    server = start(site, PROGRAM, HOME, CONFIGURATION)     server.url is for http_support.ask()
     stop(server)
 """
 
@@ -72,7 +72,7 @@ def models():
 
 
 def is_ready(server):
-    assert server.process.poll() is None, last_words(server)
+    assert server.process.poll() is None, log_tail(server)
     try:
         return ask(server, "GET", "/ready").status == 200
     except ConnectionError:
@@ -80,7 +80,7 @@ def is_ready(server):
         return False
 
 
-def start(place, program, home, conf):
+def start(site, program, home, conf):
     port, = free_ports(1)
     os.makedirs(home, exist_ok=True)
     with open(home + "/ov.conf", "w") as out:
@@ -89,7 +89,7 @@ def start(place, program, home, conf):
         process = subprocess.Popen(
             [program, "--config", home + "/ov.conf"], cwd=home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={"PATH": os.environ["PATH"], "HOME": home, "LITELLM_LOCAL_MODEL_COST_MAP": "True"})
-    place.clients.append(process)
+    site.clients.append(process)
     server = types.SimpleNamespace(url="http://127.0.0.1:%d" % port, process=process, log=home + "/log", headers={})
     until(lambda: is_ready(server), "OpenViking is ready")
     return server
@@ -100,7 +100,7 @@ def stop(server):
     server.process.wait(TIMEOUT_SECONDS)
 
 
-def last_words(server):
+def log_tail(server):
     return content_of(server.log).decode(errors="replace")[-4000:]
 
 

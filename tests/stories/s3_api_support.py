@@ -1,6 +1,6 @@
 """s3_api_support - a server with the S3 API, and a client that signs any request, also a wrong one.
 
-    s3 = serve(place)                      configure and start; a client with the key "all"
+    s3 = serve(site)                      configure and start; a client with the key "all"
     s3.ask("PUT", "/photos/a", b"text")    a Reply: status, headers, body, texts(), fails()
 """
 
@@ -141,23 +141,23 @@ def encode(query):
     return "&".join("%s=%s" % pair for pair in sorted((quote(name), quote(str(value))) for name, value in query.items()))
 
 
-def configure(place, s3_api=None, top=None, **more):
-    """As place.configure(), with the section s3_api and other sections at the top."""
-    place.configure(**more)
-    conf = json.loads(content_of(place.conf))
-    place.write_conf(json.dumps({**conf, **(top or {}), "s3_api": {"listen": "127.0.0.1:0", "keys": [ALL], **(s3_api or {})}}))
+def configure(site, s3_api=None, top=None, **more):
+    """As site.configure(), with the section s3_api and other sections at the top."""
+    site.configure(**more)
+    conf = json.loads(content_of(site.conf))
+    site.write_conf(json.dumps({**conf, **(top or {}), "s3_api": {"listen": "127.0.0.1:0", "keys": [ALL], **(s3_api or {})}}))
 
 
-def after(place, act):
+def after(site, act):
     """A client of the gateway that `act` starts."""
     def addresses():
-        return re.findall(r"s3_ready url=(\S+)", place.said())
+        return re.findall(r"s3_ready url=(\S+)", site.logged())
 
     told = len(addresses())
     act()
     return Client(until(lambda: addresses()[told:], "the S3 gateway is ready")[-1])
 
 
-def serve(place, s3_api=None, top=None, **more):
-    configure(place, s3_api, top, **more)
-    return after(place, place.start)
+def serve(site, s3_api=None, top=None, **more):
+    configure(site, s3_api, top, **more)
+    return after(site, site.start)

@@ -1,7 +1,7 @@
 """support - a server and its clients in a directory of their own, for stories.
 
-    Place   a directory with an ov.conf; start(), stop(), knarr(...), status(...)
-    stories a list of (sentence, function of a Place); main(stories) tells them
+    Site   a directory with an ov.conf; start(), stop(), knarr(...), status(...)
+    stories a list of (sentence, function of a Site); main(stories) tells them
 
     story.py PROGRAMS [PART OF A SENTENCE]
 
@@ -37,13 +37,13 @@ DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/dis
 LOG_BYTES = 6000  # of its end, told with a failure
 
 
-def backup(name, place, **more):
-    return {"name": name, "backend": "local", "local": {"local_dir": place}, **more}
+def backup(name, directory, **more):
+    return {"name": name, "backend": "local", "local": {"local_dir": directory}, **more}
 
 
-def flaky(name, place, control):
+def flaky(name, directory, control):
     """A local backup that does as the file `control` says (backends/flaky.c)."""
-    return {"name": name, "backend": "flaky", "flaky": {"place": "local:%s?%s" % (place, control)}}
+    return {"name": name, "backend": "flaky", "flaky": {"place": "local:%s?%s" % (directory, control)}}
 
 
 class LeftOut(Exception):
@@ -102,38 +102,38 @@ class Workers:
 
     OWN = ("backend", "local", "flaky", "keep_days")  # the settings that move to the worker
 
-    def __init__(self, place):
-        self.place = place
+    def __init__(self, site):
+        self.site = site
         self.wanted = []  # the text of each configuration
         self.running = {}  # by that text
 
     def take(self, items):
         """Returns the items for the server."""
         taken = [item for item in items if "local" in item or item.get("flaky", {}).get("place", "").startswith("local:")]
-        self.wanted = [json.dumps({"server": "ipc://" + self.place.path("data/.knarr/workers.sock"), "backup": {
+        self.wanted = [json.dumps({"server": "ipc://" + self.site.path("data/.knarr/workers.sock"), "backup": {
             "keep_days": 0, **{key: item[key] for key in ("name", *self.OWN) if key in item}}}) for item in taken]
         return [{**{key: item[key] for key in item if key not in self.OWN}, "backend": "remote"} if item in taken else item
                 for item in items]
 
     def start(self):
-        place = self.place
+        site = self.site
         self.stop(signal.SIGKILL, spared=self.wanted)  # a replaced worker may hang
         for text in set(self.wanted) - set(self.running):
-            conf = place.path("worker-%s.conf" % json.loads(text)["backup"]["name"])
+            conf = site.path("worker-%s.conf" % json.loads(text)["backup"]["name"])
             replace(conf, text)
             self.running[text] = subprocess.Popen(
-                [os.path.join(place.programs, "knarr-worker"), "--config", conf], cwd=place.directory,
-                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=place.log,
-                env={**place.environment(), **place.server_environment}, **place.as_user)
+                [os.path.join(site.programs, "knarr-worker"), "--config", conf], cwd=site.directory,
+                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=site.log,
+                env={**site.environment(), **site.server_environment}, **site.as_user)
 
     def stop(self, how=signal.SIGTERM, spared=()):
         for text, worker in list(self.running.items()):
             if text not in spared or worker.poll() is not None:
                 self.running.pop(text).send_signal(how)
-                end_gently(worker)
+                terminate_or_kill(worker)
 
 
-class Place:
+class Site:
     def __init__(self, programs, directory):
         self.programs = programs
         self.directory = directory
@@ -143,7 +143,7 @@ class Place:
         self.workers = Workers(self)
         self.server_environment = {}
         self.as_user = {}  # or nobody(): servers are not root
-        self.before = []  # a command that runs the server
+        self.wrapper = []  # a command that runs the server
         self.disks = []
         # s3_primary_story.py has another one.
         self.primary = {"backend": "local"}
@@ -181,7 +181,7 @@ class Place:
     def write_conf(self, text):
         replace(self.conf, text)
 
-    def say(self, control, line):
+    def steer(self, control, line):
         """Steer a flaky backup; an empty line makes it healthy."""
         replace(self.path(control), line + "\n")
         return self.path(control)
@@ -190,7 +190,7 @@ class Place:
 
     def spawn(self, name="knarrd", more=()):
         server = subprocess.Popen(
-            [*self.before, os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
+            [*self.wrapper, os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log,
             env={**self.environment(), **self.server_environment}, **self.as_user)
         if all(other.poll() is not None for other in self.servers):
@@ -199,7 +199,7 @@ class Place:
         self.workers.start()
         return server
 
-    def nobody(self):
+    def run_as_nobody(self):
         os.chown(self.directory, 65534, 65534)
         self.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
 
@@ -216,7 +216,7 @@ class Place:
             left = end - time.monotonic()
             assert left > 0 and select.select([server.stdout], [], [], left)[0], "never ready"
             more = os.read(server.stdout.fileno(), 4096)
-            assert more, "the server ended: %s" % self.last_words()
+            assert more, "the server ended: %s" % self.log_tail()
             said += more
         return server
 
@@ -233,16 +233,16 @@ class Place:
             server.stdout.close()
             self.workers.stop(how)
 
-    def said(self):
+    def logged(self):
         """All that servers and workers have logged."""
         return content_of(self.log.name).decode(errors="replace")
 
-    def last_words(self):
-        return self.said()[-LOG_BYTES:]
+    def log_tail(self):
+        return self.logged()[-LOG_BYTES:]
 
     # ---- its clients -----------------------------------------------------------------------
 
-    def run(self, *words, stdin=None, name="knarr", patience=TIMEOUT_SECONDS, **more):
+    def run(self, *words, stdin=None, name="knarr", timeout=TIMEOUT_SECONDS, **more):
         is_alone = all(server.args[0].endswith("knarr-worker") for server in self.servers)
         if is_alone or "reload" in words:
             self.workers.start()
@@ -250,7 +250,7 @@ class Place:
             return subprocess.run(
                 [os.path.join(self.programs, name), *words], cwd=self.directory, input=stdin,
                 stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
-                timeout=patience, env=self.environment(), **more)
+                timeout=timeout, env=self.environment(), **more)
         finally:
             if is_alone:
                 self.workers.stop()
@@ -260,7 +260,7 @@ class Place:
         done = self.run(*words, stdin=stdin, name=name)
         assert done.returncode == code, "%s: exit status %d, expected %d\n%s%s\n%s" % (
             " ".join(map(str, words)), done.returncode, code, done.stdout.decode(errors="replace"),
-            done.stderr.decode(errors="replace"), self.last_words())
+            done.stderr.decode(errors="replace"), self.log_tail())
         return done.stdout.decode(errors="surrogateescape")
 
     def refused(self, *words, code=1):
@@ -269,7 +269,7 @@ class Place:
         same(done.returncode, code, "%s: %s" % (" ".join(map(str, words)), done.stderr))
         return done.stderr.decode(errors="replace")
 
-    def begin(self, *words):
+    def start_client(self, *words):
         client = subprocess.Popen(
             [os.path.join(self.programs, "knarr"), *words], cwd=self.directory,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -288,7 +288,7 @@ class Place:
         return json.loads(self.knarr("sync", "status", uri, "--json"))["entries"]
 
     def in_sync(self, seconds=TIMEOUT_SECONDS):
-        done = self.run("sync", "wait", "--timeout", str(seconds), patience=seconds + 10)
+        done = self.run("sync", "wait", "--timeout", str(seconds), timeout=seconds + 10)
         assert done.returncode == 0, "%s%s" % (
             done.stderr.decode(), self.run("sync", "status").stdout.decode())
 
@@ -303,14 +303,14 @@ class Place:
         self.clients.append(clients)
         return clients
 
-    def killed(self):
+    def kill_and_restart(self):
         """The server, for the history; it is started again."""
         self.stop(signal.SIGKILL)
         with open(self.path("history"), "a") as file:
             file.write("m %d kill\n" % time.monotonic_ns())
         self.start()
 
-    def judge(self, clients, fetch=None, backup="b1"):
+    def check_history(self, clients, fetch=None, backup="b1"):
         """End the clients and the server: no promise was broken, and the backup in that directory has all. `fetch`
         brings a primary that is elsewhere to where a local one is."""
         same(clients.poll(), None, "the clients' status")
@@ -335,7 +335,7 @@ class Place:
                 client.kill()
             client.communicate()
         for server in self.servers:
-            end_gently(server)
+            terminate_or_kill(server)
             server.stdout.close()
         self.workers.stop()
         self.log.close()
@@ -343,7 +343,7 @@ class Place:
             subprocess.run([DISK, "off", path], check=True)
 
 
-def end_gently(server):
+def terminate_or_kill(server):
     """A server that is killed tells nothing of what was covered, or leaked."""
     server.terminate()
     try:
@@ -428,30 +428,30 @@ def files_in(directory):
     return [os.fsdecode(path) for path, content in tree(directory).items() if content is not None]
 
 
-def tell(programs, sentence, story):
+def run_story(programs, sentence, story):
     directory = tempfile.mkdtemp(prefix="knarr-story-")
     os.chmod(directory, 0o755)
-    place = Place(programs, directory)
+    site = Site(programs, directory)
     try:
-        story(place)
+        story(site)
         print("ok", sentence, flush=True)
         return True
     except LeftOut as reason:
         print("left out (%s): %s" % (reason, sentence), flush=True)
         return True
     except Exception as failure:  # the others are told all the same
-        print("NOT SO", sentence, flush=True)
+        print("FAILED", sentence, flush=True)
         lines = [str(frame.lineno) for frame in traceback.extract_tb(failure.__traceback__)
                  if frame.filename.endswith("_story.py")]
         print("    line", ", ".join(lines), end=":")
         print("", type(failure).__name__, str(failure).replace("\n", "\n    "), flush=True)
-        for server in place.servers:
+        for server in site.servers:
             if server.poll() is not None:
                 print("    the server ended with status", server.poll(), flush=True)
-        print("    the server said:", place.last_words().replace("\n", "\n    "), flush=True)
+        print("    the server said:", site.log_tail().replace("\n", "\n    "), flush=True)
         return False
     finally:
-        place.close()
+        site.close()
         shutil.rmtree(directory, ignore_errors=True)
 
 
@@ -463,5 +463,5 @@ def main(stories):
     chosen = [(sentence, story) for sentence, story in stories if part in sentence]
     if not chosen:
         sys.exit("no sentence has '%s' in it" % part)
-    told = [tell(programs, sentence, story) for sentence, story in chosen]
+    told = [run_story(programs, sentence, story) for sentence, story in chosen]
     sys.exit(0 if all(told) else 1)

@@ -11,17 +11,17 @@ from support import TIMEOUT_SECONDS
 
 
 class Terminal:
-    def __init__(self, place, words, **environment):
+    def __init__(self, site, words, **environment):
         """A variable with the value None is not set."""
         self.master, slave = os.openpty()
         fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("4H", 50, 250, 0, 0))
-        variables = {**place.environment(), "TERM": "xterm", "NO_COLOR": None, **environment}
+        variables = {**site.environment(), "TERM": "xterm", "NO_COLOR": None, **environment}
         self.program = subprocess.Popen(
-            words, stdin=slave, stdout=slave, stderr=slave, cwd=place.directory, start_new_session=True,
+            words, stdin=slave, stdout=slave, stderr=slave, cwd=site.directory, start_new_session=True,
             env={name: value for name, value in variables.items() if value is not None},
             preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
         os.close(slave)
-        place.clients.append(self.program)
+        site.clients.append(self.program)
         self.screen = b""
         self.seen = 0
 

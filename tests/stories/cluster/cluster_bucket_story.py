@@ -52,10 +52,10 @@ def woken(rig, service, proxies):
     def freeze(method, path):
         if method == "DELETE" and path.endswith("/resources/a"):
             rig.signal(old, signal.SIGSTOP)
-            proxies[old].judge = lambda *_: None
+            proxies[old].choose_fault = lambda *_: None
             return "refuse"
 
-    proxies[old].judge = freeze
+    proxies[old].choose_fault = freeze
     rig.client(old).rm("a")
     until(lambda: proxies[old].failed and rig.leader() in rig.others(old), "another node leads")
     rig.write("a", b"new")
@@ -87,7 +87,7 @@ def late_requests(rig, service, proxies):
         if method not in READS and name in wanted:
             return keep
 
-    proxies[old].judge, wanted = hold, {"removed", "replaced", ".knarr-place"}
+    proxies[old].choose_fault, wanted = hold, {"removed", "replaced", ".knarr-place"}
     rig.write("news", b"")
     until(lambda: ".knarr-place" in late, "a marker is in the network")
     rig.client(old).rm("removed")
@@ -98,7 +98,7 @@ def late_requests(rig, service, proxies):
     rig.write("news", b"more")
     until(lambda: "segment" in late, "a segment is in the network")
     rig.stop(old)
-    proxies[old].judge = lambda *_: None
+    proxies[old].choose_fault = lambda *_: None
     rig.start_node(old)
     for name in "removed", "replaced":
         rig.write(name, b"new")
@@ -123,7 +123,7 @@ def takeover(rig, service, proxies):
     rig.whole()
     until(lambda: rig.run("import", "source", "many").returncode == 0, "the files are imported")
     old = settle(rig, 1800)
-    proxies[old].judge = lambda *_: "cut"
+    proxies[old].choose_fault = lambda *_: "cut"
     rig.write("pending", b"x")  # so each removal needs a prior
     for name in names[:REMOVALS]:
         rig.client(old).rm("many/" + name)

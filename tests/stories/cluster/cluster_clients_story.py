@@ -218,10 +218,10 @@ def invited_worker(rig):
         until(lambda: rig.files("far") == rig.files(leader), "the worker has followed")
 
 
-def newcomer(place):
+def newcomer(site):
     """Runs the commands that the script prints."""
     def said():
-        return content_of(place.path("said")).decode()
+        return content_of(site.path("said")).decode()
 
     def follow():
         commands = "\n".join(re.findall(r"^    (.*)", said(), re.M))
@@ -230,8 +230,8 @@ def newcomer(place):
         return done.stdout + done.stderr
 
     needs_root()
-    with Regions("home", "unused", programs=place.programs) as net, net.inside("home"), open(place.path("said"), "w") as out:
-        script = net.run("home", [one_machine.__file__, place.path("trial"), "--programs", place.programs], stdout=out)
+    with Regions("home", "unused", programs=site.programs) as net, net.inside("home"), open(site.path("said"), "w") as out:
+        script = net.run("home", [one_machine.__file__, site.path("trial"), "--programs", site.programs], stdout=out)
         until(lambda: follow().count("standby  complete") == 2, "the cluster is whole")
         script.send_signal(signal.SIGSTOP)  # or the script may restart the node before slow commands end
         os.kill(int(re.search(r"Node a .* kill -9 (\d+)", said())[1]), signal.SIGKILL)

@@ -24,18 +24,18 @@ def alone(rig, name):
     """A single server on the workspace of the node."""
     conf = rig.conf_of(name)
     del conf["storage"]["agfs"]["knarr"]["cluster"]
-    rig.place.conf = rig.path("single.conf")
-    rig.place.write_conf(json.dumps(conf))
-    rig.place.start()
-    return rig.place
+    rig.site.conf = rig.path("single.conf")
+    rig.site.write_conf(json.dumps(conf))
+    rig.site.start()
+    return rig.site
 
 
 @in_cluster(starts=False)
 def from_a_single_server(rig):
     for name in "ab":
-        place = alone(rig, name)
-        place.write("of-" + name, name)
-        same(place.stop(), 0)
+        site = alone(rig, name)
+        site.write("of-" + name, name)
+        same(site.stop(), 0)
     inode = os.stat(rig.file("b", "of-b")).st_ino
     rig.configure()
     for name in NAMES:
@@ -60,7 +60,7 @@ def from_a_single_server(rig):
     rig.write("last", b"!")
     rig.close()
     same(alone(rig, "a").knarr("cat", "of-b", "last"), "b!")
-    rig.place.knarr("verify", "--content")
+    rig.site.knarr("verify", "--content")
 
 
 @in_cluster(with_worker)
@@ -204,11 +204,11 @@ def strangers(rig):
     assert not os.path.exists(rig.file("c", "secret"))
 
 
-def refused_settings(place):
+def refused_settings(site):
     cluster = {"etcd": ["http://a:2379"], "nodes": ["a", "b", "c"], "key_file": "cluster.key"}
     remote = [{"name": "far", "backend": "remote"}]
     for items, own, agfs, reason in (
-            ([backup("b1", place.path("b1"))], {}, {}, "only one node can reach"),
+            ([backup("b1", site.path("b1"))], {}, {}, "only one node can reach"),
             ([], {"durability": "process"}, {}, "durability 'power'"),
             ([], {}, {"backend": "memory"}, "its own disk"),
             (remote, {}, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["a"], "target": ["far"]}]}, "redirects"),
@@ -218,10 +218,10 @@ def refused_settings(place):
             ([], {"cluster": {**cluster, "etcd": ["a:2379"]}}, {}, "not a URL"),
             ([], {"cluster": {}}, {}, "at least two nodes"),
             ([], {}, {}, "--node")):
-        place.configure(items, {"cluster": cluster, **own}, agfs)
-        has(place.run(name="knarrd").stderr.decode(), reason)
-    has(place.run("--node", "a", name="knarrd").stderr.decode(), "openssl rand")
-    assert not os.path.exists(place.path("data"))
+        site.configure(items, {"cluster": cluster, **own}, agfs)
+        has(site.run(name="knarrd").stderr.decode(), reason)
+    has(site.run("--node", "a", name="knarrd").stderr.decode(), "openssl rand")
+    assert not os.path.exists(site.path("data"))
 
 
 def with_notifications(rig, name, conf):

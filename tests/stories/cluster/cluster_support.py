@@ -29,9 +29,9 @@ SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
 class Rig(Cluster):
     """The region "out" is for clients and workers. Each of the `amendments` changes the configuration of a node."""
 
-    def __init__(self, place, net, amendments):
-        super().__init__(place.directory, place.programs)
-        self.place, self.net, self.amendments = place, net, amendments
+    def __init__(self, site, net, amendments):
+        super().__init__(site.directory, site.programs)
+        self.site, self.net, self.amendments = site, net, amendments
         self.mounted = set()
         self.as_user = {}  # of the nodes
 
@@ -104,9 +104,9 @@ class Rig(Cluster):
 
     def run(self, *words, at="a", **more):
         """`knarr` outside of the nodes, with the configuration of a node."""
-        self.place.conf = self.path(at, "ov.conf")
+        self.site.conf = self.path(at, "ov.conf")
         with self.net.inside("out"):
-            return self.place.run(*words, **more)
+            return self.site.run(*words, **more)
 
     def knarr(self, *words, code=0, **more):
         done = self.run(*words, **more)
@@ -186,12 +186,12 @@ def with_encryption(rig, name, conf):
 
 
 def in_cluster(*amendments, disks=False, starts=True):
-    """Turns story(rig) into story(place). With KNARR_KEEP_LOGS=DIRECTORY, the logs of the nodes stay."""
-    def run(story, place):
+    """Turns story(rig) into story(site). With KNARR_KEEP_LOGS=DIRECTORY, the logs of the nodes stay."""
+    def run(story, site):
         needs_private_mounts()
         if not shutil.which("etcd"):
             raise LeftOut("etcd is not installed")
-        with Regions(*NAMES, "out", programs=place.programs) as net, contextlib.closing(Rig(place, net, amendments)) as rig:
+        with Regions(*NAMES, "out", programs=site.programs) as net, contextlib.closing(Rig(site, net, amendments)) as rig:
             try:
                 for name in NAMES if disks else ():
                     rig.mount(name)
@@ -201,12 +201,12 @@ def in_cluster(*amendments, disks=False, starts=True):
             finally:
                 lines = sorted(line.replace(" ", " %s " % name, 1) for name in NAMES if os.path.exists(rig.path(name, "knarrd.log"))
                                for line in rig.log(name).splitlines(True) if " is ready at " not in line)
-                place.log.write("".join(lines).encode())
-                place.log.flush()
+                site.log.write("".join(lines).encode())
+                site.log.flush()
                 if "KNARR_KEEP_LOGS" in os.environ:
-                    shutil.copy(place.path("log"), os.environ["KNARR_KEEP_LOGS"])
+                    shutil.copy(site.path("log"), os.environ["KNARR_KEEP_LOGS"])
 
-    return lambda story: lambda place: run(story, place)
+    return lambda story: lambda site: run(story, site)
 
 
 class Load:

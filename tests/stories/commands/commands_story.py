@@ -128,57 +128,57 @@ SERVER = [
 ]
 
 
-def ask(place, commands, name="knarr"):
+def ask(site, commands, name="knarr"):
     wrong = []
     for code, *words in commands:
-        done = place.run(*words, name=name)
+        done = site.run(*words, name=name)
         if done.returncode != code:
             wrong.append("%s %s: exit status %d, not %d: %s" % (
                 name, " ".join(words), done.returncode, code, done.stderr.decode()[-3000:]))
     assert not wrong, "\n".join(wrong)
 
 
-def prepare(place):
-    place.configure()
-    os.mkdir(place.path("source"))
+def prepare(site):
+    site.configure()
+    os.mkdir(site.path("source"))
     for name in ("f", "g"):
-        with open(place.path("source", name), "w") as file:
+        with open(site.path("source", name), "w") as file:
             file.write("hello\nWorld\n")
 
 
-def serving(place):
-    prepare(place)
-    place.start()
+def serving(site):
+    prepare(site)
+    site.start()
     for commands in (FILES, TRANSFERS, LISTS, NAMES, REPLICATION):
-        ask(place, commands)
-    ask(place, [(0, "doctor")])
-    same(place.stop(), 0)
+        ask(site, commands)
+    ask(site, [(0, "doctor")])
+    same(site.stop(), 0)
 
 
-def alone(place):
-    prepare(place)
-    ask(place, WITHOUT_A_SERVER)
+def alone(site):
+    prepare(site)
+    ask(site, WITHOUT_A_SERVER)
 
 
-def server_words(place):
-    prepare(place)
-    place.start()
-    same(place.stop(), 0)
-    ask(place, SERVER, "knarrd")
+def server_words(site):
+    prepare(site)
+    site.start()
+    same(site.stop(), 0)
+    ask(site, SERVER, "knarrd")
 
 
-def server_is_killed(place):
+def server_is_killed(site):
     """Also a start that has something to do again, and a server with clients that hang on."""
-    prepare(place)
-    place.start()
+    prepare(site)
+    site.start()
     for i in range(20):
-        place.write("viking://resources/f%d" % i, "x" * 1000 * i)
-    place.stop(signal.SIGKILL)
-    place.start()
-    client = place.begin("sync", "wait", "999999")
+        site.write("viking://resources/f%d" % i, "x" * 1000 * i)
+    site.stop(signal.SIGKILL)
+    site.start()
+    client = site.start_client("sync", "wait", "999999")
     client.stdout.close()
-    has(place.knarr("read", "viking://resources/f9"), "xxx")
-    same(place.stop(), 0)
+    has(site.knarr("read", "viking://resources/f9"), "xxx")
+    same(site.stop(), 0)
 
 
 stories = [

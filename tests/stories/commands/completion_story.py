@@ -39,21 +39,21 @@ printf 'words:'; printf '<%%s>' "$@"; printf ':%%s\\n' end
 
 
 def in_shell(name):
-    def story(place):
+    def story(site):
         words, loading = SHELLS[name]
         if not shutil.which(name):
             raise LeftOut("needs " + name)
-        place.configure()
-        place.start()
+        site.configure()
+        site.start()
         for path in "photos/a.jpg", "two words", HOSTILE:
-            place.write(path, "x")
-        os.mkdir(place.path("bin"))
-        for path, text in ("bin/knarr", STAND_IN % place.programs), ("local-file", ""):
-            with open(place.path(path), "w") as file:
+            site.write(path, "x")
+        os.mkdir(site.path("bin"))
+        for path, text in ("bin/knarr", STAND_IN % site.programs), ("local-file", ""):
+            with open(site.path(path), "w") as file:
                 file.write(text)
-            os.chmod(place.path(path), 0o755)
-        shell = Terminal(place, words, PATH=place.path("bin") + os.pathsep + os.environ["PATH"], LC_ALL="C.UTF-8",
-                         XDG_CONFIG_HOME=place.path("xdg"), XDG_DATA_HOME=place.path("xdg"), HISTFILE="/dev/null")
+            os.chmod(site.path(path), 0o755)
+        shell = Terminal(site, words, PATH=site.path("bin") + os.pathsep + os.environ["PATH"], LC_ALL="C.UTF-8",
+                         XDG_CONFIG_HOME=site.path("xdg"), XDG_DATA_HOME=site.path("xdg"), HISTFILE="/dev/null")
         shell.type(loading % os.path.realpath(SCRIPTS) + "; " + PROMPTS[name] + "\n")
 
         def result(keys):

@@ -48,24 +48,24 @@ def document(name):
         return file.read()
 
 
-def new_machine(place, more=()):
+def new_machine(site, more=()):
     """A shell of ann.  The programs are copies, because ann may have no right to enter the build."""
     http, workers, s3 = free_ports(3)
     if os.geteuid() == 0:
-        place.nobody()
+        site.run_as_nobody()
     for directory in "bin", "home/ann", "mnt":
-        os.makedirs(place.path(directory))
-        os.chown(place.path(directory), place.as_user.get("user", -1), -1)
+        os.makedirs(site.path(directory))
+        os.chown(site.path(directory), site.as_user.get("user", -1), -1)
     for name in PROGRAMS:
-        shutil.copy(os.path.join(place.programs, name), place.path("bin"))
-    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "/var/lib/knarr": place.path("home/ann/service"),
+        shutil.copy(os.path.join(site.programs, name), site.path("bin"))
+    stand_ins = {"/home/ann": site.path("home/ann"), "/mnt/": site.path("mnt/"), "/var/lib/knarr": site.path("home/ann/service"),
                  "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
                  "backup add region ": "backup add region --port %d " % workers,
                  "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
-    environment = {"HOME": place.path("home/ann"), "PATH": place.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
+    environment = {"HOME": site.path("home/ann"), "PATH": site.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
                    **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
-    return Shell(["bash"], stand_ins, cwd=place.path("home/ann"), env=environment, umask=0o022, **place.as_user)
+    return Shell(["bash"], stand_ins, cwd=site.path("home/ann"), env=environment, umask=0o022, **site.as_user)
 
 
 @contextlib.contextmanager
@@ -84,21 +84,21 @@ def services_for(text):
 
 
 def told(text):
-    def story(place):
-        with services_for(text) as more, new_machine(place, more) as shell:
+    def story(site):
+        with services_for(text) as more, new_machine(site, more) as shell:
             if "sudo " in text and "$ knarr init" not in text:
                 same(shell.run(SERVICE)[0], 0)
             shell.compare(text)
     return story
 
 
-def readme(place):
+def readme(site):
     """The commands of "A first configuration".  quickstart, the package and the image have their own tests."""
     text = document("README.md").split("\n## A first configuration")[1].split("\n## ")[0]
     configuration = {**json.loads(re.search(r"```json\n(.*?)```", text, re.S)[1]), "server": {"port": free_ports(1)[0]}}
     commands = re.findall(r"^    ([a-z].*?)(?:   .*)?$", text, re.M)
     same(len(commands), 7)
-    with new_machine(place) as shell:
+    with new_machine(site) as shell:
         shell.run("mkdir /mnt/usb; echo '%s' >ov.conf" % json.dumps(configuration))
         for command in commands:
             status, output = shell.run(command + (" 2>log &" if command.startswith("openviking-server --config") else ""))
@@ -106,8 +106,8 @@ def readme(place):
         has(output, "multi-write check")
 
 
-def unplugged(place):
-    with new_machine(place) as shell:
+def unplugged(site):
+    with new_machine(site) as shell:
         shell.compare("\n".join("<!-- %s -->" % step for step in [
             "run: mkdir /mnt/usb; knarr init --dir knarr --disk /mnt/usb/knarr",
             """run: sed -i -e 's/"disk"/"usb-disk"/' -e '/^        ]/i ,{"name": "second-disk", "backend": "local", """
@@ -145,14 +145,14 @@ def commands_in(text):
                 yield tuple(STAND_INS.get(word, re.sub(r"^(~|/etc/knarr)?/", "./", word)) for word in words)
 
 
-def mistake_in(place, name, *words):
+def mistake_in(site, name, *words):
     """A sentence may name a command without its arguments."""
     if "--watch" in words:  # never ends, but names its state
-        watcher = place.begin(*words)
+        watcher = site.start_client(*words)
         said = watcher.stderr.readline().decode()
         watcher.terminate()
         return None if watcher.wait() == 0 or "missing argument" in said else said
-    done = place.run(*words, name=name)
+    done = site.run(*words, name=name)
     said = done.stderr.decode()
     if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", said)):
         return None
@@ -160,24 +160,24 @@ def mistake_in(place, name, *words):
     return None if is_short else said
 
 
-def reference(place):
+def reference(site):
     commands = list(dict.fromkeys(command for name in REFERENCE for command in commands_in(document(name))))
     assert len(commands) > 100, commands
-    place.configure([backup("b", place.path("b"), keep_days=1), backup("c", place.path("c"))])
-    place.start()
+    site.configure([backup("b", site.path("b"), keep_days=1), backup("c", site.path("c"))])
+    site.start()
     for directory in "photos", "keys":
-        os.mkdir(place.path(directory))
+        os.mkdir(site.path(directory))
     for name in "file", "*.jpg":
-        open(place.path(name), "w").close()
-    place.knarr("config", "set", "knarr.worker_endpoint", "tcp://127.0.0.1:%d" % free_ports(1)[0])
+        open(site.path(name), "w").close()
+    site.knarr("config", "set", "knarr.worker_endpoint", "tcp://127.0.0.1:%d" % free_ports(1)[0])
     mistakes = {}
     for command in commands:
-        mistakes[" ".join(command)] = mistake_in(place, *command)
+        mistakes[" ".join(command)] = mistake_in(site, *command)
         if "pause" in command or "limit" in command:  # a later command may wait for the backup
-            place.knarr("sync", "resume", "b")
+            site.knarr("sync", "resume", "b")
     same({command: said for command, said in mistakes.items() if said}, {})
     for wrong in "sync stats", "verify --mend", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
-        assert mistake_in(place, "knarr", *wrong.split()), wrong
+        assert mistake_in(site, "knarr", *wrong.split()), wrong
 
 
 def comparison(_):

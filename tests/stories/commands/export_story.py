@@ -15,8 +15,8 @@ ACCOUNTS = '{"accounts":{"default":{"deletion":null}}}'
 LARGE = b"x" * (3 << 20)
 
 
-def in_primary(place, name):
-    return place.path("data/viking", name)
+def in_primary(site, name):
+    return site.path("data/viking", name)
 
 
 def put(path, text):
@@ -25,214 +25,214 @@ def put(path, text):
         file.write(text if isinstance(text, bytes) else text.encode())
 
 
-def portable(place, name="b1"):
+def portable(site, name="b1"):
     """A backup whose directory every version of OpenViking finds."""
-    return {"name": name, "backend": "local", "local": {"workspace": place.path(name)}}
+    return {"name": name, "backend": "local", "local": {"workspace": site.path(name)}}
 
 
-def exported(place):
+def exported(site):
     """The warnings."""
-    done = place.run("export")
+    done = site.run("export")
     same(done.returncode, 0, done.stderr.decode())
     has(done.stdout.decode(), '"reconcile_existing_data": true')
     return done.stderr.decode()
 
 
-def the_next_start_takes_over(place):
+def the_next_start_takes_over(site):
     """Also after an OpenViking without backups, which leaves no sign."""
-    put(in_primary(place, "_system/accounts.json"), ACCOUNTS)
-    place.configure([portable(place)])
-    place.start()
-    place.write(ROOT + "a.txt", "a")
-    place.in_sync()
-    same(place.stop(), 0)
+    put(in_primary(site, "_system/accounts.json"), ACCOUNTS)
+    site.configure([portable(site)])
+    site.start()
+    site.write(ROOT + "a.txt", "a")
+    site.in_sync()
+    same(site.stop(), 0)
     for _ in range(2):
-        same(exported(place), "")
-    put(in_primary(place, "default/resources/a.txt"), "A")
-    put(in_primary(place, "default/resources/b.txt"), "b")
-    place.start()
-    same(place.knarr("read", ROOT + "a.txt"), "A")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a.txt": b"A", b"b.txt": b"b"})
+        same(exported(site), "")
+    put(in_primary(site, "default/resources/a.txt"), "A")
+    put(in_primary(site, "default/resources/b.txt"), "b")
+    site.start()
+    same(site.knarr("read", ROOT + "a.txt"), "A")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), {b"a.txt": b"A", b"b.txt": b"b"})
 
 
-def redirected_files_come_back_first(place):
-    place.configure(agfs=ZIP, knarr={"checkpoint_interval_ms": 100})
-    place.start()
-    place.write(ROOT + "d/a.zip", "the only copy")
-    until(lambda: not os.path.exists(in_primary(place, "default/resources/d/a.zip")), "it is redirected")
-    same(place.stop(), 0)
-    place.configure()  # the policy does not matter, only the place of the file
-    has(place.refused("export"), ROOT + "d/a.zip is redirected", "1 redirected files", "knarr plan --apply --wait", "export` again")
-    place.start()
-    place.knarr("plan", "--apply", "--wait")
-    place.in_sync()
-    same(place.stop(), 0)
-    exported(place)
-    same(content_of(in_primary(place, "default/resources/d/a.zip")), b"the only copy")
-    same(os.listdir(in_primary(place, "default/resources/d")), ["a.zip"])
-    same(tree(place.path("b1/default")), tree(in_primary(place, "default")))
+def redirected_files_come_back_first(site):
+    site.configure(agfs=ZIP, knarr={"checkpoint_interval_ms": 100})
+    site.start()
+    site.write(ROOT + "d/a.zip", "the only copy")
+    until(lambda: not os.path.exists(in_primary(site, "default/resources/d/a.zip")), "it is redirected")
+    same(site.stop(), 0)
+    site.configure()  # the policy does not matter, only the place of the file
+    has(site.refused("export"), ROOT + "d/a.zip is redirected", "1 redirected files", "knarr plan --apply --wait", "export` again")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    site.in_sync()
+    same(site.stop(), 0)
+    exported(site)
+    same(content_of(in_primary(site, "default/resources/d/a.zip")), b"the only copy")
+    same(os.listdir(in_primary(site, "default/resources/d")), ["a.zip"])
+    same(tree(site.path("b1/default")), tree(in_primary(site, "default")))
 
 
-def only_a_clean_stop_is_exported(place):
-    place.configure()
-    has(place.refused("export"), "Start knarr")
-    place.start()
-    has(place.refused("export"), "stop the server first")
-    place.write(ROOT + "a.txt", "a")
-    place.stop(signal.SIGKILL)
-    has(place.refused("export"), "Start knarr")
-    place.start()
-    same(place.stop(), 0)
-    put(in_primary(place, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":99}')
-    has(place.refused("export"), "Start knarr")  # OpenViking may have redirected a file
+def only_a_clean_stop_is_exported(site):
+    site.configure()
+    has(site.refused("export"), "Start knarr")
+    site.start()
+    has(site.refused("export"), "stop the server first")
+    site.write(ROOT + "a.txt", "a")
+    site.stop(signal.SIGKILL)
+    has(site.refused("export"), "Start knarr")
+    site.start()
+    same(site.stop(), 0)
+    put(in_primary(site, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":99}')
+    has(site.refused("export"), "Start knarr")  # OpenViking may have redirected a file
 
 
-def an_unknown_redirect_stops_the_export(place):
-    control = place.say("control", "all down")
-    put(in_primary(place, "default/resources/.redirect.json"),
+def an_unknown_redirect_stops_the_export(site):
+    control = site.steer("control", "all down")
+    put(in_primary(site, "default/resources/.redirect.json"),
         '{"version":1,"entries":{"a.zip":{"targets":["b1"]}}}')
-    put(place.path("b1/default/resources/a.zip"), "the only copy")
-    place.configure([flaky("b1", place.path("b1"), control)], agfs=ZIP)
-    place.start()
-    same(place.stop(), 0)
-    has(place.refused("export"), "all backups are reachable")
-    has(place.said(), 'redirect_lost path="/default/resources/a.zip"')
+    put(site.path("b1/default/resources/a.zip"), "the only copy")
+    site.configure([flaky("b1", site.path("b1"), control)], agfs=ZIP)
+    site.start()
+    same(site.stop(), 0)
+    has(site.refused("export"), "all backups are reachable")
+    has(site.logged(), 'redirect_lost path="/default/resources/a.zip"')
 
 
-def backups_must_be_idle(place):
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "change fail retry io"))])
-    place.start()
-    place.write(ROOT + "a.txt", "a")
-    same(place.stop(), 0)
-    has(place.refused("export"), "'b1' has", "pending paths", "knarr sync wait")
-    place.say("control", "")
-    place.start()
-    place.knarr("sync", "retry", "--wait")
-    same(place.stop(), 0)
-    exported(place)
-    place.configure([portable(place, "new")])
-    has(place.refused("export"), "Start knarr")
+def backups_must_be_idle(site):
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "change fail retry io"))])
+    site.start()
+    site.write(ROOT + "a.txt", "a")
+    same(site.stop(), 0)
+    has(site.refused("export"), "'b1' has", "pending paths", "knarr sync wait")
+    site.steer("control", "")
+    site.start()
+    site.knarr("sync", "retry", "--wait")
+    same(site.stop(), 0)
+    exported(site)
+    site.configure([portable(site, "new")])
+    has(site.refused("export"), "Start knarr")
 
 
-def findings_are_mended_first(place):
-    place.configure()
-    run_knarr(place, ("write", "a", "--content", "a"))
+def findings_are_mended_first(site):
+    site.configure()
+    run_knarr(site, ("write", "a", "--content", "a"))
     for name, directory in ("primary", "data/viking"), ("b1", "b1"):
-        place.start()
-        os.remove(place.path(directory, "default/resources/a"))
-        place.knarr("verify", code=1)
-        same(place.stop(), 0)
-        has(place.refused("export"), f"missing or damaged on '{name}'")
-        run_knarr(place, ("verify", "--repair"))
-    exported(place)
+        site.start()
+        os.remove(site.path(directory, "default/resources/a"))
+        site.knarr("verify", code=1)
+        same(site.stop(), 0)
+        has(site.refused("export"), f"missing or damaged on '{name}'")
+        run_knarr(site, ("verify", "--repair"))
+    exported(site)
 
 
-def risks_are_named(place):
-    put(in_primary(place, "default/resources/a.txt"), "a")
-    put(place.path("b2/default/resources/extra.txt"), "the only copy")
-    place.configure([backup("b1", place.path("b1"), keep_days=1), portable(place, "b2")])
-    place.start()
-    place.in_sync()
-    same(place.stop(), 0)
-    has(exported(place), "does not name the account 'default'", "'b2' has 1 files that the primary does not have",
-        "'b1' keeps versions", "_backups/b1", '"local": {"workspace": "%s"}' % place.path("b1"))
-    same(content_of(place.path("b2/default/resources/extra.txt")), b"the only copy")
+def risks_are_named(site):
+    put(in_primary(site, "default/resources/a.txt"), "a")
+    put(site.path("b2/default/resources/extra.txt"), "the only copy")
+    site.configure([backup("b1", site.path("b1"), keep_days=1), portable(site, "b2")])
+    site.start()
+    site.in_sync()
+    same(site.stop(), 0)
+    has(exported(site), "does not name the account 'default'", "'b2' has 1 files that the primary does not have",
+        "'b1' keeps versions", "_backups/b1", '"local": {"workspace": "%s"}' % site.path("b1"))
+    same(content_of(site.path("b2/default/resources/extra.txt")), b"the only copy")
 
 
 # ---- files that OpenViking cannot read ----------------------------------------------------------
 
 
-def configure(place, is_on=True, agfs=None, **knarr):
-    place.configure([portable(place)], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr})
-    conf = json.loads(content_of(place.conf))
-    conf["encryption"] = {"enabled": is_on, "local": {"key_file": place.path("keys/master.key")}}
-    place.write_conf(json.dumps(conf))
+def configure(site, is_on=True, agfs=None, **knarr):
+    site.configure([portable(site)], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr})
+    conf = json.loads(content_of(site.conf))
+    conf["encryption"] = {"enabled": is_on, "local": {"key_file": site.path("keys/master.key")}}
+    site.write_conf(json.dumps(conf))
 
 
-def key_of(place):
-    return bytes.fromhex(content_of(place.path("keys/master.key")).decode())
+def key_of(site):
+    return bytes.fromhex(content_of(site.path("keys/master.key")).decode())
 
 
-def run_knarr(place, *commands):
-    place.start()
+def run_knarr(site, *commands):
+    site.start()
     for words in commands:
-        place.knarr(*words, stdin=LARGE)
-    place.in_sync()
-    same(place.stop(), 0)
+        site.knarr(*words, stdin=LARGE)
+    site.in_sync()
+    same(site.stop(), 0)
 
 
-def openviking_reads(place, *names):
+def openviking_reads(site, *names):
     """Version 1 of the format, with the current key, on the primary and on the backup."""
     for name in names:
         for root in ("data/viking", "b1")[:1 if name.startswith("/_system") else 2]:
-            stored = content_of(place.path(root + name))
-            same((stored[:5], opens(key_of(place), name, stored)), (b"OVE1\1", True), root + name)
+            stored = content_of(site.path(root + name))
+            same((stored[:5], opens(key_of(site), name, stored)), (b"OVE1\1", True), root + name)
 
 
 APPLY = ("plan", "--apply", "--wait")
 
 
-def large_encrypted_files_are_converted(place):
-    configure(place, agfs=ZIP)
-    run_knarr(place, ("put", "-", ROOT + "large.txt"), ("put", "-", ROOT + "large.zip"), ("put", "-", "s3://bucket/large"),
+def large_encrypted_files_are_converted(site):
+    configure(site, agfs=ZIP)
+    run_knarr(site, ("put", "-", ROOT + "large.txt"), ("put", "-", ROOT + "large.zip"), ("put", "-", "s3://bucket/large"),
               ("write", ROOT + "small.txt", "--content", "small"), APPLY)
-    configure(place, agfs=ZIP, envelope="v1")
-    has(place.refused("export"), "large.zip is redirected")
-    configure(place)
-    run_knarr(place, APPLY)
-    said = place.refused("export")
+    configure(site, agfs=ZIP, envelope="v1")
+    has(site.refused("export"), "large.zip is redirected")
+    configure(site)
+    run_knarr(site, APPLY)
+    said = site.refused("export")
     has(said, ROOT + "large.txt is encrypted in segments", "large.zip", "s3://bucket/large", '"envelope": "v1"', "3 files")
-    configure(place, envelope="v1")
-    has(place.refused("export"), "3 files")  # the setting alone converts no file
-    run_knarr(place, APPLY)
-    exported(place)
-    openviking_reads(place, *("/default/resources/" + name for name in ("large.txt", "large.zip", "small.txt")))
+    configure(site, envelope="v1")
+    has(site.refused("export"), "3 files")  # the setting alone converts no file
+    run_knarr(site, APPLY)
+    exported(site)
+    openviking_reads(site, *("/default/resources/" + name for name in ("large.txt", "large.zip", "small.txt")))
 
 
-def a_redirected_file_is_converted_in_place(place):
-    configure(place, agfs=ZIP)
-    run_knarr(place, ("put", "-", ROOT + "large.zip"), APPLY)
-    configure(place, agfs=ZIP, envelope="v1")
-    run_knarr(place, APPLY)
-    same(content_of(place.path("b1/default/resources/large.zip"))[:5], b"OVE1\1")
+def a_redirected_file_is_converted_in_place(site):
+    configure(site, agfs=ZIP)
+    run_knarr(site, ("put", "-", ROOT + "large.zip"), APPLY)
+    configure(site, agfs=ZIP, envelope="v1")
+    run_knarr(site, APPLY)
+    same(content_of(site.path("b1/default/resources/large.zip"))[:5], b"OVE1\1")
 
 
-def retired_keys_are_replaced(place):
+def retired_keys_are_replaced(site):
     """Also in OpenViking's own files, which the server does not change."""
-    configure(place)
-    run_knarr(place, ("write", ROOT + "a.txt", "--content", "a"))
-    put(in_primary(place, "_system/accounts.json"), seal(key_of(place), "/_system/accounts.json", ACCOUNTS.encode()))
-    place.knarr("key", "rotate")
-    has(place.refused("export"), ROOT + "a.txt is encrypted with a retired key", "knarr plan --apply --wait")
-    run_knarr(place, APPLY)
-    same(exported(place), "")
-    openviking_reads(place, "/default/resources/a.txt", "/_system/accounts.json")
+    configure(site)
+    run_knarr(site, ("write", ROOT + "a.txt", "--content", "a"))
+    put(in_primary(site, "_system/accounts.json"), seal(key_of(site), "/_system/accounts.json", ACCOUNTS.encode()))
+    site.knarr("key", "rotate")
+    has(site.refused("export"), ROOT + "a.txt is encrypted with a retired key", "knarr plan --apply --wait")
+    run_knarr(site, APPLY)
+    same(exported(site), "")
+    openviking_reads(site, "/default/resources/a.txt", "/_system/accounts.json")
 
 
-def a_change_of_encryption_is_completed(place):
-    put(in_primary(place, "_system/accounts.json"), ACCOUNTS)
-    configure(place, False)
-    run_knarr(place, ("write", ROOT + "a.txt", "--content", "a"))
+def a_change_of_encryption_is_completed(site):
+    put(in_primary(site, "_system/accounts.json"), ACCOUNTS)
+    configure(site, False)
+    run_knarr(site, ("write", ROOT + "a.txt", "--content", "a"))
     for is_on in True, False:
-        configure(place, is_on, legacy_plaintext="allow")
-        run_knarr(place)
-        has(place.refused("export"), ROOT + "a.txt is not stored as encryption.enabled says")
-        run_knarr(place, APPLY)
-        has(place.refused("export"), "Start knarr")  # a start gives the places their guards
-        run_knarr(place)
-        same(exported(place), "")
+        configure(site, is_on, legacy_plaintext="allow")
+        run_knarr(site)
+        has(site.refused("export"), ROOT + "a.txt is not stored as encryption.enabled says")
+        run_knarr(site, APPLY)
+        has(site.refused("export"), "Start knarr")  # a start gives the places their guards
+        run_knarr(site)
+        same(exported(site), "")
         for name in ("data/viking/backend_meta.json", "b1/backend_meta.json", "data/viking/_system/accounts.json"):
-            same(content_of(place.path(name)).startswith(b"OVE1"), is_on, name)
+            same(content_of(site.path(name)).startswith(b"OVE1"), is_on, name)
 
 
-def names_must_be_text(place):
-    put(os.fsencode(in_primary(place, "default/resources")) + b"/caf\xe9.txt", "a")
-    place.configure()
-    run_knarr(place)
-    has(place.refused("export"), "has a name that is not UTF-8", "knarr mv")
-    run_knarr(place, ("mv", ROOT.encode() + b"caf\xe9.txt", ROOT + "cafe.txt"))
-    exported(place)
+def names_must_be_text(site):
+    put(os.fsencode(in_primary(site, "default/resources")) + b"/caf\xe9.txt", "a")
+    site.configure()
+    run_knarr(site)
+    has(site.refused("export"), "has a name that is not UTF-8", "knarr mv")
+    run_knarr(site, ("mv", ROOT.encode() + b"caf\xe9.txt", ROOT + "cafe.txt"))
+    exported(site)
 
 
 main([

@@ -16,337 +16,337 @@ from support import LeftOut, backup, content_if_there, content_of, has, main, ne
 MANY = {"d%d/f%d" % (number % 4, number): b"%d" % number for number in range(40)}
 
 
-def check(place):
-    return place.run("sync", "status", "--check").stdout.decode()
+def check(site):
+    return site.run("sync", "status", "--check").stdout.decode()
 
 
-def finding(place, *parts):
-    until(lambda: all(part in check(place) for part in parts), "a finding with %s" % (parts,))
-    place.knarr("sync", "status", "--check", code=1)
+def finding(site, *parts):
+    until(lambda: all(part in check(site) for part in parts), "a finding with %s" % (parts,))
+    site.knarr("sync", "status", "--check", code=1)
 
 
-def well(place):
-    until(lambda: check(place).startswith("OK"), "all is well")
+def well(site):
+    until(lambda: check(site).startswith("OK"), "all is well")
 
 
-def arrives(place, name, content):
-    until(lambda: os.path.isfile(on(place, "b1", name)) and content_if_there(on(place, "b1", name)) == content,
+def arrives(site, name, content):
+    until(lambda: os.path.isfile(on(site, "b1", name)) and content_if_there(on(site, "b1", name)) == content,
           name + " is on the backup")
 
 
-def mirrored(place):
+def mirrored(site):
     def is_equal():
         try:
-            return tree(on(place, "b1")) == tree(place.path("source"))
+            return tree(on(site, "b1")) == tree(site.path("source"))
         except OSError:
             return False
     until(is_equal, "the backup equals the folder")
 
 
-def watch(place, *more):
-    return place.begin("import", "source", URI, "--watch", *more)
+def watch(site, *more):
+    return site.start_client("import", "source", URI, "--watch", *more)
 
 
-def watching(place, files, *more):
-    make(place, files)
-    serve(place)
-    watcher = watch(place, *more)
-    mirrored(place)
-    well(place)
+def watching(site, files, *more):
+    make(site, files)
+    serve(site)
+    watcher = watch(site, *more)
+    mirrored(site)
+    well(site)
     return watcher
 
 
-def folder(place, **more):
-    return {"folders": [{"path": place.path("source"), "uri": URI, **more}]}
+def folder(site, **more):
+    return {"folders": [{"path": site.path("source"), "uri": URI, **more}]}
 
 
-def rename(place, old, new):
-    os.rename(place.path("source", old), place.path("source", new))
+def rename(site, old, new):
+    os.rename(site.path("source", old), site.path("source", new))
 
 
-def children(place):
-    pid = place.servers[-1].pid
+def children(site):
+    pid = site.servers[-1].pid
     return subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True).stdout.split()
 
 
-def changes(place):
-    watcher = watching(place, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, "--exclude", "*.tmp", "--no-delete")
-    inode = os.stat(on(place, "primary", "d/e/large")).st_ino
-    make(place, {"a": b"b", "C#?%41": b"c", "text.tmp": b"2", **{"n/%d/x/y/z" % n: b"z" for n in range(10)}})
-    rename(place, "text.tmp", "text")
-    rename(place, "d", "between")
-    rename(place, "between", "moved")
-    make(place, {"moved/e/new": b"n"})
-    os.link(place.path("source/a"), place.path("source/hard"))
-    mirrored(place)
-    rename(place, "moved/e/large", "large")
-    rename(place, "text", "text~")
-    make(place, {"text": b"3"})
-    mirrored(place)
-    same(os.stat(on(place, "primary", "large")).st_ino, inode, "a rename uploads nothing")
-    os.remove(place.path("source/gone"))
-    os.mkfifo(place.path("source/pipe"))
-    os.symlink("/etc", place.path("source/link"))
-    rename(place, "moved", "moved.tmp")
-    make(place, {"moved.tmp/secret": b"s", "last": b"l"})
-    arrives(place, "link", b"/etc")
-    arrives(place, "last", b"l")
-    assert os.path.exists(on(place, "b1", "gone")) and not os.path.exists(on(place, "b1", "moved.tmp"))
+def changes(site):
+    watcher = watching(site, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, "--exclude", "*.tmp", "--no-delete")
+    inode = os.stat(on(site, "primary", "d/e/large")).st_ino
+    make(site, {"a": b"b", "C#?%41": b"c", "text.tmp": b"2", **{"n/%d/x/y/z" % n: b"z" for n in range(10)}})
+    rename(site, "text.tmp", "text")
+    rename(site, "d", "between")
+    rename(site, "between", "moved")
+    make(site, {"moved/e/new": b"n"})
+    os.link(site.path("source/a"), site.path("source/hard"))
+    mirrored(site)
+    rename(site, "moved/e/large", "large")
+    rename(site, "text", "text~")
+    make(site, {"text": b"3"})
+    mirrored(site)
+    same(os.stat(on(site, "primary", "large")).st_ino, inode, "a rename uploads nothing")
+    os.remove(site.path("source/gone"))
+    os.mkfifo(site.path("source/pipe"))
+    os.symlink("/etc", site.path("source/link"))
+    rename(site, "moved", "moved.tmp")
+    make(site, {"moved.tmp/secret": b"s", "last": b"l"})
+    arrives(site, "link", b"/etc")
+    arrives(site, "last", b"l")
+    assert os.path.exists(on(site, "b1", "gone")) and not os.path.exists(on(site, "b1", "moved.tmp"))
     watcher.terminate()
     same(watcher.wait(), 0)
-    well(place)
-    has(place.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
-    has(place.refused("import", "source", URI, "--no-delete", code=2), "--no-delete needs --watch")
-    has(place.refused("sync", "confirm", URI), "no watched folder")
+    well(site)
+    has(site.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
+    has(site.refused("import", "source", URI, "--no-delete", code=2), "--no-delete needs --watch")
+    has(site.refused("sync", "confirm", URI), "no watched folder")
 
 
-def large_file(place):
-    watching(place, {"d/a": b"a"})
-    with open(place.path("source/d/huge"), "wb") as file:
+def large_file(site):
+    watching(site, {"d/a": b"a"})
+    with open(site.path("source/d/huge"), "wb") as file:
         file.truncate(1 << 34)
     for name, content in (("d/small", b"s"), ("d/medium", os.urandom(2 * MIB))):
-        make(place, {name: content})
-        arrives(place, name, content)
-    rename(place, "d", "e")
-    arrives(place, "e/small", b"s")
-    assert not os.path.exists(on(place, "primary", "e/huge"))
+        make(site, {name: content})
+        arrives(site, name, content)
+    rename(site, "d", "e")
+    arrives(site, "e/small", b"s")
+    assert not os.path.exists(on(site, "primary", "e/huge"))
 
 
-def paused_backup(place):
-    make(place, {"a": b"a"})
-    serve(place, backup("b1", place.path("b1")), backup("b2", place.path("b2")), sync_type="sync")
-    place.knarr("sync", "pause", "b2")
-    watch(place)
-    mirrored(place)
-    until(lambda: "folder" not in check(place), "the folder is well")
+def paused_backup(site):
+    make(site, {"a": b"a"})
+    serve(site, backup("b1", site.path("b1")), backup("b2", site.path("b2")), sync_type="sync")
+    site.knarr("sync", "pause", "b2")
+    watch(site)
+    mirrored(site)
+    until(lambda: "folder" not in check(site), "the folder is well")
 
 
-def refused_names(place):
+def refused_names(site):
     names = ("a/.redirect.json", "a/\udcff", "a/.knarr-x")
-    make(place, dict.fromkeys((*names, "a/fine"), b"x"))
-    serve(place)
-    watch(place)
-    finding(place, "not sent")
-    arrives(place, "a/fine", b"x")
+    make(site, dict.fromkeys((*names, "a/fine"), b"x"))
+    serve(site)
+    watch(site)
+    finding(site, "not sent")
+    arrives(site, "a/fine", b"x")
     for name in names:
-        os.remove(place.path("source", name))
-    well(place)
+        os.remove(site.path("source", name))
+    well(site)
 
 
-def own_places(place):
-    make(place, {"a": b"a"})
-    os.mkdir(place.path("later"))
-    settings = {"folders": [{"path": place.directory, "uri": URI, "exclude": ["/log"]}]}
-    serve(place, knarr=settings)
-    arrives(place, "source/a", b"a")
-    well(place)
-    before = children(place)
-    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("later"))], knarr=settings)
-    place.knarr("reload")
+def own_places(site):
+    make(site, {"a": b"a"})
+    os.mkdir(site.path("later"))
+    settings = {"folders": [{"path": site.directory, "uri": URI, "exclude": ["/log"]}]}
+    serve(site, knarr=settings)
+    arrives(site, "source/a", b"a")
+    well(site)
+    before = children(site)
+    site.configure([backup("b1", site.path("b1")), backup("b2", site.path("later"))], knarr=settings)
+    site.knarr("reload")
     for content in (b"b", b"c"):
-        make(place, {"a": content})
-        arrives(place, "source/a", content)
-        place.in_sync()
-    same(children(place), before)
+        make(site, {"a": content})
+        arrives(site, "source/a", content)
+        site.in_sync()
+    same(children(site), before)
     for name in ("b1", "data/viking", "later/default"):
-        assert not os.path.exists(on(place, "primary", name)), name
+        assert not os.path.exists(on(site, "primary", name)), name
 
 
-def configured(place):
-    make(place, {"a": b"a"})
-    serve(place)
-    place.configure(knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
-    has(place.refused("reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
-    place.configure(knarr=folder(place))
-    has(place.knarr("reload"), "storage.agfs.knarr.folders")
-    mirrored(place)
-    place.stop(signal.SIGKILL)
-    make(place, {"b": b"b"})
-    place.start()
-    mirrored(place)
-    place.configure()
-    place.knarr("reload")
-    until(lambda: not children(place), "the watcher ends")
-    well(place)
+def configured(site):
+    make(site, {"a": b"a"})
+    serve(site)
+    site.configure(knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
+    has(site.refused("reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
+    site.configure(knarr=folder(site))
+    has(site.knarr("reload"), "storage.agfs.knarr.folders")
+    mirrored(site)
+    site.stop(signal.SIGKILL)
+    make(site, {"b": b"b"})
+    site.start()
+    mirrored(site)
+    site.configure()
+    site.knarr("reload")
+    until(lambda: not children(site), "the watcher ends")
+    well(site)
 
 
-def empty_at_start(place):
-    make(place, MANY)
-    serve(place)
-    place.knarr("import", "source", URI, "--wait")
-    os.rename(place.path("source"), place.path("away"))
-    os.mkdir(place.path("source"))
+def empty_at_start(site):
+    make(site, MANY)
+    serve(site)
+    site.knarr("import", "source", URI, "--wait")
+    os.rename(site.path("source"), site.path("away"))
+    os.mkdir(site.path("source"))
     for more, words in ((("--no-delete",), "is empty"), ((), "lacks files that the server has")):
-        watcher = watch(place, *more)
-        finding(place, words, "knarr sync confirm " + URI)
+        watcher = watch(site, *more)
+        finding(site, words, "knarr sync confirm " + URI)
         watcher.terminate()
         watcher.wait()
-    place.stop()
-    place.start()
-    finding(place, "the watcher has ended")
-    has(place.knarr("sync", "confirm", URI), "forgotten")
-    well(place)
-    same(tree(on(place, "b1")), tree(place.path("away")))
+    site.stop()
+    site.start()
+    finding(site, "the watcher has ended")
+    has(site.knarr("sync", "confirm", URI), "forgotten")
+    well(site)
+    same(tree(on(site, "b1")), tree(site.path("away")))
 
 
-def first_comparison(place):
-    make(place, MANY)
-    serve(place)
-    place.write(URI + "/earlier", "the only copy")
-    place.configure(knarr=folder(place))
-    place.knarr("reload")
-    finding(place, "lacks files that the server has, such as earlier")
-    same(place.knarr("read", URI + "/earlier"), "the only copy")
-    place.knarr("sync", "confirm", URI)
-    mirrored(place)
-    well(place)
+def first_comparison(site):
+    make(site, MANY)
+    serve(site)
+    site.write(URI + "/earlier", "the only copy")
+    site.configure(knarr=folder(site))
+    site.knarr("reload")
+    finding(site, "lacks files that the server has, such as earlier")
+    same(site.knarr("read", URI + "/earlier"), "the only copy")
+    site.knarr("sync", "confirm", URI)
+    mirrored(site)
+    well(site)
 
-    place.stop()
-    os.remove(place.path("source/d0/f0"))
-    place.start()
-    mirrored(place)
-    place.in_sync()
+    site.stop()
+    os.remove(site.path("source/d0/f0"))
+    site.start()
+    mirrored(site)
+    site.in_sync()
 
-    place.stop()
-    shutil.rmtree(place.path("data"))
-    os.remove(place.path("source/d1/f1"))
-    place.knarr("restore")
-    place.start()
-    finding(place, "lacks files that the server has, such as d1/f1")
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    os.remove(site.path("source/d1/f1"))
+    site.knarr("restore")
+    site.start()
+    finding(site, "lacks files that the server has, such as d1/f1")
 
 
-def removals(place):
-    watching(place, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b"})
+def removals(site):
+    watching(site, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b"})
     for name in ("d0/f0", "file"):
-        os.remove(place.path("source", name))
+        os.remove(site.path("source", name))
     for name in ("directory", "tree"):
-        shutil.rmtree(place.path("source", name))
-    make(place, {"file/x": b"x", "directory": b"d"})
-    mirrored(place)
-    well(place)
+        shutil.rmtree(site.path("source", name))
+    make(site, {"file/x": b"x", "directory": b"d"})
+    mirrored(site)
+    well(site)
 
 
-def slow_removal(place):
-    make(place, MANY)
-    serve(place, knarr=folder(place))
-    mirrored(place)
-    well(place)
+def slow_removal(site):
+    make(site, MANY)
+    serve(site, knarr=folder(site))
+    mirrored(site)
+    well(site)
     for name in list(MANY)[:16]:
-        os.remove(place.path("source", name))
+        os.remove(site.path("source", name))
         time.sleep(0.6)
-    finding(place, "has lost many files")
-    make(place, {"new/%d" % number: b"n" for number in range(100)})  # the loss is small now, but stays held
-    place.stop()
-    place.start()
-    arrives(place, "new/99", b"n")
+    finding(site, "has lost many files")
+    make(site, {"new/%d" % number: b"n" for number in range(100)})  # the loss is small now, but stays held
+    site.stop()
+    site.start()
+    arrives(site, "new/99", b"n")
     time.sleep(9)
-    finding(place, "has lost many files")
-    same({name: content_of(on(place, "b1", name)) for name in MANY}, MANY)
-    place.knarr("sync", "confirm", URI)
-    mirrored(place)
-    well(place)
+    finding(site, "has lost many files")
+    same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
+    site.knarr("sync", "confirm", URI)
+    mirrored(site)
+    well(site)
 
 
-def piece_by_piece(place):
-    watching(place, MANY)
-    shutil.rmtree(place.path("source/d0"))
-    mirrored(place)
-    os.remove(place.path("source/d1/f1"))
-    finding(place, "such as d1/f1")
-    make(place, {"d1/f1": b"back"})
-    well(place)
+def piece_by_piece(site):
+    watching(site, MANY)
+    shutil.rmtree(site.path("source/d0"))
+    mirrored(site)
+    os.remove(site.path("source/d1/f1"))
+    finding(site, "such as d1/f1")
+    make(site, {"d1/f1": b"back"})
+    well(site)
 
 
-def without_delete(place):
-    make(place, MANY)
-    serve(place, knarr=folder(place, delete=False))
-    mirrored(place)
-    well(place)
+def without_delete(site):
+    make(site, MANY)
+    serve(site, knarr=folder(site, delete=False))
+    mirrored(site)
+    well(site)
     for name in ("d0", "d1"):
-        shutil.rmtree(place.path("source", name))
-    finding(place, "has lost many files")
-    place.knarr("sync", "confirm", URI)
-    well(place)
-    same({name: content_of(on(place, "primary", name)) for name in MANY}, MANY)
+        shutil.rmtree(site.path("source", name))
+    finding(site, "has lost many files")
+    site.knarr("sync", "confirm", URI)
+    well(site)
+    same({name: content_of(on(site, "primary", name)) for name in MANY}, MANY)
 
 
-def emptied(place):
-    make(place, MANY, "other")
-    watching(place, {"a": b"a"})
-    place.knarr("import", "other", URI)
-    os.remove(place.path("source/a"))
-    finding(place, "such as a")
+def emptied(site):
+    make(site, MANY, "other")
+    watching(site, {"a": b"a"})
+    site.knarr("import", "other", URI)
+    os.remove(site.path("source/a"))
+    finding(site, "such as a")
 
 
-def mounts(place):
+def mounts(site):
     needs_root()
-    serve(place, knarr=folder(place))
-    finding(place, "source cannot be read")
-    make(place, {**MANY, "disk/stray": b"s"})
-    make(place, {"stray": b"s", "only": b"o"}, "disk")
-    mirrored(place)
+    serve(site, knarr=folder(site))
+    finding(site, "source cannot be read")
+    make(site, {**MANY, "disk/stray": b"s"})
+    make(site, {"stray": b"s", "only": b"o"}, "disk")
+    mirrored(site)
     for is_last in (False, True):
-        if subprocess.run(["mount", "--bind", place.path("disk"), place.path("source/disk")]).returncode:
+        if subprocess.run(["mount", "--bind", site.path("disk"), site.path("source/disk")]).returncode:
             raise LeftOut("needs mount")
         try:
-            arrives(place, "disk/only", b"o")
-            well(place)
+            arrives(site, "disk/only", b"o")
+            well(site)
         finally:
-            subprocess.run(["umount", "-l", place.path("source/disk")], check=True)
-        finding(place, "has lost a mounted disk")
+            subprocess.run(["umount", "-l", site.path("source/disk")], check=True)
+        finding(site, "has lost a mounted disk")
         time.sleep(9 * is_last)
-    same(content_of(on(place, "primary", "disk/only")), b"o")
+    same(content_of(on(site, "primary", "disk/only")), b"o")
 
 
-def lost_events(place):
-    watcher = watching(place, {"a": b"a", "b": b"b", "d/c": b"c"})
+def lost_events(site):
+    watcher = watching(site, {"a": b"a", "b": b"b", "d/c": b"c"})
     watcher.send_signal(signal.SIGSTOP)
     for number in range(int(content_of("/proc/sys/fs/inotify/max_queued_events")) + 1):
-        os.utime(place.path("source", "ab"[number % 2]))
-    make(place, {"d/c": b"x", "new/n": b"n"})
+        os.utime(site.path("source", "ab"[number % 2]))
+    make(site, {"d/c": b"x", "new/n": b"n"})
     watcher.send_signal(signal.SIGCONT)
-    mirrored(place)
-    place.stop(signal.SIGKILL)
-    make(place, {"new/n": b"m", "large": os.urandom(2 * MIB)})
+    mirrored(site)
+    site.stop(signal.SIGKILL)
+    make(site, {"new/n": b"m", "large": os.urandom(2 * MIB)})
     time.sleep(7)
-    place.start()
-    mirrored(place)
-    with open(place.path("source/log"), "wb", buffering=0) as log:
+    site.start()
+    mirrored(site)
+    with open(site.path("source/log"), "wb", buffering=0) as log:
         for count in (1, 2):
             log.write(b"line")
-            arrives(place, "log", b"line" * count)
-    well(place)
+            arrives(site, "log", b"line" * count)
+    well(site)
     watcher.kill()
-    finding(place, "the watcher has ended or hangs")
+    finding(site, "the watcher has ended or hangs")
 
 
-def unreadable(place):
+def unreadable(site):
     needs_root()
-    make(place, MANY)
-    place.nobody()
-    serve(place, knarr=folder(place))
-    mirrored(place)
-    os.kill(int(children(place)[0]), signal.SIGKILL)
-    os.chmod(place.path("source/d0"), 0o700)
-    os.chmod(place.path("source/d1/f1"), 0o600)
-    finding(place, "2 paths are not sent", "Permission denied")
-    same(content_of(on(place, "primary", "d0/f0")), b"0")
-    make(place, {"d0/new": b"n"})
-    os.chmod(place.path("source/d0"), 0o755)
-    os.chmod(place.path("source/d1/f1"), 0o644)
-    mirrored(place)
-    well(place)
+    make(site, MANY)
+    site.run_as_nobody()
+    serve(site, knarr=folder(site))
+    mirrored(site)
+    os.kill(int(children(site)[0]), signal.SIGKILL)
+    os.chmod(site.path("source/d0"), 0o700)
+    os.chmod(site.path("source/d1/f1"), 0o600)
+    finding(site, "2 paths are not sent", "Permission denied")
+    same(content_of(on(site, "primary", "d0/f0")), b"0")
+    make(site, {"d0/new": b"n"})
+    os.chmod(site.path("source/d0"), 0o755)
+    os.chmod(site.path("source/d1/f1"), 0o644)
+    mirrored(site)
+    well(site)
 
 
-def random_work(place):
-    watching(place, {"stays/%d" % number: b"s" for number in range(400)})
+def random_work(site):
+    watching(site, {"stays/%d" % number: b"s" for number in range(400)})
     dice = random.Random(1)
 
     def name():
-        return place.path("source", *dice.choices("abcd", k=dice.randint(1, 3)))
+        return site.path("source", *dice.choices("abcd", k=dice.randint(1, 3)))
 
     def write():
-        make(place, {name(): dice.randbytes(dice.choice((1, 9, 9, 100_000, MIB + 1)))})
+        make(site, {name(): dice.randbytes(dice.choice((1, 9, 9, 100_000, MIB + 1)))})
 
     for _ in range(4):
         for _ in range(600):
@@ -354,38 +354,38 @@ def random_work(place):
                 dice.choice([write, lambda: os.rename(name(), name())] * 3 +
                             [lambda: os.remove(name()), lambda: shutil.rmtree(name())])()
                 time.sleep(dice.choice((0, 0, 0.04)))
-        mirrored(place)
-        well(place)
+        mirrored(site)
+        well(site)
 
 
-def few_watches(place):
-    place.before = ["unshare", "-Ur", "sh", "-c", 'echo 1 > /proc/sys/user/max_inotify_watches && exec "$@"', "sh"]
-    if subprocess.run([*place.before, "true"]).returncode:
+def few_watches(site):
+    site.wrapper = ["unshare", "-Ur", "sh", "-c", 'echo 1 > /proc/sys/user/max_inotify_watches && exec "$@"', "sh"]
+    if subprocess.run([*site.wrapper, "true"]).returncode:
         raise LeftOut("needs a user namespace")
-    make(place, MANY)
-    serve(place, knarr=folder(place))
-    finding(place, "max_user_watches")
-    mirrored(place)
-    make(place, {"d0/new": b"n"})
-    until(lambda: os.path.exists(on(place, "b1", "d0/new")), "the next comparison", 120)
+    make(site, MANY)
+    serve(site, knarr=folder(site))
+    finding(site, "max_user_watches")
+    mirrored(site)
+    make(site, {"d0/new": b"n"})
+    until(lambda: os.path.exists(on(site, "b1", "d0/new")), "the next comparison", 120)
 
 
-def swapped_top(place):
+def swapped_top(site):
     needs_root()
-    make(place, {"home/docs/a": b"a", "private/docs/secret": b"s"}, ".")
-    os.symlink("home/docs", place.path("source"))
-    serve(place, knarr=folder(place))
-    arrives(place, "a", b"a")
+    make(site, {"home/docs/a": b"a", "private/docs/secret": b"s"}, ".")
+    os.symlink("home/docs", site.path("source"))
+    serve(site, knarr=folder(site))
+    arrives(site, "a", b"a")
     for name, target in ("home/docs", "private/docs"), ("home", "private"):
-        os.symlink(place.path(target), place.path("link"))
-        os.lchown(place.path("link"), 65534, 65534)
-        os.rename(place.path(name), place.path("real"))
-        os.rename(place.path("link"), place.path(name))
-        finding(place, "symbolic link of another user")
-        os.remove(place.path(name))
-        os.rename(place.path("real"), place.path(name))
-        well(place)
-    same(tree(on(place, "primary")), {b"a": b"a"})
+        os.symlink(site.path(target), site.path("link"))
+        os.lchown(site.path("link"), 65534, 65534)
+        os.rename(site.path(name), site.path("real"))
+        os.rename(site.path("link"), site.path(name))
+        finding(site, "symbolic link of another user")
+        os.remove(site.path(name))
+        os.rename(site.path("real"), site.path(name))
+        well(site)
+    same(tree(on(site, "primary")), {b"a": b"a"})
 
 
 stories = [

@@ -23,15 +23,15 @@ MIB = 1 << 20
 LONG_AGO_NS = 981173106_123456789
 
 
-def make(place, files, top="source"):
+def make(site, files, top="source"):
     for name, content in files.items():
-        os.makedirs(os.path.dirname(place.path(top, name)), exist_ok=True)
-        with open(place.path(top, name), "wb") as file:
+        os.makedirs(os.path.dirname(site.path(top, name)), exist_ok=True)
+        with open(site.path(top, name), "wb") as file:
             file.write(content)
 
 
-def on(place, where, *names):
-    return place.path({"primary": "data/viking"}.get(where, where), "default/resources/copy", *names)
+def on(site, where, *names):
+    return site.path({"primary": "data/viking"}.get(where, where), "default/resources/copy", *names)
 
 
 def attributes(directory, of_directories=True):
@@ -44,131 +44,131 @@ def attributes(directory, of_directories=True):
     return found
 
 
-def serve(place, *items, **more):
-    place.configure(list(items) or None, **more)
-    place.start()
+def serve(site, *items, **more):
+    site.configure(list(items) or None, **more)
+    site.start()
 
 
-def times_and_modes(place):
-    make(place, {"a": b"a", "keys/k": b"k", "closed/deep/large": os.urandom(100_000)})
-    os.mkdir(place.path("source/empty"))
+def times_and_modes(site):
+    make(site, {"a": b"a", "keys/k": b"k", "closed/deep/large": os.urandom(100_000)})
+    os.mkdir(site.path("source/empty"))
     for name, mode in (("a", 0o666), ("keys", 0o700), ("keys/k", 0o400), ("closed", 0o555), ("", 0o750)):
-        os.chmod(place.path("source", name), mode)
-    for number, name in enumerate([b".", *tree(place.path("source"))]):
-        os.utime(place.path("source", os.fsdecode(name)), ns=(0, LONG_AGO_NS + number))
-    serve(place)
-    same(place.knarr("import", "source", URI, "--wait"), "3 files: 3 sent, 0 were there\n")
-    same(attributes(on(place, "primary")), attributes(place.path("source")))
-    same(attributes(on(place, "b1"), False), attributes(place.path("source"), False))
-    same(place.knarr("get", "-r", URI, "got"), "3 files: 3 fetched, 0 were there\n")
-    same(attributes(place.path("got")), attributes(place.path("source")))
-    same(tree(place.path("got")), tree(place.path("source")))
+        os.chmod(site.path("source", name), mode)
+    for number, name in enumerate([b".", *tree(site.path("source"))]):
+        os.utime(site.path("source", os.fsdecode(name)), ns=(0, LONG_AGO_NS + number))
+    serve(site)
+    same(site.knarr("import", "source", URI, "--wait"), "3 files: 3 sent, 0 were there\n")
+    same(attributes(on(site, "primary")), attributes(site.path("source")))
+    same(attributes(on(site, "b1"), False), attributes(site.path("source"), False))
+    same(site.knarr("get", "-r", URI, "got"), "3 files: 3 fetched, 0 were there\n")
+    same(attributes(site.path("got")), attributes(site.path("source")))
+    same(tree(site.path("got")), tree(site.path("source")))
 
-    os.mkdir(place.path("home"), 0o700)
-    place.knarr("get", "-r", URI, "home")
-    same(stat.S_IMODE(os.stat(place.path("home")).st_mode), 0o700, "the mode of an existing top")
+    os.mkdir(site.path("home"), 0o700)
+    site.knarr("get", "-r", URI, "home")
+    same(stat.S_IMODE(os.stat(site.path("home")).st_mode), 0o700, "the mode of an existing top")
 
 
-def only_differences(place):
-    make(place, {"d/%d" % i: b"old" for i in range(300)})
+def only_differences(site):
+    make(site, {"d/%d" % i: b"old" for i in range(300)})
     for i in range(300):
-        os.utime(place.path("source/d/%d" % i), ns=(0, LONG_AGO_NS))
-    serve(place)
-    place.knarr("put", "-r", "source", URI, "--wait")
-    place.in_sync()
-    place.knarr("get", "-r", URI, "got")
-    before = place.status()["promised"]
-    same(place.knarr("put", "-r", "source", URI), "300 files: 0 sent, 300 were there\n")
-    same(place.status()["promised"], before, "changes without a difference")
+        os.utime(site.path("source/d/%d" % i), ns=(0, LONG_AGO_NS))
+    serve(site)
+    site.knarr("put", "-r", "source", URI, "--wait")
+    site.in_sync()
+    site.knarr("get", "-r", URI, "got")
+    before = site.status()["promised"]
+    same(site.knarr("put", "-r", "source", URI), "300 files: 0 sent, 300 were there\n")
+    same(site.status()["promised"], before, "changes without a difference")
 
-    make(place, {"d/1": b"new", "d/2": b"longer", "d/added": b""})
-    os.utime(place.path("source/d/1"), ns=(0, LONG_AGO_NS + 1))
-    os.utime(place.path("source/d/2"), ns=(0, LONG_AGO_NS))
-    os.chmod(place.path("source/d/3"), 0o600)
-    same(place.knarr("put", "-r", "source", URI), "301 files: 3 sent, 298 were there\n")
-    same(place.status()["promised"] - before, 5, "three files, a mode, and the time of the directory")
-    same(place.knarr("get", "-r", URI, "got"), "301 files: 3 fetched, 298 were there\n")
-    same(tree(place.path("got")) == tree(place.path("source")), True)
-    same(attributes(place.path("got/d")) == attributes(place.path("source/d")), True)
+    make(site, {"d/1": b"new", "d/2": b"longer", "d/added": b""})
+    os.utime(site.path("source/d/1"), ns=(0, LONG_AGO_NS + 1))
+    os.utime(site.path("source/d/2"), ns=(0, LONG_AGO_NS))
+    os.chmod(site.path("source/d/3"), 0o600)
+    same(site.knarr("put", "-r", "source", URI), "301 files: 3 sent, 298 were there\n")
+    same(site.status()["promised"] - before, 5, "three files, a mode, and the time of the directory")
+    same(site.knarr("get", "-r", URI, "got"), "301 files: 3 fetched, 298 were there\n")
+    same(tree(site.path("got")) == tree(site.path("source")), True)
+    same(attributes(site.path("got/d")) == attributes(site.path("source/d")), True)
 
 
-def exclude_and_dry_run(place):
+def exclude_and_dry_run(site):
     kept = ["a.c", "d/build/y", "d/cache", "d/x.o"]
-    make(place, {name: b"x" for name in kept + ["a.tmp", "d/b.tmp", "build/x", "cache/x", "d/obj/x.o", "d/m/n/o"]})
-    os.symlink("a.c", place.path("source/link.tmp"))
+    make(site, {name: b"x" for name in kept + ["a.tmp", "d/b.tmp", "build/x", "cache/x", "d/obj/x.o", "d/m/n/o"]})
+    os.symlink("a.c", site.path("source/link.tmp"))
     words = [word for pattern in ("*.tmp", "/build", "cache/", "obj/*.o", "m/**") for word in ("--exclude", pattern)]
-    serve(place)
-    said = place.knarr("import", "source", URI, "--dry-run", *words).splitlines()
+    serve(site)
+    said = site.knarr("import", "source", URI, "--dry-run", *words).splitlines()
     same((sorted(said[:-1]), said[-1]), (kept, "4 files: 4 to send, 0 were there"))
-    same(os.path.exists(on(place, "primary")), False)
-    has(place.refused("put", "-n", "source/a.c", URI, code=2), "need a directory")
-    place.knarr("import", "source", URI, *words)
-    same(sorted(place.on_primary()), ["copy/" + name for name in kept])
+    same(os.path.exists(on(site, "primary")), False)
+    has(site.refused("put", "-n", "source/a.c", URI, code=2), "need a directory")
+    site.knarr("import", "source", URI, *words)
+    same(sorted(site.on_primary()), ["copy/" + name for name in kept])
 
-    said = place.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
+    said = site.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
     same(json.loads(said), {"uri": URI + "/a.c", "path": "got/a.c", "size": 1})
-    same(os.path.exists(place.path("got")), False)
-    place.knarr("get", "-r", URI, "got", "--exclude", "d")
-    same(tree(place.path("got")), {b"a.c": b"x"})
+    same(os.path.exists(site.path("got")), False)
+    site.knarr("get", "-r", URI, "got", "--exclude", "d")
+    same(tree(site.path("got")), {b"a.c": b"x"})
 
 
-def failures(place):
-    make(place, {"d/a": b"", "d/e/b": b"", "f": b""})
-    serve(place)
-    same(len(place.refused("import", "source", "viking://nowhere/x").splitlines()), 1)
-    place.write(URI + "/d", "a file")
-    has(place.refused("import", "source", URI + "/d"), "the target must be a directory")
-    done = place.run("import", "source", URI)
+def failures(site):
+    make(site, {"d/a": b"", "d/e/b": b"", "f": b""})
+    serve(site)
+    same(len(site.refused("import", "source", "viking://nowhere/x").splitlines()), 1)
+    site.write(URI + "/d", "a file")
+    has(site.refused("import", "source", URI + "/d"), "the target must be a directory")
+    done = site.run("import", "source", URI)
     same((done.returncode, done.stdout, len(done.stderr.splitlines())),
          (1, b"3 files: 1 sent, 0 were there, 2 failed\n", 1), done.stderr)
 
 
-def interrupt(place):
+def interrupt(site):
     """The backup is down, so the first large file waits, and the second file cannot begin."""
-    make(place, {"a": os.urandom(100_000), "b": os.urandom(100_000)})
-    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
-    place.knarr("mkdir", URI, "--wait")
-    place.say("control", "all down")
-    client = place.begin("import", "source", URI, "--wait")
-    until(lambda: os.path.exists(on(place, "primary", "a")), "the first file")
+    make(site, {"a": os.urandom(100_000), "b": os.urandom(100_000)})
+    serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
+    site.knarr("mkdir", URI, "--wait")
+    site.steer("control", "all down")
+    client = site.start_client("import", "source", URI, "--wait")
+    until(lambda: os.path.exists(on(site, "primary", "a")), "the first file")
     client.send_signal(signal.SIGTERM)  # a test runner in the background ignores SIGINT
     has(client.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), "the same command goes on")
     same(client.returncode, -signal.SIGTERM)
-    same(place.knarr("import", "source", URI), "2 files: 1 sent, 1 was there\n")
+    same(site.knarr("import", "source", URI), "2 files: 1 sent, 1 was there\n")
 
     for words in (["--wait"], ["--acks", "1"]):  # nothing to send, but the backup lacks the files
-        has(place.refused("import", "source", URI, "--timeout", "0.1", *words), "b1")
-    place.say("control", "")
-    same(place.knarr("import", "source", URI, "--acks", "1"), "2 files: 0 sent, 2 were there\n")
-    same(tree(on(place, "b1")), tree(place.path("source")))
+        has(site.refused("import", "source", URI, "--timeout", "0.1", *words), "b1")
+    site.steer("control", "")
+    same(site.knarr("import", "source", URI, "--acks", "1"), "2 files: 0 sent, 2 were there\n")
+    same(tree(on(site, "b1")), tree(site.path("source")))
 
 
-def unknown_size(place):
-    serve(place)
-    place.knarr("put", "/proc/version", URI + "/version")
-    same(content_of(on(place, "primary", "version")), content_of("/proc/version"))
-    place.knarr("import", "/proc/sys/kernel/random", URI + "/random")
-    same(content_of(on(place, "primary", "random/boot_id")), content_of("/proc/sys/kernel/random/boot_id"))
+def unknown_size(site):
+    serve(site)
+    site.knarr("put", "/proc/version", URI + "/version")
+    same(content_of(on(site, "primary", "version")), content_of("/proc/version"))
+    site.knarr("import", "/proc/sys/kernel/random", URI + "/random")
+    same(content_of(on(site, "primary", "random/boot_id")), content_of("/proc/sys/kernel/random/boot_id"))
 
 
-def holes(place):
-    os.mkdir(place.path("source"))
-    with open(place.path("source/image"), "wb") as file:
+def holes(site):
+    os.mkdir(site.path("source"))
+    with open(site.path("source/image"), "wb") as file:
         for offset in (5, 3 * MIB - 1, 9 * MIB + 70_000):
             file.seek(offset)
             file.write(b"data")
         file.truncate(16 * MIB)
-    if os.stat(place.path("source/image")).st_blocks * 512 > MIB:
+    if os.stat(site.path("source/image")).st_blocks * 512 > MIB:
         raise LeftOut("this file system has no holes")
-    serve(place)
-    place.knarr("import", "source", URI, "--wait")
-    place.knarr("get", "-r", URI, "got")
-    place.write(URI + "/long", "x")
-    place.knarr("truncate", URI + "/long", str(16 * MIB), "--wait")
-    for path in (on(place, "primary", "image"), on(place, "b1", "image"), place.path("got/image")):
-        same(content_of(path) == content_of(place.path("source/image")), True, path)
+    serve(site)
+    site.knarr("import", "source", URI, "--wait")
+    site.knarr("get", "-r", URI, "got")
+    site.write(URI + "/long", "x")
+    site.knarr("truncate", URI + "/long", str(16 * MIB), "--wait")
+    for path in (on(site, "primary", "image"), on(site, "b1", "image"), site.path("got/image")):
+        same(content_of(path) == content_of(site.path("source/image")), True, path)
         same(os.stat(path).st_blocks * 512 < 2 * MIB, True, path)
-    for path in (on(place, "primary", "long"), on(place, "b1", "long")):
+    for path in (on(site, "primary", "long"), on(site, "b1", "long")):
         same(content_of(path) == b"x".ljust(16 * MIB, b"\0"), True, path)
         same(os.stat(path).st_blocks * 512 < 2 * MIB, True, path)
 
@@ -176,119 +176,119 @@ def holes(place):
 NAMES = ["What now?.md", "C#.md", "a\\b", "c:d", "{calendar:day}", "a%20b", "%23", "50%", "d#?\\/..\\e"]
 
 
-def names(place):
-    make(place, {name: name.encode() for name in NAMES})
-    serve(place)
-    place.knarr("import", "source", URI, "--wait")
-    same(tree(on(place, "b1")), tree(place.path("source")))
-    has(place.knarr("import", "source", URI), "0 sent")
-    place.knarr("get", "-r", URI, "got")
-    same(tree(place.path("got")), tree(place.path("source")))
+def names(site):
+    make(site, {name: name.encode() for name in NAMES})
+    serve(site)
+    site.knarr("import", "source", URI, "--wait")
+    same(tree(on(site, "b1")), tree(site.path("source")))
+    has(site.knarr("import", "source", URI), "0 sent")
+    site.knarr("get", "-r", URI, "got")
+    same(tree(site.path("got")), tree(site.path("source")))
 
-    same(place.knarr("read", URI + "/C%23.md"), "C#.md")
-    has(place.refused("write", URI + "/C?.md", "--content", "x"), "%3F")
-    place.knarr("put", "source/a\\b", "viking://resources/alone/")
-    os.mkdir(place.path("alone"))
-    place.knarr("get", "viking://resources/alone/a%5Cb", "alone")
-    same(tree(place.path("alone")), {b"a\\b": b"a\\b"})
-    for entry in json.loads(place.knarr("ls", "--json", URI)):
-        place.knarr("rm", "-r", entry["uri"])
-    same(tree(on(place, "primary")), {})
+    same(site.knarr("read", URI + "/C%23.md"), "C#.md")
+    has(site.refused("write", URI + "/C?.md", "--content", "x"), "%3F")
+    site.knarr("put", "source/a\\b", "viking://resources/alone/")
+    os.mkdir(site.path("alone"))
+    site.knarr("get", "viking://resources/alone/a%5Cb", "alone")
+    same(tree(site.path("alone")), {b"a\\b": b"a\\b"})
+    for entry in json.loads(site.knarr("ls", "--json", URI)):
+        site.knarr("rm", "-r", entry["uri"])
+    same(tree(on(site, "primary")), {})
 
 
 # ---- no claim without a look ---------------------------------------------------------------------------
 
 
-def hidden_edits(place):
-    make(place, {"small": b"old", "large": b"o" * MIB, "one/f": b"1", "two/f": b"2", "same": b"x"})
+def hidden_edits(site):
+    make(site, {"small": b"old", "large": b"o" * MIB, "one/f": b"1", "two/f": b"2", "same": b"x"})
     for name in ("one/f", "two/f"):
-        os.utime(place.path("source", name), ns=(0, LONG_AGO_NS))
-    serve(place)
-    place.knarr("import", "source", URI)
-    place.knarr("get", "-r", URI, "got")
-    place.knarr("get", "-r", URI, "got")
+        os.utime(site.path("source", name), ns=(0, LONG_AGO_NS))
+    serve(site)
+    site.knarr("import", "source", URI)
+    site.knarr("get", "-r", URI, "got")
+    site.knarr("get", "-r", URI, "got")
     for name in ("source/small", "source/large"):
-        rot(place.path(name))
+        rot(site.path(name))
     for old, new in (("one", "three"), ("two", "one"), ("three", "two")):  # no time of a file changes
-        os.rename(place.path("source", old), place.path("source", new))
-    place.knarr("chmod", "644", URI + "/small")  # the row is newer than the edit
-    same(place.knarr("import", "source", URI), "5 files: 4 sent, 1 was there\n")
-    same(place.knarr("get", "-r", URI, "got"), "5 files: 4 fetched, 1 was there\n")
-    same(tree(place.path("got")) == tree(place.path("source")), True)
+        os.rename(site.path("source", old), site.path("source", new))
+    site.knarr("chmod", "644", URI + "/small")  # the row is newer than the edit
+    same(site.knarr("import", "source", URI), "5 files: 4 sent, 1 was there\n")
+    same(site.knarr("get", "-r", URI, "got"), "5 files: 4 fetched, 1 was there\n")
+    same(tree(site.path("got")) == tree(site.path("source")), True)
 
 
 def bytes_read(client):
     return int(content_of("/proc/%d/io" % client.pid).split()[1])
 
 
-def reads_once(place):
+def reads_once(site):
     def reads_the_file():
         time.sleep(0.05)  # longer than a tick of the kernel's clock
-        client = place.begin("import", "source", URI)
+        client = site.start_client("import", "source", URI)
         os.waitid(os.P_PID, client.pid, os.WEXITED | os.WNOWAIT)
         return bytes_read(client) // (8 * MIB), client.stdout.read().split()[2]
 
     needs_root()  # for the counters of a process that has ended
-    make(place, {"large": b"o" * 8 * MIB})
-    serve(place)
+    make(site, {"large": b"o" * 8 * MIB})
+    serve(site)
     same([reads_the_file(), reads_the_file()], [(1, b"1"), (0, b"0")])
-    os.link(place.path("source/large"), place.path("second name"))
+    os.link(site.path("source/large"), site.path("second name"))
     same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
-    make(place, {name: b"damaged proofs" for name in os.listdir(place.path(".cache/.knarr-proofs"))}, ".cache/.knarr-proofs")
+    make(site, {name: b"damaged proofs" for name in os.listdir(site.path(".cache/.knarr-proofs"))}, ".cache/.knarr-proofs")
     same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
 
 
-def during_the_read(place, words, act):
+def during_the_read(site, words, act):
     """Stops the command in the first half of a file of 64 MiB. Returns the exit status and the errors."""
-    client = place.begin(*words)
+    client = site.start_client(*words)
     while bytes_read(client) < 2 * MIB:
         client.send_signal(signal.SIGCONT)
-        place.servers[-1].send_signal(signal.SIGSTOP)  # without credit, the client cannot hurry to the end
+        site.servers[-1].send_signal(signal.SIGSTOP)  # without credit, the client cannot hurry to the end
         time.sleep(0.002)
         client.send_signal(signal.SIGSTOP)
-        place.servers[-1].send_signal(signal.SIGCONT)
+        site.servers[-1].send_signal(signal.SIGCONT)
         time.sleep(0.002)
     act()
     client.send_signal(signal.SIGCONT)
     return client.wait(TIMEOUT_SECONDS), client.stderr.read().decode()
 
 
-def files_in_use(place):
+def files_in_use(site):
     def write_through_map():  # only the first write to a page changes the file's time
         mapped[0] = mapped[-1] = mapped[0] + 1
 
-    make(place, {"db": bytes(64 * MIB)})
-    serve(place)
-    place.write(URI + "/db", "good")
+    make(site, {"db": bytes(64 * MIB)})
+    serve(site)
+    site.write(URI + "/db", "good")
     importing, putting = ("import", "source", URI), ("put", "source/db", URI + "/db")
-    with open(place.path("source/db"), "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+    with open(site.path("source/db"), "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
         write_through_map()
         time.sleep(0.05)
-        same(during_the_read(place, importing, write_through_map)[0], 1)
+        same(during_the_read(site, importing, write_through_map)[0], 1)
     for words, act in ((putting, lambda: rot(file.name)),
                        (("write", URI + "/db", "--from-file", "source/db"), lambda: os.truncate(file.name, 60 * MIB))):
-        code, said = during_the_read(place, words, act)
+        code, said = during_the_read(site, words, act)
         same(code, 1, said)
         has(said, "source/db changed while it was read")
-    same(place.knarr("cat", URI + "/db"), "good")
-    code, said = during_the_read(place, importing, lambda: os.truncate(file.name, 61 * MIB))
-    same((code, os.path.getsize(on(place, "primary", "db"))), (0, 60 * MIB), said)
+    same(site.knarr("cat", URI + "/db"), "good")
+    code, said = during_the_read(site, importing, lambda: os.truncate(file.name, 61 * MIB))
+    same((code, os.path.getsize(on(site, "primary", "db"))), (0, 60 * MIB), said)
     has(said, "source/db grew while it was read")
 
 
-def own_places(place):
-    make(place, {"mine": b"x"}, "data")
-    serve(place)
-    place.write("first", "x", "--wait")
-    os.symlink(".", place.path("link"))
-    for top, more in ((".", ()), ("link", ("--endpoint", place.endpoint()))):
-        done = place.run("import", top, URI, "--exclude", "link", "--wait", *more)
+def own_places(site):
+    make(site, {"mine": b"x"}, "data")
+    serve(site)
+    site.write("first", "x", "--wait")
+    os.symlink(".", site.path("link"))
+    for top, more in ((".", ()), ("link", ("--endpoint", site.endpoint()))):
+        done = site.run("import", top, URI, "--exclude", "link", "--wait", *more)
         same(done.returncode, 0, done.stderr)
         has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
-    same(sorted(place.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
+    same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
-        has(place.refused("import", top, URI), "is in a directory of knarr")
-    has(place.knarr("import", on(place, "b1", "data"), "rescued"), "1 sent")
+        has(site.refused("import", top, URI), "is in a directory of knarr")
+    has(site.knarr("import", on(site, "b1", "data"), "rescued"), "1 sent")
 
 
 def links_in(top):
@@ -296,115 +296,115 @@ def links_in(top):
     return {os.path.relpath(path, top): (os.readlink(path), os.lstat(path).st_mtime_ns) for path in found if os.path.islink(path)}
 
 
-def links(place):
-    make(place, {"d/f": b"f"})
+def links(site):
+    make(site, {"d/f": b"f"})
     targets = {"file": "d/f", "d/up": "..", "loop": "loop", "dangling": "/no/where", "odd": "a\n\udcff", "long": "x/" * 2000}
     for name, target in targets.items():
-        os.symlink(target, place.path("source", name))
-    wanted = links_in(place.path("source"))
-    serve(place, backup("b1", place.path("b1"), keep_days=1))
-    has(place.knarr("import", "source", URI, "--wait"), "7 sent")
-    has(place.knarr("import", "source", URI), "0 sent")
-    same((links_in(on(place, "primary")), links_in(place.path("b1"))), ({}, {}))
-    has(place.knarr("stat", URI + "/loop"), "symbolic link")
-    place.knarr("cp", "-r", URI, "second", "--wait")
-    place.knarr("get", "-r", URI, "past", "--at", "0s")
-    place.stop()
-    shutil.rmtree(place.path("data"))
-    place.knarr("restore", "b1")
-    place.start()
+        os.symlink(target, site.path("source", name))
+    wanted = links_in(site.path("source"))
+    serve(site, backup("b1", site.path("b1"), keep_days=1))
+    has(site.knarr("import", "source", URI, "--wait"), "7 sent")
+    has(site.knarr("import", "source", URI), "0 sent")
+    same((links_in(on(site, "primary")), links_in(site.path("b1"))), ({}, {}))
+    has(site.knarr("stat", URI + "/loop"), "symbolic link")
+    site.knarr("cp", "-r", URI, "second", "--wait")
+    site.knarr("get", "-r", URI, "past", "--at", "0s")
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    site.knarr("restore", "b1")
+    site.start()
     for count in (7, 0):
-        has(place.knarr("get", "-r", URI, "got"), f"{count} fetched")
-    same((links_in(place.path("got")), links_in(place.path("past"))), (wanted, wanted))
-    place.knarr("get", "-r", "second/loop", "second/d", "got/d")
-    same([os.readlink(place.path("got/d", name)) for name in ("loop", "d/up")], ["loop", ".."])
+        has(site.knarr("get", "-r", URI, "got"), f"{count} fetched")
+    same((links_in(site.path("got")), links_in(site.path("past"))), (wanted, wanted))
+    site.knarr("get", "-r", "second/loop", "second/d", "got/d")
+    same([os.readlink(site.path("got/d", name)) for name in ("loop", "d/up")], ["loop", ".."])
 
 
-def links_change(place):
-    make(place, {"f": b"mine"}, "outside")
-    make(place, {"was-file": b"x", "was-directory/f": b"f"})
+def links_change(site):
+    make(site, {"f": b"mine"}, "outside")
+    make(site, {"was-file": b"x", "was-directory/f": b"f"})
     targets = {"directory": "../outside", "file": "../outside/f", "device": "/dev/null", "other": "a"}
     for name, target in targets.items():
-        os.symlink(target, place.path("source", name))
-    serve(place)
+        os.symlink(target, site.path("source", name))
+    serve(site)
 
     def copy():
-        for name in os.listdir(place.path("source")):
-            os.utime(place.path("source", name), ns=(0, LONG_AGO_NS), follow_symlinks=False)
-        place.knarr("import", "source", URI)
-        place.knarr("get", "-r", URI, "got")
-        same(links_in(place.path("got")), links_in(place.path("source")))
+        for name in os.listdir(site.path("source")):
+            os.utime(site.path("source", name), ns=(0, LONG_AGO_NS), follow_symlinks=False)
+        site.knarr("import", "source", URI)
+        site.knarr("get", "-r", URI, "got")
+        same(links_in(site.path("got")), links_in(site.path("source")))
 
     copy()
     for name in [*targets, "was-file"]:
-        os.remove(place.path("source", name))
-    make(place, {"directory/f": b"new", "file": b"../outside/f", "device": b"x" * MIB})
-    os.symlink("x", place.path("source/was-file"))
-    os.symlink("b", place.path("source/other"))
+        os.remove(site.path("source", name))
+    make(site, {"directory/f": b"new", "file": b"../outside/f", "device": b"x" * MIB})
+    os.symlink("x", site.path("source/was-file"))
+    os.symlink("b", site.path("source/other"))
     copy()
-    same(tree(place.path("got")) == tree(place.path("source")), True)
-    os.symlink("outside", place.path("directory"))
-    has(place.refused("get", "-r", URI + "/directory", URI + "/file", "."), "is a symbolic link")
-    same(tree(place.path("outside")), {b"f": b"mine"})
-    shutil.rmtree(place.path("source/was-directory"))
-    os.symlink("x", place.path("source/was-directory"))
-    has(place.refused("import", "source", URI), "was-directory")
-    same(place.knarr("cat", URI + "/was-directory/f"), "f")
+    same(tree(site.path("got")) == tree(site.path("source")), True)
+    os.symlink("outside", site.path("directory"))
+    has(site.refused("get", "-r", URI + "/directory", URI + "/file", "."), "is a symbolic link")
+    same(tree(site.path("outside")), {b"f": b"mine"})
+    shutil.rmtree(site.path("source/was-directory"))
+    os.symlink("x", site.path("source/was-directory"))
+    has(site.refused("import", "source", URI), "was-directory")
+    same(site.knarr("cat", URI + "/was-directory/f"), "f")
 
 
-def links_on_exfat(place):
+def links_on_exfat(site):
     needs_root()
-    make(place, {"z": b"z"})
-    os.symlink("z", place.path("source/link"))
-    place.disk("exfat", place.path("stick"))
-    serve(place)
-    place.knarr("import", "source", URI)
-    has(place.refused("get", "-r", URI, "stick/got"), "link cannot be made a symbolic link")
-    same(tree(place.path("stick/got")), {b"z": b"z"})
+    make(site, {"z": b"z"})
+    os.symlink("z", site.path("source/link"))
+    site.disk("exfat", site.path("stick"))
+    serve(site)
+    site.knarr("import", "source", URI)
+    has(site.refused("get", "-r", URI, "stick/got"), "link cannot be made a symbolic link")
+    same(tree(site.path("stick/got")), {b"z": b"z"})
 
 
-def names_on_exfat(place):
+def names_on_exfat(site):
     needs_root()
-    make(place, {"A": b"1", "a": b"2", "D/f": b"3", "d/f": b"4", "L": b"5" * MIB, "l": b"6" * MIB, "\u00c4": b"7", "\u00e4": b"8"})
-    place.disk("exfat", place.path("stick"))
-    serve(place)
-    place.knarr("import", "source", URI)
-    os.mkdir(place.path("stick/several"))
-    several = [URI + "/" + name for name in sorted(os.listdir(place.path("source")))]
+    make(site, {"A": b"1", "a": b"2", "D/f": b"3", "d/f": b"4", "L": b"5" * MIB, "l": b"6" * MIB, "\u00c4": b"7", "\u00e4": b"8"})
+    site.disk("exfat", site.path("stick"))
+    serve(site)
+    site.knarr("import", "source", URI)
+    os.mkdir(site.path("stick/several"))
+    several = [URI + "/" + name for name in sorted(os.listdir(site.path("source")))]
     for words in 2 * [(URI, "stick/all"), (*several, "stick/several")]:
-        said = place.refused("get", "-r", *words)
+        said = site.refused("get", "-r", *words)
         same(sorted(re.findall(r"copy/(.) is not fetched: the local disk cannot tell", said)), ["a", "d", "l", "\u00e4"], said)
         same(len(said.splitlines()), 4, said)
-        same(sorted(content[:1] for content in tree(place.path(words[-1])).values() if content), [b"1", b"3", b"5", b"7"])
+        same(sorted(content[:1] for content in tree(site.path(words[-1])).values() if content), [b"1", b"3", b"5", b"7"])
 
 
-def other_commands(place):
-    serve(place)
+def other_commands(site):
+    serve(site)
     for name in ("a", "b", "to/empty", "d/~/x"):
-        place.write(name, name)
-    place.knarr("mkdir", "from/empty")
-    has(place.refused("mkdir", "-p", "a") + place.refused("cp", "-r", "from", "to"), "resources/a", "to/empty")
-    has(place.refused("cp", "-r", "d/~", "viking://"), "is your own directory")
+        site.write(name, name)
+    site.knarr("mkdir", "from/empty")
+    has(site.refused("mkdir", "-p", "a") + site.refused("cp", "-r", "from", "to"), "resources/a", "to/empty")
+    has(site.refused("cp", "-r", "d/~", "viking://"), "is your own directory")
     for words in (("cp", "a", "s3://typo/a"), ("cp", "a", "b", "s3://typo/"), ("cp", "-r", "d", "s3://typo"),
                   ("cp", "-r", "from", "s3://"), ("mv", "a", "s3://typo/a"), ("mv", "d", "s3://typo/")):
-        has(place.refused(*words), "there is no bucket s3://")
-    same(place.knarr("ls", "s3://"), "")
-    same([place.run("put", "ov.conf", "s3://new/").stderr for _ in range(2)], [b"knarr: s3://new is a new bucket\n", b""])
+        has(site.refused(*words), "there is no bucket s3://")
+    same(site.knarr("ls", "s3://"), "")
+    same([site.run("put", "ov.conf", "s3://new/").stderr for _ in range(2)], [b"knarr: s3://new is a new bucket\n", b""])
     for name in "ab":
-        place.knarr("mv", name, "folder/")
-    same(place.knarr("cat", "folder/a", "folder/b"), "ab")
-    has(place.run("get", "-r", "viking://", "all").stderr.decode(), "does not include buckets")
+        site.knarr("mv", name, "folder/")
+    same(site.knarr("cat", "folder/a", "folder/b"), "ab")
+    has(site.run("get", "-r", "viking://", "all").stderr.decode(), "does not include buckets")
 
 
 # ---- progress ----------------------------------------------------------------------------------------
 
 
-def on_a_terminal(place, words, pattern, then, meanwhile=lambda: None):
+def on_a_terminal(site, words, pattern, then, meanwhile=lambda: None):
     """Calls `then` when the terminal shows the pattern. The command must end well, with a clear line."""
     ours, theirs = pty.openpty()
-    client = subprocess.Popen([os.path.join(place.programs, "knarr"), *words], cwd=place.directory, env=place.environment(),
+    client = subprocess.Popen([os.path.join(site.programs, "knarr"), *words], cwd=site.directory, env=site.environment(),
                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=theirs)
-    place.clients.append(client)
+    site.clients.append(client)
     shown = bytearray()
 
     def read():
@@ -425,71 +425,71 @@ def on_a_terminal(place, words, pattern, then, meanwhile=lambda: None):
     os.close(theirs)
 
 
-def progress_of_waits(place):
-    make(place, {"a": b"a" * 1000, "b": b"b" * 1000, "c": b""})
-    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
-    place.knarr("mkdir", URI, "--wait")
-    place.say("control", "all down")
-    place.knarr("import", "source", URI)
-    piped = place.begin("sync", "wait")
-    on_a_terminal(place, ["sync", "wait"], rb"\r0 of \d files", lambda: place.say("control", ""))
+def progress_of_waits(site):
+    make(site, {"a": b"a" * 1000, "b": b"b" * 1000, "c": b""})
+    serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
+    site.knarr("mkdir", URI, "--wait")
+    site.steer("control", "all down")
+    site.knarr("import", "source", URI)
+    piped = site.start_client("sync", "wait")
+    on_a_terminal(site, ["sync", "wait"], rb"\r0 of \d files", lambda: site.steer("control", ""))
     same(b"\r" in piped.communicate(timeout=TIMEOUT_SECONDS)[1], False, "progress in a pipe")
 
 
-def progress_of_import(place):
+def progress_of_import(site):
     """The first file waits for the backup for more than half a second."""
-    make(place, {"a": os.urandom(MIB), "b": os.urandom(MIB)})
-    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
-    place.knarr("mkdir", URI, "--wait")
-    place.say("control", "all down")
+    make(site, {"a": os.urandom(MIB), "b": os.urandom(MIB)})
+    serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
+    site.knarr("mkdir", URI, "--wait")
+    site.steer("control", "all down")
 
     def heal_late():
-        if os.path.exists(on(place, "primary", "a")) and not healed:
-            healed.append(place.run("sync", "wait", "--timeout", "0.6"))
-            place.say("control", "")
+        if os.path.exists(on(site, "primary", "a")) and not healed:
+            healed.append(site.run("sync", "wait", "--timeout", "0.6"))
+            site.steer("control", "")
 
     healed = []
-    on_a_terminal(place, ["import", "source", URI, "--wait"], rb"\r1 of 2 files  1.0 of 2.0 MiB  \d+ files/s  \d+:\d\d",
+    on_a_terminal(site, ["import", "source", URI, "--wait"], rb"\r1 of 2 files  1.0 of 2.0 MiB  \d+ files/s  \d+:\d\d",
                   lambda: None, heal_late)
 
 
-def progress_of_verify(place):
-    make(place, {str(i): b"x" * 1024 for i in range(20)})
-    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
-    place.knarr("import", "source", URI, "--wait")
-    place.say("control", "read slow 200 path=/copy/")
-    on_a_terminal(place, ["verify", "--content"], rb"\r\d+ files", lambda: place.say("control", ""))
+def progress_of_verify(site):
+    make(site, {str(i): b"x" * 1024 for i in range(20)})
+    serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
+    site.knarr("import", "source", URI, "--wait")
+    site.steer("control", "read slow 200 path=/copy/")
+    on_a_terminal(site, ["verify", "--content"], rb"\r\d+ files", lambda: site.steer("control", ""))
 
 
-def swapped_names(place):
+def swapped_names(site):
     def swap():
         for name in "small", "large", "d", "pipe":
-            os.rename(place.path("source", name), place.path("old " + name))
+            os.rename(site.path("source", name), site.path("old " + name))
         for name in "small", "large", "d":
-            os.symlink(place.path("private", name), place.path("source", name))
-        os.mkfifo(place.path("source/pipe"))
+            os.symlink(site.path("private", name), site.path("source", name))
+        os.mkfifo(site.path("source/pipe"))
 
     for top in "source", "private":
-        make(place, {"small": top.encode(), "large": top.encode() * MIB, "d/e/small": top.encode()}, top)
-        os.symlink(top, place.path(top, "d/link"))
-    make(place, {"first": b"o" * 64 * MIB, "pipe": b"p", "unchanged": b"u"})
-    serve(place)
-    code, errors = during_the_read(place, ("import", "source", URI), swap)
-    same(sorted(files_in(on(place, "primary"))), ["first", "unchanged"])
+        make(site, {"small": top.encode(), "large": top.encode() * MIB, "d/e/small": top.encode()}, top)
+        os.symlink(top, site.path(top, "d/link"))
+    make(site, {"first": b"o" * 64 * MIB, "pipe": b"p", "unchanged": b"u"})
+    serve(site)
+    code, errors = during_the_read(site, ("import", "source", URI), swap)
+    same(sorted(files_in(on(site, "primary"))), ["first", "unchanged"])
     same(code, 1)
     has(errors, "source/small cannot be read: a symbolic link", "source/large", "source/d/e/small", "source/d/link", "source/pipe")
 
 
-def leased_file(place):
-    make(place, {"a": b"a"})
-    serve(place)
-    with open(place.path("source/a")) as file:
+def leased_file(site):
+    make(site, {"a": b"a"})
+    serve(site)
+    with open(site.path("source/a")) as file:
         fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
-        client = place.begin("import", "source", URI)
+        client = site.start_client("import", "source", URI)
         until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "import asks for the file")
     same(client.wait(TIMEOUT_SECONDS), 0)
-    same(content_of(on(place, "primary", "a")), b"a")
+    same(content_of(on(site, "primary", "a")), b"a")
 
 
 stories = [

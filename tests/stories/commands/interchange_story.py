@@ -20,8 +20,8 @@ STATE = {"0.5.0": ("_system/.multiwrite.global.json", "default/resources/.sync_l
          "0.5.2": ("_system/.multiwrite.json", "_system/_system/partitions", "default/_system/partitions")}
 
 
-def in_primary(place, *parts):
-    return place.path("data/viking", *parts)
+def in_primary(site, *parts):
+    return site.path("data/viking", *parts)
 
 
 def put(path, content):
@@ -30,278 +30,278 @@ def put(path, content):
         file.write(content if isinstance(content, bytes) else content.encode())
 
 
-def openviking_ran(place, version="0.5.0"):
+def openviking_ran(site, version="0.5.0"):
     for name in STATE[version]:
-        put(in_primary(place, name + ("" if name.endswith(".json") else "/0/manifest.json")), "{}")
+        put(in_primary(site, name + ("" if name.endswith(".json") else "/0/manifest.json")), "{}")
 
 
-def put_map(place, *names, target="b1"):
-    put(in_primary(place, "default/resources/.redirect.json"),
+def put_map(site, *names, target="b1"):
+    put(in_primary(site, "default/resources/.redirect.json"),
         json.dumps({"version": 1, "entries": {name: {"targets": [target]} for name in names}}))
 
 
-def restart(place):
-    same(place.stop(), 0)
-    place.start()
+def restart(site):
+    same(site.stop(), 0)
+    site.start()
 
 
 # ---- the comparison -----------------------------------------------------------------------------
 
 
-def an_openviking_workspace(place):
+def an_openviking_workspace(site):
     """b1 is behind."""
     for name in ("had", "lagging", "unheard"):
-        put(in_primary(place, "default/resources", name + ".txt"), name)
-    put(place.path("b1/default/resources/had.txt"), "had")
-    put(place.path("b1/default/resources/lagging.txt"), "older")
-    os.utime(place.path("b1/default/resources/lagging.txt"), (1, 1))
-    put(in_primary(place, "backend_meta.json"), "")
-    openviking_ran(place)
+        put(in_primary(site, "default/resources", name + ".txt"), name)
+    put(site.path("b1/default/resources/had.txt"), "had")
+    put(site.path("b1/default/resources/lagging.txt"), "older")
+    os.utime(site.path("b1/default/resources/lagging.txt"), (1, 1))
+    put(in_primary(site, "backend_meta.json"), "")
+    openviking_ran(site)
 
 
-def it_starts_as_it_is(place):
-    an_openviking_workspace(place)
-    put(place.path("b1/default/resources/removed.txt"), "b1's")
-    place.configure(knarr=QUICK)
-    place.start()
-    same(place.knarr("read", ROOT + "had.txt"), "had")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")),
+def it_starts_as_it_is(site):
+    an_openviking_workspace(site)
+    put(site.path("b1/default/resources/removed.txt"), "b1's")
+    site.configure(knarr=QUICK)
+    site.start()
+    same(site.knarr("read", ROOT + "had.txt"), "had")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")),
          {b"had.txt": b"had", b"lagging.txt": b"lagging", b"unheard.txt": b"unheard", b"removed.txt": b"b1's"})
-    same(place.status()["held"], 1)
-    restart(place)
-    same(place.said().count("adopted directories"), 1)
+    same(site.status()["held"], 1)
+    restart(site)
+    same(site.logged().count("adopted directories"), 1)
 
 
-def the_comparison_outlives_a_crash(place):
-    an_openviking_workspace(place)
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "change fail retry io"))], knarr=QUICK)
+def the_comparison_outlives_a_crash(site):
+    an_openviking_workspace(site)
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "change fail retry io"))], knarr=QUICK)
     for _ in range(2):
-        place.start()
-        place.stop(signal.SIGKILL)
-    place.say("control", "")
-    place.start()
-    place.knarr("sync", "retry", "--wait")
-    same(tree(place.path("b1/default")), tree(in_primary(place, "default")))
+        site.start()
+        site.stop(signal.SIGKILL)
+    site.steer("control", "")
+    site.start()
+    site.knarr("sync", "retry", "--wait")
+    same(tree(site.path("b1/default")), tree(in_primary(site, "default")))
 
 
-def what_openviking_did_meanwhile_is_taken_over(place):
+def what_openviking_did_meanwhile_is_taken_over(site):
     """Its record of pending changes is removed: knarr's changes would make that record wrong."""
-    put(in_primary(place, "default/_system/users.json"), "{}")
-    place.configure(knarr=QUICK)
-    place.start()
+    put(in_primary(site, "default/_system/users.json"), "{}")
+    site.configure(knarr=QUICK)
+    site.start()
     for version in STATE:
-        place.write(ROOT + "a.txt", "knarr", "--wait")
-        same(place.stop(), 0)
-        put(in_primary(place, "default/resources/a.txt"), version)
-        openviking_ran(place, version)
-        place.start()
-        done = place.run("read", ROOT + "a.txt")
+        site.write(ROOT + "a.txt", "knarr", "--wait")
+        same(site.stop(), 0)
+        put(in_primary(site, "default/resources/a.txt"), version)
+        openviking_ran(site, version)
+        site.start()
+        done = site.run("read", ROOT + "a.txt")
         same((done.stdout, done.stderr), (version.encode(), b""))
-        place.in_sync()
-        same(content_of(place.path("b1/default/resources/a.txt")), version.encode())
-        same([name for name in STATE[version] if os.path.exists(in_primary(place, name))], [])
-        same(os.listdir(place.path("b1/default/_system")), ["users.json"])
+        site.in_sync()
+        same(content_of(site.path("b1/default/resources/a.txt")), version.encode())
+        same([name for name in STATE[version] if os.path.exists(in_primary(site, name))], [])
+        same(os.listdir(site.path("b1/default/_system")), ["users.json"])
 
 
-def what_is_lacked_is_known_without_our_own_files(place):
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    place.in_sync()  # without a catalog, only a backup with a marker is used
-    same(place.stop(), 0)
-    place.say("control", "change fail retry io")
+def what_is_lacked_is_known_without_our_own_files(site):
+    control = site.steer("control", "")
+    site.configure([flaky("b1", site.path("b1"), control)], knarr=QUICK)
+    site.start()
+    site.in_sync()  # without a catalog, only a backup with a marker is used
+    same(site.stop(), 0)
+    site.steer("control", "change fail retry io")
     for how in (signal.SIGTERM, signal.SIGKILL):
-        place.start()
-        place.write(ROOT + "%d/a.txt" % how, "a")
-        place.stop(how)
-        shutil.rmtree(place.path("data/.knarr"))
-    place.say("control", "")
-    place.start()
-    place.in_sync()
-    same(tree(place.path("b1")), tree(in_primary(place)))
+        site.start()
+        site.write(ROOT + "%d/a.txt" % how, "a")
+        site.stop(how)
+        shutil.rmtree(site.path("data/.knarr"))
+    site.steer("control", "")
+    site.start()
+    site.in_sync()
+    same(tree(site.path("b1")), tree(in_primary(site)))
 
 
 # ---- redirected files ---------------------------------------------------------------------------
 
 
-def local_dir_was_ignored(place):
+def local_dir_was_ignored(site):
     """OpenViking's backup is in _backups.  knarr only reads there, and does not need the directory afterwards."""
-    former = place.path("data/_backups/b1/default/resources")
+    former = site.path("data/_backups/b1/default/resources")
     large = os.urandom(3 << 20)
     put(former + "/a.zip", large)
     put(former + "/b.zip", "grown")
     put(former + "/c.zip", "older")
-    put(in_primary(place, "default/resources/b.zip"), "small")
-    put(in_primary(place, "default/resources/c.zip"), "newer")
-    for path in former + "/c.zip", in_primary(place, "default/resources/b.zip"):
+    put(in_primary(site, "default/resources/b.zip"), "small")
+    put(in_primary(site, "default/resources/c.zip"), "newer")
+    for path in former + "/c.zip", in_primary(site, "default/resources/b.zip"):
         os.utime(path, (1, 1))
-    put_map(place, "a.zip", "b.zip", "c.zip")
-    openviking_ran(place)
-    before = tree(place.path("data/_backups"))
-    place.configure(agfs=ZIP, knarr=QUICK)
-    place.start()
-    place.in_sync()
-    same(tree(place.path("data/_backups")), before)
+    put_map(site, "a.zip", "b.zip", "c.zip")
+    openviking_ran(site)
+    before = tree(site.path("data/_backups"))
+    site.configure(agfs=ZIP, knarr=QUICK)
+    site.start()
+    site.in_sync()
+    same(tree(site.path("data/_backups")), before)
     expected = {b"a.zip": large, b"b.zip": b"grown", b"c.zip": b"newer"}
-    assert tree(place.path("b1/default/resources")) == expected
-    place.knarr("rm", ROOT + "b.zip")
-    place.write(ROOT + "d.zip", "knarr's", "--wait")
-    until(lambda: "d.zip" not in place.on_primary(), "the file is redirected")
-    same(place.stop(), 0)
+    assert tree(site.path("b1/default/resources")) == expected
+    site.knarr("rm", ROOT + "b.zip")
+    site.write(ROOT + "d.zip", "knarr's", "--wait")
+    until(lambda: "d.zip" not in site.on_primary(), "the file is redirected")
+    same(site.stop(), 0)
     put(former + "/d.zip", "the second time")
-    put_map(place, "d.zip")
-    openviking_ran(place)
-    place.start()
-    shutil.rmtree(place.path("data/_backups"))
-    place.knarr("get", "-r", ROOT, "got")
-    assert tree(place.path("got")) == {b"a.zip": large, b"c.zip": b"newer", b"d.zip": b"the second time"}
+    put_map(site, "d.zip")
+    openviking_ran(site)
+    site.start()
+    shutil.rmtree(site.path("data/_backups"))
+    site.knarr("get", "-r", ROOT, "got")
+    assert tree(site.path("got")) == {b"a.zip": large, b"c.zip": b"newer", b"d.zip": b"the second time"}
 
 
-def an_old_time_does_not_bring_the_former_file_back(place):
+def an_old_time_does_not_bring_the_former_file_back(site):
     """A lost file makes every start look again."""
-    put(place.path("data/_backups/b1/default/resources/a.zip"), "OpenViking's")
-    put(place.path("b1/backend_meta.json"), "")
-    put_map(place, "a.zip", "lost.zip")
-    place.configure(agfs=ZIP, knarr=QUICK)
-    place.start()
-    put(place.path("mine/a.zip"), "the client's")
-    os.utime(place.path("mine/a.zip"), (1, 1))
-    place.knarr("import", "mine", "viking://resources", "--wait")
-    until(lambda: "a.zip" not in place.on_primary(), "the file is redirected")
-    restart(place)
-    same(place.knarr("read", ROOT + "a.zip"), "the client's")
+    put(site.path("data/_backups/b1/default/resources/a.zip"), "OpenViking's")
+    put(site.path("b1/backend_meta.json"), "")
+    put_map(site, "a.zip", "lost.zip")
+    site.configure(agfs=ZIP, knarr=QUICK)
+    site.start()
+    put(site.path("mine/a.zip"), "the client's")
+    os.utime(site.path("mine/a.zip"), (1, 1))
+    site.knarr("import", "mine", "viking://resources", "--wait")
+    until(lambda: "a.zip" not in site.on_primary(), "the file is redirected")
+    restart(site)
+    same(site.knarr("read", ROOT + "a.zip"), "the client's")
 
 
-def params_were_ignored(place):
+def params_were_ignored(site):
     """By OpenViking 0.5.0.  The backup is plain, and the primary is encrypted."""
     root = os.urandom(32)
-    put(place.path("master.key"), root.hex())
-    os.chmod(place.path("master.key"), 0o600)
-    put(place.path("data/_backups/b1/default/resources/a.zip"), "the only copy")
-    put_map(place, "a.zip")
-    path = in_primary(place, "default/resources/.redirect.json")
+    put(site.path("master.key"), root.hex())
+    os.chmod(site.path("master.key"), 0o600)
+    put(site.path("data/_backups/b1/default/resources/a.zip"), "the only copy")
+    put_map(site, "a.zip")
+    path = in_primary(site, "default/resources/.redirect.json")
     put(path, seal(root, "/default/resources/.redirect.json", content_of(path)))
-    place.configure([{"name": "b1", "backend": "local", "params": {"workspace": place.path("b1")},
-                      "encryption": {"enabled": False}}], agfs=ZIP)
-    place.write_conf(json.dumps({**json.loads(content_of(place.conf)),
-                                 "encryption": {"enabled": True, "local": {"key_file": place.path("master.key")}}}))
-    place.start()
-    same(place.knarr("read", ROOT + "a.zip"), "the only copy")
-    place.in_sync()
-    same(content_of(place.path("b1/default/resources/a.zip")), b"the only copy")
-    assert b"only copy" not in content_of(in_primary(place, "default/resources/a.zip"))
+    site.configure([{"name": "b1", "backend": "local", "params": {"workspace": site.path("b1")},
+                     "encryption": {"enabled": False}}], agfs=ZIP)
+    site.write_conf(json.dumps({**json.loads(content_of(site.conf)),
+                                "encryption": {"enabled": True, "local": {"key_file": site.path("master.key")}}}))
+    site.start()
+    same(site.knarr("read", ROOT + "a.zip"), "the only copy")
+    site.in_sync()
+    same(content_of(site.path("b1/default/resources/a.zip")), b"the only copy")
+    assert b"only copy" not in content_of(in_primary(site, "default/resources/a.zip"))
 
 
-def a_redirect_without_content_is_reported(place):
+def a_redirect_without_content_is_reported(site):
     """At every start, until the content is back or the operator gives the file up."""
-    put(in_primary(place, "default/resources/a.txt"), "a")
-    put(place.path("b1/default/resources/here.zip"), "here")
-    put_map(place, "here.zip", "late.zip", "never.zip")
-    openviking_ran(place)
-    place.configure(agfs=ZIP, knarr=QUICK)
-    place.start()
-    place.write(ROOT + "new.zip", "the map is written again")
-    place.in_sync()
-    same(content_of(place.path("b1/default/resources/a.txt")), b"a")
-    restart(place)
-    same([place.said().count('redirect_lost path="/default/resources/' + name) for name in ("here", "late", "never")], [0, 2, 2])
-    has(place.knarr("doctor", name="knarrd", code=1), "redirected files whose content was not found")
-    same(place.stop(), 0)
-    has(place.refused("export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
-    put(place.path("b1/default/resources/late.zip"), "late")
-    place.start()
-    same(place.knarr("read", ROOT + "late.zip"), "late")
-    os.remove(in_primary(place, "default/resources/.knarr-lost.redirect.json"))
-    restart(place)
-    same(place.said().count("redirect_lost"), 5)
-    same([place.knarr("read", ROOT + name) for name in ("here.zip", "late.zip")], ["here", "late"])
-    place.in_sync()
-    place.knarr("doctor", name="knarrd")
+    put(in_primary(site, "default/resources/a.txt"), "a")
+    put(site.path("b1/default/resources/here.zip"), "here")
+    put_map(site, "here.zip", "late.zip", "never.zip")
+    openviking_ran(site)
+    site.configure(agfs=ZIP, knarr=QUICK)
+    site.start()
+    site.write(ROOT + "new.zip", "the map is written again")
+    site.in_sync()
+    same(content_of(site.path("b1/default/resources/a.txt")), b"a")
+    restart(site)
+    same([site.logged().count('redirect_lost path="/default/resources/' + name) for name in ("here", "late", "never")], [0, 2, 2])
+    has(site.knarr("doctor", name="knarrd", code=1), "redirected files whose content was not found")
+    same(site.stop(), 0)
+    has(site.refused("export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
+    put(site.path("b1/default/resources/late.zip"), "late")
+    site.start()
+    same(site.knarr("read", ROOT + "late.zip"), "late")
+    os.remove(in_primary(site, "default/resources/.knarr-lost.redirect.json"))
+    restart(site)
+    same(site.logged().count("redirect_lost"), 5)
+    same([site.knarr("read", ROOT + name) for name in ("here.zip", "late.zip")], ["here", "late"])
+    site.in_sync()
+    site.knarr("doctor", name="knarrd")
 
 
-def a_target_that_is_not_configured_is_reported(place):
-    put(place.path("b2/default/resources/a.zip"), "the only copy")
-    put_map(place, "a.zip", target="b2")
-    place.configure(knarr=QUICK)
-    place.start()
-    has(place.said(), 'redirect_lost path="/default/resources/a.zip"', "b2")
-    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], knarr=QUICK)
-    restart(place)
-    same(place.knarr("read", ROOT + "a.zip"), "the only copy")
-    same(os.path.exists(in_primary(place, "default/resources/.knarr-lost.redirect.json")), False)
+def a_target_that_is_not_configured_is_reported(site):
+    put(site.path("b2/default/resources/a.zip"), "the only copy")
+    put_map(site, "a.zip", target="b2")
+    site.configure(knarr=QUICK)
+    site.start()
+    has(site.logged(), 'redirect_lost path="/default/resources/a.zip"', "b2")
+    site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))], knarr=QUICK)
+    restart(site)
+    same(site.knarr("read", ROOT + "a.zip"), "the only copy")
+    same(os.path.exists(in_primary(site, "default/resources/.knarr-lost.redirect.json")), False)
 
 
 # ---- what cannot be read ---------------------------------------------------------------------------
 
 
-def plant_hostile(place, where, name):
+def plant_hostile(site, where, name):
     """Directories, each with something of that name that nobody can read, and a file "a.txt"."""
     rows = {"torn": '{"entries":{"a.txt":{"latest_seq":7,"prim', "alien": "PK\3\4", "array": "[]",
             "deep": "[" * 100000, "number": '{"entries":{"a.txt":{"latest_seq":1e99}}}'}
     for directory, text in rows.items():
-        put(in_primary(place, where, directory, name), text)
-    put(in_primary(place, where, "directory", name, "inside"), "x")
+        put(in_primary(site, where, directory, name), text)
+    put(in_primary(site, where, "directory", name, "inside"), "x")
     for directory in ("pipe", "link", "huge", "socket"):
-        os.makedirs(in_primary(place, where, directory))
-    os.mkfifo(in_primary(place, where, "pipe", name))
-    os.symlink("/dev/zero", in_primary(place, where, "link", name))
-    with open(in_primary(place, where, "huge", name), "wb") as file:
+        os.makedirs(in_primary(site, where, directory))
+    os.mkfifo(in_primary(site, where, "pipe", name))
+    os.symlink("/dev/zero", in_primary(site, where, "link", name))
+    with open(in_primary(site, where, "huge", name), "wb") as file:
         file.truncate(1 << 40)
     with socket.socket(socket.AF_UNIX) as bound:
-        bound.bind(in_primary(place, where, "socket", name))
+        bound.bind(in_primary(site, where, "socket", name))
     directories = [*rows, "directory", "pipe", "link", "huge", "socket"]
     for directory in directories:
-        put(in_primary(place, where, directory, "a.txt"), directory)
+        put(in_primary(site, where, directory, "a.txt"), directory)
     return directories
 
 
-def hostile_logs_stop_nothing(place):
-    directories = plant_hostile(place, "default/resources", ".sync_log.json")
-    os.makedirs(in_primary(place, "_system/.multiwrite.global.json"))
-    place.configure(knarr=QUICK)
-    place.start()
-    place.in_sync()
-    same(tree(place.path("b1")), tree(in_primary(place)))
-    same([os.listdir(in_primary(place, "default/resources", name)) for name in directories], [["a.txt"]] * len(directories))
+def hostile_logs_stop_nothing(site):
+    directories = plant_hostile(site, "default/resources", ".sync_log.json")
+    os.makedirs(in_primary(site, "_system/.multiwrite.global.json"))
+    site.configure(knarr=QUICK)
+    site.start()
+    site.in_sync()
+    same(tree(site.path("b1")), tree(in_primary(site)))
+    same([os.listdir(in_primary(site, "default/resources", name)) for name in directories], [["a.txt"]] * len(directories))
 
 
-def hostile_maps_stop_nothing(place):
+def hostile_maps_stop_nothing(site):
     """Of redirects: what they say is not believed, and all that is there stays."""
-    directories = plant_hostile(place, "default/resources", ".redirect.json")
-    place.configure(knarr=QUICK, agfs={"redirects": [
+    directories = plant_hostile(site, "default/resources", ".redirect.json")
+    site.configure(knarr=QUICK, agfs={"redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
-    place.start()
-    same(place.said().count('reason=""'), 0)
+    site.start()
+    same(site.logged().count('reason=""'), 0)
     for name in directories:
-        same(place.knarr("read", "viking://resources/%s/a.txt" % name), name)
-        place.write("viking://resources/%s/b.zip" % name, "b")
-    place.in_sync()
-    until(lambda: not glob.glob(in_primary(place, "default/resources/*/b.zip")), "they leave", 60)
-    same(place.stop(), 0)
-    place.start()
+        same(site.knarr("read", "viking://resources/%s/a.txt" % name), name)
+        site.write("viking://resources/%s/b.zip" % name, "b")
+    site.in_sync()
+    until(lambda: not glob.glob(in_primary(site, "default/resources/*/b.zip")), "they leave", 60)
+    same(site.stop(), 0)
+    site.start()
     for name in directories:
-        same(place.knarr("read", "viking://resources/%s/b.zip" % name), "b")
-    has(place.run("doctor", name="knarrd").stdout.decode(), "nobody could read: 9")  # "number" is an empty map
+        same(site.knarr("read", "viking://resources/%s/b.zip" % name), "b")
+    has(site.run("doctor", name="knarrd").stdout.decode(), "nobody could read: 9")  # "number" is an empty map
 
 
 # ---- names ---------------------------------------------------------------------------------------------
 
 
-def nobody_sees_the_bookkeeping(place):
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    place.write("viking://resources/d/a.txt", "latest_seq")
-    place.in_sync()
-    place.say("control", "change fail retry io")
-    place.write("viking://resources/d/a.txt", "latest_seq")
-    log = in_primary(place, "default/resources/d/.sync_log.json")
+def nobody_sees_the_bookkeeping(site):
+    control = site.steer("control", "")
+    site.configure([flaky("b1", site.path("b1"), control)], knarr=QUICK)
+    site.start()
+    site.write("viking://resources/d/a.txt", "latest_seq")
+    site.in_sync()
+    site.steer("control", "change fail retry io")
+    site.write("viking://resources/d/a.txt", "latest_seq")
+    log = in_primary(site, "default/resources/d/.sync_log.json")
     put(log, "latest_seq")
-    put(in_primary(place, "_system/.multiwrite.global.json"), "next_seq")
+    put(in_primary(site, "_system/.multiwrite.global.json"), "next_seq")
     before = content_of(log)
     for name in (".path.ovlock", ".exact.ovlock.a.txt.0123", ".redirect.json"):
-        put(in_primary(place, "default/resources/d", name), "latest_seq")
+        put(in_primary(site, "default/resources/d", name), "latest_seq")
     names = [".sync_log.json", ".SYNC_LOG.json", ".redirect.json", ".path.ovlock",
              ".exact.ovlock.a.txt.0123", ".knarr-lost.redirect.json"]
     inside = "viking://resources/d/"
@@ -315,32 +315,32 @@ def nobody_sees_the_bookkeeping(place):
         for words in (["read", uri], ["stat", uri], ["rm", uri], ["rm", "-r", uri], ["ls", uri + "/x"],
                       ["write", uri, "--content", "x"], ["truncate", uri, "0"], ["chmod", "600", uri],
                       ["mv", uri, "viking://resources/stolen"], ["mv", inside + "a.txt", uri],
-                      ["mkdir", uri], ["put", place.conf, uri], ["get", uri, place.path("stolen")]):
-            done = place.run(*words)
+                      ["mkdir", uri], ["put", site.conf, uri], ["get", uri, site.path("stolen")]):
+            done = site.run(*words)
             # Of what a name like %2e means no more is there than of any other.
             assert done.returncode != 0 or b"latest_seq" not in done.stdout, (words, done.stdout)
             assert b"next_seq" not in done.stdout + done.stderr, (words, done)
     for words in (["ls", "-a", inside], ["tree", "-a", "viking://"], ["glob", "**", "-u", "viking://"],
                   ["glob", ".*", "-u", inside], ["glob", "**/.sync_log.json", "-u", "viking://"],
                   ["grep", "latest_seq", "-u", "viking://"], ["grep", "next_seq", "-u", "viking://"]):
-        said = place.run(*words).stdout.decode()
+        said = site.run(*words).stdout.decode()
         for name in ("sync_log", "ovlock", "redirect", "_system", "backend_meta", "knarr-"):
             assert name not in said.replace("%2esync_log", ""), (words, said)
     same(content_of(log), before)
 
 
-def nothing_internal_is_put_or_sent(place):
-    place.configure(knarr=QUICK)
-    place.start()
+def nothing_internal_is_put_or_sent(site):
+    site.configure(knarr=QUICK)
+    site.start()
     for name in ("a.txt", ".sync_log.json", "d/.redirect.json", "d/b.txt"):
-        put(place.path("mine", name), "mine")
-    place.run("put", "-r", place.path("mine"), "viking://resources/theirs")
-    place.write("viking://resources/theirs/c.txt", "c")
-    place.in_sync()
-    for root in (in_primary(place, "default"), place.path("b1/default")):
+        put(site.path("mine", name), "mine")
+    site.run("put", "-r", site.path("mine"), "viking://resources/theirs")
+    site.write("viking://resources/theirs/c.txt", "c")
+    site.in_sync()
+    for root in (in_primary(site, "default"), site.path("b1/default")):
         found = subprocess.run(["find", root, "-name", ".*"], capture_output=True, text=True).stdout
         same(found, "")
-    same("_system" in os.listdir(place.path("b1")), False)
+    same("_system" in os.listdir(site.path("b1")), False)
 
 
 main([

@@ -32,22 +32,22 @@ kubectl() # create secret generic NAME [--from-file PATH]...
 """
 
 
-def make_secrets(place, number=1):
+def make_secrets(site, number=1):
     """By the commands of the README's paragraph on keys."""
     with open(os.path.join(EXAMPLE, "README.md")) as file:
         paragraph = file.read().split("**Keys**")[number].split("**Run**")[0]
     commands = [line for line in paragraph.splitlines() if line.startswith("    ")]
     has(paragraph, "knarr keygen" if number == 1 else "openssl rand", "kubectl create secret")
-    subprocess.run(["sh", "-euc", SECRETS + "\n".join(commands)], cwd=place.directory, env=place.environment(),
+    subprocess.run(["sh", "-euc", SECRETS + "\n".join(commands)], cwd=site.directory, env=site.environment(),
                    stdout=subprocess.DEVNULL, check=True)
 
 
 class Pod:
     """A pod of a manifest's set; `elsewhere` says what stands here for what."""
 
-    def __init__(self, place, manifest, elsewhere, number=0):
-        self.place, self.elsewhere = place, elsewhere
-        self.path = place.path("%s-%d" % (manifest, number))
+    def __init__(self, site, manifest, elsewhere, number=0):
+        self.site, self.elsewhere = site, elsewhere
+        self.path = site.path("%s-%d" % (manifest, number))
         with open(os.path.join(EXAMPLE, manifest + ".yaml")) as file:
             objects = {one["kind"]: one for one in yaml.safe_load_all(file)}
         self.conf = objects["ConfigMap"]
@@ -63,7 +63,7 @@ class Pod:
         """Of a volume, which is made when it is first asked for."""
         volume, path = self.volumes[name], os.path.join(self.path, name)
         if "secret" in volume:
-            return self.place.path("secrets", volume["secret"]["secretName"])
+            return self.site.path("secrets", volume["secret"]["secretName"])
         os.makedirs(path, exist_ok=True)
         if "configMap" in volume:
             same(volume["configMap"]["name"], self.conf["metadata"]["name"])
@@ -79,29 +79,29 @@ class Pod:
         return [self.here(container, word) for word in container.get("command", IMAGE_COMMAND)]
 
     def environment(self):
-        secrets = {one["name"]: content_of(self.place.path("secrets", "%(name)s/%(key)s" % one["valueFrom"]["secretKeyRef"]))
+        secrets = {one["name"]: content_of(self.site.path("secrets", "%(name)s/%(key)s" % one["valueFrom"]["secretKeyRef"]))
                    for one in self.container.get("env", [])}
-        return {**self.place.environment(), **secrets, "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
+        return {**self.site.environment(), **secrets, "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
 
     def start(self, *wrapper):
         for name, text in self.conf["data"].items():
             with open(os.path.join(self.directory("conf"), name), "w") as file:
                 file.write(self.here(self.container, text))
-        self.place.servers.insert(0, subprocess.Popen(
-            [*wrapper, *self.command(self.container)], cwd=self.place.directory, env=self.environment(),
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.place.log))
+        self.site.servers.insert(0, subprocess.Popen(
+            [*wrapper, *self.command(self.container)], cwd=self.site.directory, env=self.environment(),
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.site.log))
 
     def run(self, *words):
-        return subprocess.run(words, env=self.environment(), cwd=self.place.directory, stdin=subprocess.DEVNULL,
+        return subprocess.run(words, env=self.environment(), cwd=self.site.directory, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True)
 
 
-def example(place):
+def example(site):
     clients, workers = free_ports(2)
     elsewhere = {"*:1934": "*:%d" % clients, "*:1935": "*:%d" % workers,
                  "STORAGE.EXAMPLE.COM:1935": "127.0.0.1:%d" % workers}
-    make_secrets(place)
-    server, worker = [Pod(place, manifest, elsewhere) for manifest in ("server", "worker-volume")]
+    make_secrets(site)
+    server, worker = [Pod(site, manifest, elsewhere) for manifest in ("server", "worker-volume")]
     server.start()
     until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "it is ready")
     worker.start()
@@ -120,14 +120,14 @@ def cluster(rig):
     elsewhere = {}
     for number, name in enumerate(NAMES):
         elsewhere.update({"ETCD-%d:2379" % number: rig.address(name, "etcd"), "knarr-%d.knarr-nodes" % number: rig.host(name)})
-    make_secrets(rig.place, 2)
-    pods = {name: Pod(rig.place, "cluster", elsewhere, number) for number, name in enumerate(NAMES)}
+    make_secrets(rig.site, 2)
+    pods = {name: Pod(rig.site, "cluster", elsewhere, number) for number, name in enumerate(NAMES)}
     for name, pod in pods.items():
         os.mkdir(rig.path(name))
         rig.start_etcd(name)
         with rig.net.inside(name):
             pod.start("setsid", "unshare", "--uts", "sh", "-ec", 'hostname $0; exec "$@"', pod.name)
-        rig.processes["knarrd", name] = rig.place.servers.pop(0)
+        rig.processes["knarrd", name] = rig.site.servers.pop(0)
     with rig.net.inside("out"):
         until(lambda: pods["b"].run("knarr", "cluster").stdout.count("standby  complete") == 2, "all nodes are complete")
         same(pods["b"].run("knarr", "write", "a", "--content", "hello").returncode, 0)

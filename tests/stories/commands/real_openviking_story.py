@@ -31,10 +31,10 @@ print(json.dumps({**defaults(OpenVikingConfig), "server": defaults(ServerConfig)
 
 
 class Journey:
-    def __init__(self, place, version):
-        self.place = place
+    def __init__(self, site, version):
+        self.site = site
         self.program = (os.environ.get("KNARR_OPENVIKING_" + version.replace(".", "_"))
-                        or registries.openviking_server(version, place.directory))
+                        or registries.openviking_server(version, site.directory))
         if not self.program:
             raise LeftOut("PyPI does not give OpenViking " + version)
         self.files = {}  # what clients have written
@@ -42,14 +42,14 @@ class Journey:
 
     def configure(self, item, agfs=None, **knarr):
         """Both servers get this configuration."""
-        self.place.configure([item], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr},
-                             server={"root_api_key": ROOT_KEY})
-        self.conf = json.loads(content_of(self.place.conf))
-        self.conf["encryption"] = {"enabled": True, "local": {"key_file": self.place.path("master.key")}}
-        self.place.write_conf(json.dumps(self.conf))
+        self.site.configure([item], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr},
+                            server={"root_api_key": ROOT_KEY})
+        self.conf = json.loads(content_of(self.site.conf))
+        self.conf["encryption"] = {"enabled": True, "local": {"key_file": self.site.path("master.key")}}
+        self.site.write_conf(json.dumps(self.conf))
 
     def start_openviking(self):
-        self.server = openviking.start(self.place, self.program, self.place.path("openviking"), self.conf)
+        self.server = openviking.start(self.site, self.program, self.site.path("openviking"), self.conf)
         if not self.user_key:  # 0.5.2 copies only the files of a registered account
             self.server.headers = {"X-API-Key": ROOT_KEY}
             self.user_key = openviking.when_free(self.server, "POST", "admin/accounts/default/users",
@@ -78,62 +78,62 @@ class Journey:
             assert answer.body == text.encode(), (name, answer.status, answer.body[:300])
 
     def knarr_reads_all(self):
-        found = self.place.knarr("glob", "**/*.*", "-u", TOP).split()
+        found = self.site.knarr("glob", "**/*.*", "-u", TOP).split()
         same(sorted(uri for uri in found if "/." not in uri), sorted(TOP + "/" + name for name in self.files))
         for name, text in self.files.items():
-            assert self.place.knarr("read", TOP + "/" + name) == text, name
+            assert self.site.knarr("read", TOP + "/" + name) == text, name
 
     def knarr_takes_over(self):
-        self.place.start()
+        self.site.start()
         self.knarr_reads_all()
-        self.place.in_sync()
-        self.place.knarr("verify")
+        self.site.in_sync()
+        self.site.knarr("verify")
 
     def knarr_changes_files(self):
         for name, text in {"a.md": "by knarr", "large.md": LARGE, "new.yaml": "by: knarr"}.items():
-            self.place.knarr("put", "-", TOP + "/" + name, stdin=text.encode())
+            self.site.knarr("put", "-", TOP + "/" + name, stdin=text.encode())
             self.files[name] = text
-        self.place.knarr("rm", TOP + "/gone.md")
-        self.place.knarr("mv", TOP + "/d", TOP + "/e")
+        self.site.knarr("rm", TOP + "/gone.md")
+        self.site.knarr("mv", TOP + "/d", TOP + "/e")
         self.files = {name.replace("d/", "e/"): text for name, text in self.files.items() if name != "gone.md"}
-        self.place.in_sync()
+        self.site.in_sync()
 
     def knarr_exports(self, item):
         """With a new key, and by the steps that the export names."""
-        same(self.place.stop(), 0)
-        self.place.knarr("key", "rotate")
-        has(self.place.refused("export"), "knarr plan --apply --wait")
+        same(self.site.stop(), 0)
+        self.site.knarr("key", "rotate")
+        has(self.site.refused("export"), "knarr plan --apply --wait")
         self.configure(item, envelope="v1")
-        self.place.start()
-        self.place.knarr("plan", "--apply", "--wait")
-        self.place.in_sync()
-        same(self.place.stop(), 0)
-        done = self.place.run("export")
+        self.site.start()
+        self.site.knarr("plan", "--apply", "--wait")
+        self.site.in_sync()
+        same(self.site.stop(), 0)
+        done = self.site.run("export")
         same((done.returncode, done.stderr), (0, b""))
 
     def every_setting_loads(self):
         python = os.path.join(os.path.dirname(self.program), "python")
-        settings = subprocess.run([python, "-c", SETTINGS], cwd=self.place.directory, check=True, stdout=subprocess.PIPE,
-                                  env={"HOME": self.place.directory, "LITELLM_LOCAL_MODEL_COST_MAP": "True"}).stdout
-        self.place.write_conf(settings.decode().splitlines()[-1])
-        said = self.place.run("doctor", name="knarrd").stdout.decode()
+        settings = subprocess.run([python, "-c", SETTINGS], cwd=self.site.directory, check=True, stdout=subprocess.PIPE,
+                                  env={"HOME": self.site.directory, "LITELLM_LOCAL_MODEL_COST_MAP": "True"}).stdout
+        self.site.write_conf(settings.decode().splitlines()[-1])
+        said = self.site.run("doctor", name="knarrd").stdout.decode()
         assert "not known here" not in said and "Config: FAIL" not in " ".join(said.split()), said
 
 
-def journey(version, place):
+def journey(version, site):
     has_redirects = version == "0.5.0"
-    self = Journey(place, version)
+    self = Journey(site, version)
     self.every_setting_loads()
     if has_redirects:  # as in OpenViking's guide
-        first, later = backup("b", place.path("b")), {"name": "b", "backend": "local", "local": {"workspace": place.path("b")}}
+        first, later = backup("b", site.path("b")), {"name": "b", "backend": "local", "local": {"workspace": site.path("b")}}
     else:
-        first = later = {"name": "b", "backend": "local", "params": {"workspace": place.path("b")}}
+        first = later = {"name": "b", "backend": "local", "params": {"workspace": site.path("b")}}
     self.configure(first, YAML)
-    place.knarr("key", "init")
+    site.knarr("key", "init")
     self.start_openviking()
     self.openviking_writes({"a.md": "a", "b.md": "b", "gone.md": "gone", "r.yaml": "r: 1", "d/c.md": "c", "d/s.yaml": "s: 1"})
     self.stop_openviking()
-    same("work/r.yaml" in place.on_primary(), not has_redirects)
+    same("work/r.yaml" in site.on_primary(), not has_redirects)
 
     self.knarr_takes_over()
     self.knarr_changes_files()
@@ -144,13 +144,13 @@ def journey(version, place):
     self.openviking_reads_all()
     self.openviking_writes({"a.md": "by OpenViking again", "b.md": None, "e/later.md": "later", "e/later.yaml": "l: 1"})
     self.openviking_reads_all()
-    until(lambda: b"e/later.md" in tree(place.path("b/default/resources/work")) or self.openviking_writes({"wake.md": "up"}),
+    until(lambda: b"e/later.md" in tree(site.path("b/default/resources/work")) or self.openviking_writes({"wake.md": "up"}),
           "OpenViking goes on with the backup")
     self.stop_openviking()
-    same("work/e/later.yaml" in place.on_primary(), not has_redirects)
+    same("work/e/later.yaml" in site.on_primary(), not has_redirects)
 
     self.knarr_takes_over()
-    same(place.status("b")["held"], 0)
+    same(site.status("b")["held"], 0)
 
 
 main([("OpenViking %s hands its workspace to knarr, and gets it back" % version, functools.partial(journey, version))

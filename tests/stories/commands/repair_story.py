@@ -17,25 +17,25 @@ PRIMARY = "data/viking"
 LARGE = bytes(range(256)) * 10000  # three pieces
 
 
-def at(place, where, name=""):
-    return place.path(where, "default/resources", name)
+def at(site, where, name=""):
+    return site.path(where, "default/resources", name)
 
 
-def begin(place, **more):
-    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], **more)
-    place.start()
+def begin(site, **more):
+    site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))], **more)
+    site.start()
 
 
-def put(place, name, content):
-    place.knarr("put", "-", ROOT + name, "--wait", stdin=content)
+def put(site, name, content):
+    site.knarr("put", "-", ROOT + name, "--wait", stdin=content)
 
 
-def settle(place):
+def settle(site):
     """After a restart, no log of a backup can write a file again."""
-    place.in_sync()
-    same(place.stop(), 0)
-    place.start()
-    place.in_sync()
+    site.in_sync()
+    same(site.stop(), 0)
+    site.start()
+    site.in_sync()
 
 
 def rot(path, offset=0):
@@ -61,34 +61,34 @@ def faults(listed):
     return {(one["uri"].removeprefix(ROOT), one["place"]): one["kind"] for one in listed}
 
 
-def verify(place, *options):
+def verify(site, *options):
     """{(name, place): kind}.  The exit status must agree."""
-    done = place.run("verify", "--json", *options)
+    done = site.run("verify", "--json", *options)
     found = faults(json.loads(done.stdout)["found"])
     same(done.returncode, int(bool(found)), done.stdout)
     return found
 
 
-def repair(place, left=None):
+def repair(site, left=None):
     """{(name, place): kind} of the mended files."""
-    told = json.loads(place.knarr("verify", "--repair", "--json", code=int(bool(left))))
+    told = json.loads(site.knarr("verify", "--repair", "--json", code=int(bool(left))))
     same(faults(told["left"]), left or {})
     return dict(faults(told["found"]).items() - faults(told["left"]).items())
 
 
-def await_keepers(place, name, keepers=("b1", "b2")):
+def await_keepers(site, name, keepers=("b1", "b2")):
     def are_listed():
-        listed = json.loads(content_if_there(at(place, PRIMARY, os.path.join(os.path.dirname(name), ".redirect.json"))) or "{}")
+        listed = json.loads(content_if_there(at(site, PRIMARY, os.path.join(os.path.dirname(name), ".redirect.json"))) or "{}")
         return listed.get("entries", {}).get(os.path.basename(name), {}).get("targets") == list(keepers)
 
-    until(lambda: not os.path.exists(at(place, PRIMARY, name)) and are_listed(), "the backups keep the content")
+    until(lambda: not os.path.exists(at(site, PRIMARY, name)) and are_listed(), "the backups keep the content")
 
 
-def ask(place, tag, *fields, body=None):
+def ask(site, tag, *fields, body=None):
     """The answer to one request, and its body."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger, socket.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
-        socket.connect(place.endpoint())
+        socket.connect(site.endpoint())
         socket.send(msgpack.packb(["GREET", 1, "story", "", ""]))
         socket.recv()
         socket.send_multipart([msgpack.packb([tag, 1, *fields])] + ([body] if body else []))
@@ -96,152 +96,152 @@ def ask(place, tag, *fields, body=None):
         return msgpack.unpackb(frames[0]), frames[1:]
 
 
-def backups_mended(place):
-    begin(place)
+def backups_mended(site):
+    begin(site)
     for name, content in (("small", b"good"), ("large", LARGE), ("d/gone", b"x"), ("edited", b"ours")):
-        put(place, name, content)
-    settle(place)
-    rot(at(place, "b1", "small"))
-    rot(at(place, "b2", "large"), -1)
-    os.remove(at(place, "b1", "d/gone"))
-    os.rmdir(at(place, "b1", "d"))
-    edit(at(place, "b2", "edited"), b"theirs")
-    with open(at(place, "b1", "extra"), "w") as file:
+        put(site, name, content)
+    settle(site)
+    rot(at(site, "b1", "small"))
+    rot(at(site, "b2", "large"), -1)
+    os.remove(at(site, "b1", "d/gone"))
+    os.rmdir(at(site, "b1", "d"))
+    edit(at(site, "b2", "edited"), b"theirs")
+    with open(at(site, "b1", "extra"), "w") as file:
         file.write("unknown")
-    same(repair(place, left={("extra", "b1"): "held"}),
+    same(repair(site, left={("extra", "b1"): "held"}),
          {("small", "b1"): "damaged", ("large", "b2"): "damaged", ("d", "b1"): "missing", ("d/gone", "b1"): "missing",
           ("edited", "b2"): "different"})
-    wanted = tree(at(place, PRIMARY))
-    same(tree(at(place, "b1")) == {**wanted, b"extra": b"unknown"}, True)
-    same([content for name, content in tree(at(place, "b2")).items() if wanted.get(name) != content], [b"theirs"])
-    same((place.status("b1")["held"], place.status("b2")["set_aside"]), (1, 2))
+    wanted = tree(at(site, PRIMARY))
+    same(tree(at(site, "b1")) == {**wanted, b"extra": b"unknown"}, True)
+    same([content for name, content in tree(at(site, "b2")).items() if wanted.get(name) != content], [b"theirs"])
+    same((site.status("b1")["held"], site.status("b2")["set_aside"]), (1, 2))
 
 
-def primary_mended(place):
+def primary_mended(site):
     """A rename reads the damaged bytes, and must not record their hash."""
-    begin(place)
+    begin(site)
     for name, content in (("small", b"good"), ("large", LARGE), ("lost", b"x"), ("old", LARGE[:70000]), ("mode", b"m")):
-        put(place, name, content)
-    place.knarr("chmod", "600", ROOT + "mode")
-    settle(place)
-    times = os.stat(at(place, PRIMARY, "large")).st_mtime_ns
+        put(site, name, content)
+    site.knarr("chmod", "600", ROOT + "mode")
+    settle(site)
+    times = os.stat(at(site, PRIMARY, "large")).st_mtime_ns
     for where, name in ((PRIMARY, "small"), ("b1", "small"), (PRIMARY, "large"), (PRIMARY, "old"), (PRIMARY, "mode")):
-        rot(at(place, where, name))
-    os.remove(at(place, PRIMARY, "lost"))
-    place.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
-    found = repair(place)
+        rot(at(site, where, name))
+    os.remove(at(site, PRIMARY, "lost"))
+    site.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
+    found = repair(site)
     same((found["small", "primary"], found["small", "b1"]), ("damaged",) * 2)
     same(found["lost", "primary"], "missing")
     same(found["new", "primary"], "damaged")
-    place.in_sync()
-    place.knarr("verify", "--content")
-    same([content_of(at(place, PRIMARY, name)) for name in ("small", "large", "lost", "mode")] == [b"good", LARGE, b"x", b"m"],
+    site.in_sync()
+    site.knarr("verify", "--content")
+    same([content_of(at(site, PRIMARY, name)) for name in ("small", "large", "lost", "mode")] == [b"good", LARGE, b"x", b"m"],
          True)
-    same(os.stat(at(place, PRIMARY, "large")).st_mtime_ns, times)
-    same(os.stat(at(place, PRIMARY, "mode")).st_mode & 0o777, 0o600)
+    same(os.stat(at(site, PRIMARY, "large")).st_mtime_ns, times)
+    same(os.stat(at(site, PRIMARY, "mode")).st_mode & 0o777, 0o600)
 
 
-def nothing_changed(place):
-    begin(place)
+def nothing_changed(site):
+    begin(site)
     for name in ("all", "edited", "blocked", "tagged"):
-        put(place, name, b"good")
-    settle(place)
+        put(site, name, b"good")
+    settle(site)
     for where in (PRIMARY, "b1", "b2"):
-        rot(at(place, where, "all"))
-    edit(at(place, PRIMARY, "edited"), b"mine")
-    mtime_ns = os.stat(at(place, PRIMARY, "tagged")).st_mtime_ns
-    edit(at(place, PRIMARY, "tagged"), b"good, with tags")
-    os.utime(at(place, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
-    os.remove(at(place, "b1", "blocked"))
-    os.makedirs(at(place, "b1", "blocked/photos"))
-    before = [tree(at(place, where)) for where in (PRIMARY, "b1", "b2")]
+        rot(at(site, where, "all"))
+    edit(at(site, PRIMARY, "edited"), b"mine")
+    mtime_ns = os.stat(at(site, PRIMARY, "tagged")).st_mtime_ns
+    edit(at(site, PRIMARY, "tagged"), b"good, with tags")
+    os.utime(at(site, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
+    os.remove(at(site, "b1", "blocked"))
+    os.makedirs(at(site, "b1", "blocked/photos"))
+    before = [tree(at(site, where)) for where in (PRIMARY, "b1", "b2")]
     left = {("all", "primary"): "damaged", ("all", "b1"): "damaged", ("all", "b2"): "damaged",
             ("edited", "primary"): "changed", ("tagged", "primary"): "changed", ("blocked", "b1"): "blocked"}
-    same(repair(place, left), {})
-    same([tree(at(place, where)) for where in (PRIMARY, "b1", "b2")], before)
-    same(place.stop(), 0)
-    has(place.refused("verify", "--repair"), "is the server running?")
+    same(repair(site, left), {})
+    same([tree(at(site, where)) for where in (PRIMARY, "b1", "b2")], before)
+    same(site.stop(), 0)
+    has(site.refused("verify", "--repair"), "is the server running?")
 
 
-def encrypted(place):
-    encryption_story.begin(place)
+def encrypted(site):
+    encryption_story.begin(site)
     for name in ("a", "b", "c"):
-        put(place, name, b"good")
-    settle(place)
+        put(site, name, b"good")
+    settle(site)
     for where, name in ((PRIMARY, "a"), ("sealed", "b"), ("plain", "c")):
-        rot(at(place, where, name), -1)
-    same(repair(place), {("a", "primary"): "damaged", ("b", "sealed"): "damaged",
-                         ("c", "plain"): "damaged"})
-    place.in_sync()
-    place.knarr("verify", "--content")
+        rot(at(site, where, name), -1)
+    same(repair(site), {("a", "primary"): "damaged", ("b", "sealed"): "damaged",
+                        ("c", "plain"): "damaged"})
+    site.in_sync()
+    site.knarr("verify", "--content")
 
 
-def redirected(place):
-    begin(place, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
-    put(place, "a.big", b"good")
-    await_keepers(place, "a.big")
-    same(repair(place), {})
-    rot(at(place, "b1", "a.big"))
-    same(place.knarr("read", ROOT + "a.big"), "good")
-    same(repair(place), {("a.big", "b1"): "damaged"})
-    same(content_of(at(place, "b1", "a.big")), b"good")
-    same(place.knarr("read", ROOT + "a.big"), "good")
+def redirected(site):
+    begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
+    put(site, "a.big", b"good")
+    await_keepers(site, "a.big")
+    same(repair(site), {})
+    rot(at(site, "b1", "a.big"))
+    same(site.knarr("read", ROOT + "a.big"), "good")
+    same(repair(site), {("a.big", "b1"): "damaged"})
+    same(content_of(at(site, "b1", "a.big")), b"good")
+    same(site.knarr("read", ROOT + "a.big"), "good")
 
 
-def not_served(place):
-    place.configure([reading(backup("b1", place.path("b1")))], knarr={"read_patience_ms": 1000 * TIMEOUT_SECONDS})
-    place.start()
-    put(place, "small", b"pay 100")
-    put(place, "large", LARGE)
-    settle(place)
-    until(lambda: place.knarr("read", ROOT + "small") and place.status()["reads"]["hits"], "the backup answers")
-    rot(without_checksums(at(place, "b1", "small")))
-    rot(without_checksums(at(place, "b1", "large")))
-    same(place.knarr("read", ROOT + "small"), "pay 100")
-    same(place.run("read", ROOT + "large").stdout == LARGE, True)
+def not_served(site):
+    site.configure([reading(backup("b1", site.path("b1")))], knarr={"read_patience_ms": 1000 * TIMEOUT_SECONDS})
+    site.start()
+    put(site, "small", b"pay 100")
+    put(site, "large", LARGE)
+    settle(site)
+    until(lambda: site.knarr("read", ROOT + "small") and site.status()["reads"]["hits"], "the backup answers")
+    rot(without_checksums(at(site, "b1", "small")))
+    rot(without_checksums(at(site, "b1", "large")))
+    same(site.knarr("read", ROOT + "small"), "pay 100")
+    same(site.run("read", ROOT + "large").stdout == LARGE, True)
 
 
-def beside_clients(place):
-    place.configure()
-    place.start()
-    clients = place.workload()
-    until(lambda: place.status()["applied"] > 50, "the clients write")
+def beside_clients(site):
+    site.configure()
+    site.start()
+    clients = site.workload()
+    until(lambda: site.status()["applied"] > 50, "the clients write")
     for _ in range(3):
-        told = json.loads(place.run("verify", "--repair", "--json").stdout)
+        told = json.loads(site.run("verify", "--repair", "--json").stdout)
         same(told["found"], [])
-    place.judge(clients)
+    site.check_history(clients)
 
 
-def downloads_checked(place):
-    begin(place)
+def downloads_checked(site):
+    begin(site)
     files = {"d/small": b"good", "d/large": LARGE}
     for name, content in {**files, "edited": b"ours", "lost": b"lost"}.items():
-        put(place, name, content)
-    settle(place)
+        put(site, name, content)
+    settle(site)
     for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
-        rot(without_checksums(at(place, where, name)))
-    edit(at(place, PRIMARY, "edited"), b"mine")
-    done = place.run("cat", ROOT + "edited")
+        rot(without_checksums(at(site, where, name)))
+    edit(at(site, PRIMARY, "edited"), b"mine")
+    done = site.run("cat", ROOT + "edited")
     same((done.returncode, done.stdout), (0, b"ours"))
-    has(place.said(), "warn  edited")
+    has(site.logged(), "warn  edited")
     for words in ("cat", ROOT + "lost"), ("cp", ROOT + "lost", ROOT + "copy"):
-        has(place.refused(*words), "is damaged")
-    same(os.path.exists(at(place, PRIMARY, "copy")), False)
-    place.knarr("get", "-r", ROOT + "d", "d")
-    same({name: content_of(place.path(name)) for name in files} == files, True)
+        has(site.refused(*words), "is damaged")
+    same(os.path.exists(at(site, PRIMARY, "copy")), False)
+    site.knarr("get", "-r", ROOT + "d", "d")
+    same({name: content_of(site.path(name)) for name in files} == files, True)
 
 
-def redirected_download(place):
-    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))],
-                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["(pdf)"], "target": ["b1", "b2"]}]})
-    place.start()
-    put(place, "a.pdf", LARGE)
-    until(lambda: not os.path.exists(at(place, PRIMARY, "a.pdf")), "the file leaves the primary")
+def redirected_download(site):
+    site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))],
+                   agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["(pdf)"], "target": ["b1", "b2"]}]})
+    site.start()
+    put(site, "a.pdf", LARGE)
+    until(lambda: not os.path.exists(at(site, PRIMARY, "a.pdf")), "the file leaves the primary")
     for damaged in "b1", "b2":
-        rot(without_checksums(at(place, damaged, "a.pdf")))
-        place.knarr("get", ROOT + "a.pdf", "a.pdf")
-        same(content_of(place.path("a.pdf")) == LARGE, True)
-        rot(at(place, damaged, "a.pdf"))
+        rot(without_checksums(at(site, damaged, "a.pdf")))
+        site.knarr("get", ROOT + "a.pdf", "a.pdf")
+        same(content_of(site.path("a.pdf")) == LARGE, True)
+        rot(at(site, damaged, "a.pdf"))
 
 
 stories = [

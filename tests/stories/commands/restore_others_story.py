@@ -21,476 +21,476 @@ PRIMARY = "data/viking/default/resources"
 YEAR_2020_NS = 1577836800 * 10 ** 9
 
 
-def contents(place, where=PRIMARY):
-    return {name: content_of(place.path(where, name)).decode() for name in files_in(place.path(where))}
+def contents(site, where=PRIMARY):
+    return {name: content_of(site.path(where, name)).decode() for name in files_in(site.path(where))}
 
 
-def put_old(place, name, text):
+def put_old(site, name, text):
     """A client writes a file that has an old time."""
-    os.makedirs(place.path("resources"), exist_ok=True)
-    replace(place.path("resources", name), text)
-    os.utime(place.path("resources", name), ns=(YEAR_2020_NS, YEAR_2020_NS))
-    place.knarr("import", place.path("resources"), "viking://resources")
+    os.makedirs(site.path("resources"), exist_ok=True)
+    replace(site.path("resources", name), text)
+    os.utime(site.path("resources", name), ns=(YEAR_2020_NS, YEAR_2020_NS))
+    site.knarr("import", site.path("resources"), "viking://resources")
 
 
-def lag(place, change, other="c"):
+def lag(site, change, other="c"):
     """All backups have the files "a" and "gone".  Then 'b' is paused, clients go on, and the server stops."""
-    place.start()
-    place.write(ROOT + "a", "first")
-    place.write(ROOT + "gone", "first")
-    place.in_sync()
-    place.knarr("sync", "pause", "b")
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.write(ROOT + "gone", "first")
+    site.in_sync()
+    site.knarr("sync", "pause", "b")
     change()
-    place.knarr("sync", "wait", "--on", other, "--timeout", "240")
-    same(place.stop(), 0)
+    site.knarr("sync", "wait", "--on", other, "--timeout", "240")
+    same(site.stop(), 0)
 
 
-def lag_with_two(place):
+def lag_with_two(site):
     def change():
-        put_old(place, "a", "second")
-        place.write(ROOT + "d/new", "new")
+        put_old(site, "a", "second")
+        site.write(ROOT + "d/new", "new")
 
-    two(place)
-    lag(place, change)
+    two(site)
+    lag(site, change)
 
 
 LAST = {"a": "second", "d/new": "new", "gone": "first"}
 
 
-def ends_well(place, files, *backups):
-    place.start()
-    place.knarr("sync", "resume", "b")
-    place.in_sync()
-    same(contents(place), files)
+def ends_well(site, files, *backups):
+    site.start()
+    site.knarr("sync", "resume", "b")
+    site.in_sync()
+    same(contents(site), files)
     for name in backups:
-        found = contents(place, name + "/default/resources")
+        found = contents(site, name + "/default/resources")
         same({path: found.get(path) for path in files}, files, name)
-    assert "never had" not in place.knarr("sync", "status")
-    same(place.stop(), 0)
+    assert "never had" not in site.knarr("sync", "status")
+    same(site.stop(), 0)
 
 
-def by_numbers(place):
-    lag_with_two(place)
+def by_numbers(site):
+    lag_with_two(site)
     for name, catalog in ("b", False), ("c", False), ("c", True), ("b", True):
-        lose(place, catalog=catalog)
-        place.knarr("restore", name)
-        same(contents(place), LAST, name)
-    ends_well(place, LAST, "b", "c")
+        lose(site, catalog=catalog)
+        site.knarr("restore", name)
+        same(contents(site), LAST, name)
+    ends_well(site, LAST, "b", "c")
 
 
-def other_kind(place):
+def other_kind(site):
     def change():
-        place.knarr("rm", ROOT + "a")
-        place.write(ROOT + "a/inside", "x")
+        site.knarr("rm", ROOT + "a")
+        site.write(ROOT + "a/inside", "x")
 
-    two(place)
-    lag(place, change)
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    same(contents(place), {"a/inside": "x", "gone": "first"})
+    two(site)
+    lag(site, change)
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    same(contents(site), {"a/inside": "x", "gone": "first"})
 
 
-def from_worker(place):
-    place.configure([backup("b", place.path("b")), FAR])
-    worker = Worker(place)
-    lag(place, lambda: put_old(place, "a", "second"), "far")
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    same(contents(place)["a"], "second")
+def from_worker(site):
+    site.configure([backup("b", site.path("b")), FAR])
+    worker = Worker(site)
+    lag(site, lambda: put_old(site, "a", "second"), "far")
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    same(contents(site)["a"], "second")
     same(worker.stop(), 0)
 
 
-def removed(place):
-    two(place)
-    lag(place, lambda: place.knarr("rm", ROOT + "gone"))
-    lose(place)
-    place.knarr("restore", "c")
-    same(contents(place), {"a": "first"})
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    same(contents(place), {"a": "first"})
-    place.start()
-    until(lambda: place.status("b")["set_aside"] == 1, "the old copy stays until a prune")
-    place.in_sync()
-    place.knarr("verify")
+def removed(site):
+    two(site)
+    lag(site, lambda: site.knarr("rm", ROOT + "gone"))
+    lose(site)
+    site.knarr("restore", "c")
+    same(contents(site), {"a": "first"})
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    same(contents(site), {"a": "first"})
+    site.start()
+    until(lambda: site.status("b")["set_aside"] == 1, "the old copy stays until a prune")
+    site.in_sync()
+    site.knarr("verify")
 
 
-def without(place, name, *words):
-    os.rename(place.path(name), place.path("away"))
-    has(place.knarr("restore", *words, code=1), "backup '%s' was not seen" % name)
-    os.rename(place.path("away"), place.path(name))
+def without(site, name, *words):
+    os.rename(site.path(name), site.path("away"))
+    has(site.knarr("restore", *words, code=1), "backup '%s' was not seen" % name)
+    os.rename(site.path("away"), site.path(name))
 
 
-def unseen(place, catalog):
-    lag_with_two(place)
-    lose(place, catalog=catalog)
-    without(place, "c")
-    whole = tree(place.path("c"))
+def unseen(site, catalog):
+    lag_with_two(site)
+    lose(site, catalog=catalog)
+    without(site, "c")
+    whole = tree(site.path("c"))
     for text in "one", "two":  # also after changes and restarts
-        place.start()
-        until(lambda: "knarr restore c" in place.status("c")["reason"], "c is ahead")
-        place.write(ROOT + "gone", text)
-        place.run("prune", "c", "--yes")
-        same(tree(place.path("c")), whole)
-        same(place.stop(), 0)
-    place.knarr("restore", "c")
-    place.knarr("restore")
-    ends_well(place, {**LAST, "gone": "two"}, "b", "c")
+        site.start()
+        until(lambda: "knarr restore c" in site.status("c")["reason"], "c is ahead")
+        site.write(ROOT + "gone", text)
+        site.run("prune", "c", "--yes")
+        same(tree(site.path("c")), whole)
+        same(site.stop(), 0)
+    site.knarr("restore", "c")
+    site.knarr("restore")
+    ends_well(site, {**LAST, "gone": "two"}, "b", "c")
 
 
-def seen_late(place):
-    lag_with_two(place)
+def seen_late(site):
+    lag_with_two(site)
     for catalog in False, True:
-        lose(place, catalog=catalog)
-        without(place, "c")
-        place.knarr("restore")
-        same(contents(place), LAST)
+        lose(site, catalog=catalog)
+        without(site, "c")
+        site.knarr("restore")
+        same(contents(site), LAST)
 
 
-def missed_restore(place):
-    lag_with_two(place)
-    lose(place, catalog=True)
-    without(place, "c")
-    place.start()
-    place.knarr("sync", "wait", "--on", "b")
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    has(place.knarr("restore", code=1), "'c' has changes", "left out")
-    same(contents(place), {"a": "first", "gone": "first"})
+def missed_restore(site):
+    lag_with_two(site)
+    lose(site, catalog=True)
+    without(site, "c")
+    site.start()
+    site.knarr("sync", "wait", "--on", "b")
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    has(site.knarr("restore", code=1), "'c' has changes", "left out")
+    same(contents(site), {"a": "first", "gone": "first"})
 
 
-def unseen_but_older(place):
-    lag_with_two(place)
-    lose(place, catalog=True)
-    without(place, "b")
-    ends_well(place, LAST, "b", "c")
+def unseen_but_older(site):
+    lag_with_two(site)
+    lose(site, catalog=True)
+    without(site, "b")
+    ends_well(site, LAST, "b", "c")
 
 
-def foreign(place):
-    lag_with_two(place)
-    marker = place.path("c/.knarr-place")
+def foreign(site):
+    lag_with_two(site)
+    marker = site.path("c/.knarr-place")
     replace(marker, re.sub(r"(?m)^life \w+", "life 1234", content_of(marker).decode()))
-    lose(place, catalog=True)
-    has(place.refused("restore"), "different servers wrote to")
-    has(place.knarr("restore", "b", code=1), "'c' has changes of another server")
-    same(contents(place), {"a": "first", "gone": "first"})
+    lose(site, catalog=True)
+    has(site.refused("restore"), "different servers wrote to")
+    has(site.knarr("restore", "b", code=1), "'c' has changes of another server")
+    same(contents(site), {"a": "first", "gone": "first"})
 
 
-def redirected(place):
+def redirected(site):
     """Both backups are targets; the version on 'b' is old."""
-    place.configure([backup(name, place.path(name)) for name in "bc"],
-                    agfs={"redirects": [{**extensions("zip"), "target": ["b", "c"]}]})
-    place.start()
-    place.write(ROOT + "a.zip", "first", "--wait")
-    away(place, "a.zip")
-    same(place.stop(), 0)
-    lag(place, lambda: place.write(ROOT + "a.zip", "other"))
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    assert "a.zip" not in contents(place)
-    place.start()
-    same(place.knarr("read", ROOT + "a.zip"), "other")
+    site.configure([backup(name, site.path(name)) for name in "bc"],
+                   agfs={"redirects": [{**extensions("zip"), "target": ["b", "c"]}]})
+    site.start()
+    site.write(ROOT + "a.zip", "first", "--wait")
+    away(site, "a.zip")
+    same(site.stop(), 0)
+    lag(site, lambda: site.write(ROOT + "a.zip", "other"))
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    assert "a.zip" not in contents(site)
+    site.start()
+    same(site.knarr("read", ROOT + "a.zip"), "other")
 
 
-def on_exfat(place):
+def on_exfat(site):
     """The restored files have other modes and times than the copies on 'c'."""
     needs_root()
-    place.disk("exfat", place.path("usb"))
-    place.configure([backup("b", place.path("usb/b")), backup("c", place.path("c"))])
-    lag(place, lambda: None)
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
+    site.disk("exfat", site.path("usb"))
+    site.configure([backup("b", site.path("usb/b")), backup("c", site.path("c"))])
+    lag(site, lambda: None)
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
 
 
-def kept_out(place, **rules):
-    place.configure([backup("c", place.path("c"))])
-    place.start()
-    place.write(ROOT + "old.zip", "old", "--wait")
-    place.configure([backup("b", place.path("b"), **rules), backup("c", place.path("c"))])
-    place.knarr("reload")
-    place.write(ROOT + "new", "new")
-    place.in_sync()
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    same(contents(place), {"old.zip": "old", "new": "new"})
-    lose(place, catalog=True)
-    os.rename(place.path("c"), place.path("away"))
-    has(place.knarr("restore", code=1), "missing (1)", ROOT + "old.zip")
-    place.start()
-    same(place.stop(), 0)
-    os.rename(place.path("away"), place.path("c"))
-    place.knarr("restore")
-    same(contents(place), {"old.zip": "old", "new": "new"})
+def kept_out(site, **rules):
+    site.configure([backup("c", site.path("c"))])
+    site.start()
+    site.write(ROOT + "old.zip", "old", "--wait")
+    site.configure([backup("b", site.path("b"), **rules), backup("c", site.path("c"))])
+    site.knarr("reload")
+    site.write(ROOT + "new", "new")
+    site.in_sync()
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    same(contents(site), {"old.zip": "old", "new": "new"})
+    lose(site, catalog=True)
+    os.rename(site.path("c"), site.path("away"))
+    has(site.knarr("restore", code=1), "missing (1)", ROOT + "old.zip")
+    site.start()
+    same(site.stop(), 0)
+    os.rename(site.path("away"), site.path("c"))
+    site.knarr("restore")
+    same(contents(site), {"old.zip": "old", "new": "new"})
 
 
-def overtaken(place):
+def overtaken(site):
     """'c' refuses the new version of a file, but takes a later change, which 'b' misses."""
-    control = place.say("control", "")
-    place.configure([backup("b", place.path("b")), flaky("c", place.path("c"), control)])
-    place.start()
-    place.write(ROOT + "stuck", "first", "--wait")
-    place.say("control", "put fail refused no_space path=stuck")
-    put_old(place, "stuck", "second")
-    place.knarr("sync", "wait", "--on", "b")
-    place.knarr("sync", "pause", "b")
-    place.write(ROOT + "later", "later")
-    place.knarr("sync", "wait", ROOT + "later", "--on", "c")
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", "c")
-    same(contents(place), {"stuck": "second", "later": "later"})
+    control = site.steer("control", "")
+    site.configure([backup("b", site.path("b")), flaky("c", site.path("c"), control)])
+    site.start()
+    site.write(ROOT + "stuck", "first", "--wait")
+    site.steer("control", "put fail refused no_space path=stuck")
+    put_old(site, "stuck", "second")
+    site.knarr("sync", "wait", "--on", "b")
+    site.knarr("sync", "pause", "b")
+    site.write(ROOT + "later", "later")
+    site.knarr("sync", "wait", ROOT + "later", "--on", "c")
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", "c")
+    same(contents(site), {"stuck": "second", "later": "later"})
 
 
-def pending_rename(place):
+def pending_rename(site):
     """The only backup has the files under their old names."""
-    place.configure([backup("b", place.path("b"))])
-    place.start()
-    place.write(ROOT + "d/a", "a", "--wait")
-    place.knarr("sync", "pause", "b")
-    place.knarr("mv", ROOT + "d", ROOT + "e")
-    same(place.stop(), 0)
-    lose(place)
-    place.knarr("restore")
-    ends_well(place, {"e/a": "a"}, "b")
+    site.configure([backup("b", site.path("b"))])
+    site.start()
+    site.write(ROOT + "d/a", "a", "--wait")
+    site.knarr("sync", "pause", "b")
+    site.knarr("mv", ROOT + "d", ROOT + "e")
+    same(site.stop(), 0)
+    lose(site)
+    site.knarr("restore")
+    ends_well(site, {"e/a": "a"}, "b")
 
 
-def after_the_checkpoint(place):
+def after_the_checkpoint(site):
     """The journal has older changes of two paths, but not the large content that came last."""
     large = "x" * (1 << 20)
-    place.configure([backup("b", place.path("b"))], knarr={"checkpoint_interval_ms": 3600000})
-    place.start()
-    place.write(ROOT + "a", "small")
-    place.write(ROOT + "d/b", "small")
-    place.knarr("rm", "-r", ROOT + "d")
+    site.configure([backup("b", site.path("b"))], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    site.write(ROOT + "a", "small")
+    site.write(ROOT + "d/b", "small")
+    site.knarr("rm", "-r", ROOT + "d")
     for name in "a", "d/b", "c":
-        place.knarr("put", "-", ROOT + name, stdin=large.encode())
-    place.in_sync()
-    place.knarr("sync", "pause", "b")
-    place.knarr("mv", ROOT + "c", ROOT + "renamed")
-    place.stop(signal.SIGKILL)
-    lose(place)
-    place.knarr("restore")
-    ends_well(place, {"a": large, "d/b": large, "renamed": large}, "b")
+        site.knarr("put", "-", ROOT + name, stdin=large.encode())
+    site.in_sync()
+    site.knarr("sync", "pause", "b")
+    site.knarr("mv", ROOT + "c", ROOT + "renamed")
+    site.stop(signal.SIGKILL)
+    lose(site)
+    site.knarr("restore")
+    ends_well(site, {"a": large, "d/b": large, "renamed": large}, "b")
 
 
-def written_again(place):
+def written_again(site):
     """The last checkpoint has a pending removal.  Both backups get a new file there before the crash."""
     large = "x" * (1 << 20)
-    place.configure([backup(name, place.path(name)) for name in "bc"], knarr={"checkpoint_interval_ms": 3600000})
-    place.start()
-    place.write(ROOT + "d/a", "old", "--wait")
+    site.configure([backup(name, site.path(name)) for name in "bc"], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    site.write(ROOT + "d/a", "old", "--wait")
     for name in "bc":
-        place.knarr("sync", "pause", name)
-    place.knarr("rm", "-r", ROOT + "d")
-    same(place.stop(), 0)
-    os.rename(place.path("b"), place.path("b.away"))
-    os.rename(place.path("c"), place.path("c.away"))
-    place.start()
+        site.knarr("sync", "pause", name)
+    site.knarr("rm", "-r", ROOT + "d")
+    same(site.stop(), 0)
+    os.rename(site.path("b"), site.path("b.away"))
+    os.rename(site.path("c"), site.path("c.away"))
+    site.start()
     for name in "bc":
-        place.knarr("sync", "resume", name)  # makes a checkpoint
+        site.knarr("sync", "resume", name)  # makes a checkpoint
     for name in "bc":
-        os.rename(place.path(name + ".away"), place.path(name))
-    place.in_sync()
-    place.knarr("put", "-", ROOT + "d/a", "--wait", stdin=large.encode())
-    place.stop(signal.SIGKILL)
-    lose(place)
-    place.knarr("restore", "b")
-    ends_well(place, {"d/a": large}, "b", "c")
+        os.rename(site.path(name + ".away"), site.path(name))
+    site.in_sync()
+    site.knarr("put", "-", ROOT + "d/a", "--wait", stdin=large.encode())
+    site.stop(signal.SIGKILL)
+    lose(site)
+    site.knarr("restore", "b")
+    ends_well(site, {"d/a": large}, "b", "c")
 
 
-def not_configured(place):
+def not_configured(site):
     """'c' is taken out of the configuration for the restore."""
-    two(place)
-    lag(place, lambda: None)
-    replace(place.path("c/default/resources/only"), "only")
-    lose(place, catalog=True)
-    place.configure([backup("b", place.path("b"))])
-    place.knarr("restore", "b")
-    two(place)
-    place.start()
-    until(lambda: place.status("c")["missing"] == 1, "the file is not held")
+    two(site)
+    lag(site, lambda: None)
+    replace(site.path("c/default/resources/only"), "only")
+    lose(site, catalog=True)
+    site.configure([backup("b", site.path("b"))])
+    site.knarr("restore", "b")
+    two(site)
+    site.start()
+    until(lambda: site.status("c")["missing"] == 1, "the file is not held")
 
 
-def half_lost(place):
+def half_lost(site):
     """The server starts without a restore."""
-    two(place)
-    place.start()
+    two(site)
+    site.start()
     for name in "stays", "lost":
-        place.write(ROOT + name, name)
-    place.in_sync()
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    os.remove(place.path(PRIMARY, "lost"))
-    place.start()
-    has(place.knarr("verify", code=1), "1 file that the primary has lost")
+        site.write(ROOT + name, name)
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.remove(site.path(PRIMARY, "lost"))
+    site.start()
+    has(site.knarr("verify", code=1), "1 file that the primary has lost")
     for name in "bc":
-        place.run("prune", name, "--yes")
-    place.knarr("restore", code=1)
-    same(place.stop(), 0)
-    has(place.run("restore", "--unlisted").stdout.decode(), "the primary has 2 files")
-    same(contents(place), {"stays": "stays", "lost": "lost"})
+        site.run("prune", name, "--yes")
+    site.knarr("restore", code=1)
+    same(site.stop(), 0)
+    has(site.run("restore", "--unlisted").stdout.decode(), "the primary has 2 files")
+    same(contents(site), {"stays": "stays", "lost": "lost"})
 
 
-def in_mid_work(place, is_encrypted=False):
+def in_mid_work(site, is_encrypted=False):
     """The backup cannot take one file, so every later change is after the last whole point."""
     first = {"log": "x" * 200000, "a": "first", "gone": "gone", "d/in": "in", "f": "file"}
-    encrypt(place, flaky("b", place.path("b"), place.say("control", "")), on=is_encrypted)
-    place.start()
+    encrypt(site, flaky("b", site.path("b"), site.steer("control", "")), on=is_encrypted)
+    site.start()
     for name, text in first.items():
-        place.knarr("put", "-", ROOT + name, stdin=text.encode())
-    place.in_sync()
-    same(place.stop(), 0)
-    place.start()
-    place.say("control", "put fail refused permission_denied path=stuck")
-    place.write(ROOT + "stuck", "stuck")
-    place.write(ROOT + "log", "more", "--append", "--wait")
+        site.knarr("put", "-", ROOT + name, stdin=text.encode())
+    site.in_sync()
+    same(site.stop(), 0)
+    site.start()
+    site.steer("control", "put fail refused permission_denied path=stuck")
+    site.write(ROOT + "stuck", "stuck")
+    site.write(ROOT + "log", "more", "--append", "--wait")
     for name in "gone", "d", "f":
-        place.knarr("rm", "-r", ROOT + name, "--wait")
+        site.knarr("rm", "-r", ROOT + name, "--wait")
     for name in "a", "d", "f/in":
-        place.write(ROOT + name, "second", "--wait")
-    same(place.stop(), 0)
-    place.say("control", "")
+        site.write(ROOT + name, "second", "--wait")
+    same(site.stop(), 0)
+    site.steer("control", "")
     if is_encrypted:
-        place.knarr("key", "rotate")
-    lose(place, catalog=True)
-    has(place.knarr("restore", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
+        site.knarr("key", "rotate")
+    lose(site, catalog=True)
+    has(site.knarr("restore", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
     if not is_encrypted:
-        same(contents(place), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
+        same(contents(site), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
     for _ in range(2):
-        has(place.knarr("restore", "--whole"), ", a whole point")
-        place.start()
-        until(lambda: place.run("prune", "b", "--yes") and place.run("sync", "retry") and place.status("b")["state"] == "idle",
+        has(site.knarr("restore", "--whole"), ", a whole point")
+        site.start()
+        until(lambda: site.run("prune", "b", "--yes") and site.run("sync", "retry") and site.status("b")["state"] == "idle",
               "the later directory is out of the way")
-        place.knarr("verify")
-        place.in_sync()
-        same({name: place.knarr("read", ROOT + name) for name in files_in(place.path(PRIMARY))}, first)
-        same(place.stop(), 0)
-        lose(place, catalog=True)
+        site.knarr("verify")
+        site.in_sync()
+        same({name: site.knarr("read", ROOT + name) for name in files_in(site.path(PRIMARY))}, first)
+        same(site.stop(), 0)
+        lose(site, catalog=True)
 
 
-def damaged(place):
-    lag_with_two(place)
+def damaged(site):
+    lag_with_two(site)
     for name in "a", "d/new", "gone":
-        replace(place.path("c/default/resources", name), LAST[name].upper())
-    lose(place, catalog=True)
-    notes = json.loads(place.knarr("restore", "c", "--json", code=1))["notes"]
+        replace(site.path("c/default/resources", name), LAST[name].upper())
+    lose(site, catalog=True)
+    notes = json.loads(site.knarr("restore", "c", "--json", code=1))["notes"]
     same((notes["older"]["first"], notes["missing"]["first"], notes["damaged"]["count"]), ([ROOT + "a"], [ROOT + "d/new"], 3))
-    same(contents(place), {"a": "first", "gone": "first"})
-    has(content_of(place.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
+    same(contents(site), {"a": "first", "gone": "first"})
+    has(content_of(site.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
 
 
-def damaged_last_copy(place):
-    damaged(place)
-    has(place.knarr("restore", code=1), "missing (1)", "older (1)")
-    place.start()
-    until(lambda: place.status("c")["missing"] > 0, "the copy is a finding")
-    place.knarr("prune", "c", "--yes")
-    same(content_of(place.path("c/default/resources/d/new")), b"NEW")
+def damaged_last_copy(site):
+    damaged(site)
+    has(site.knarr("restore", code=1), "missing (1)", "older (1)")
+    site.start()
+    until(lambda: site.status("c")["missing"] > 0, "the copy is a finding")
+    site.knarr("prune", "c", "--yes")
+    same(content_of(site.path("c/default/resources/d/new")), b"NEW")
 
 
-def still_filling(place):
-    os.makedirs(place.path(PRIMARY))
+def still_filling(site):
+    os.makedirs(site.path(PRIMARY))
     for number in range(1500):
-        replace(place.path(PRIMARY, str(number)), str(number))
-    place.configure([flaky("b", place.path("b"), place.say("control", "put slow 20"))])
-    place.start()
-    until(lambda: os.path.exists(place.path("b/default/resources")), "the fill has begun")
-    place.stop(signal.SIGKILL)
-    place.say("control", "")
-    has(place.knarr("drill", code=1), "has not finished its first copy")
-    place.start()
-    place.in_sync()
-    result = json.loads(place.knarr("drill", "--json"))
+        replace(site.path(PRIMARY, str(number)), str(number))
+    site.configure([flaky("b", site.path("b"), site.steer("control", "put slow 20"))])
+    site.start()
+    until(lambda: os.path.exists(site.path("b/default/resources")), "the fill has begun")
+    site.stop(signal.SIGKILL)
+    site.steer("control", "")
+    has(site.knarr("drill", code=1), "has not finished its first copy")
+    site.start()
+    site.in_sync()
+    result = json.loads(site.knarr("drill", "--json"))
     same((result["found"]["files"], result["fetched"]["files"]), (1500, 750), "a sample")
-    place.knarr("sync", "pause", "b")
-    place.write(ROOT + "late", "late")
-    has(place.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
+    site.knarr("sync", "pause", "b")
+    site.write(ROOT + "late", "late")
+    has(site.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
 
 
-def lower_positions(place):
+def lower_positions(site):
     """Each start raises the positions. The backup has announced a write that never comes."""
-    place.configure([flaky("b", place.path("b"), place.say("control", ""))])
+    site.configure([flaky("b", site.path("b"), site.steer("control", ""))])
     for _ in range(3):
-        place.start()
-        place.write(ROOT + "a", "first")
-        place.in_sync()
-        same(place.stop(), 0)
-    place.start()
-    place.knarr("sync", "limit", "b", "100K")
-    place.knarr("put", "-", ROOT + "a", stdin=b"x" * (30 << 20))
-    until(lambda: "pending (1)" in place.knarr("drill"), "the row is announced")
-    place.stop(signal.SIGKILL)
-    lose(place, catalog=True)
-    has(place.knarr("restore", code=1), "older (1)")
-    ends_well(place, {"a": "first"}, "b")
-    lose(place, catalog=True)
-    place.knarr("restore", "--whole")
-    same(contents(place), {"a": "first"})
+        site.start()
+        site.write(ROOT + "a", "first")
+        site.in_sync()
+        same(site.stop(), 0)
+    site.start()
+    site.knarr("sync", "limit", "b", "100K")
+    site.knarr("put", "-", ROOT + "a", stdin=b"x" * (30 << 20))
+    until(lambda: "pending (1)" in site.knarr("drill"), "the row is announced")
+    site.stop(signal.SIGKILL)
+    lose(site, catalog=True)
+    has(site.knarr("restore", code=1), "older (1)")
+    ends_well(site, {"a": "first"}, "b")
+    lose(site, catalog=True)
+    site.knarr("restore", "--whole")
+    same(contents(site), {"a": "first"})
 
 
-def forged(place):
-    place.configure([backup("b", place.path("b"))])
-    place.start()
-    seq = json.loads(place.write(ROOT + "a", "pay ann", "--json", "--wait"))["seq"]
-    same(place.stop(), 0)
-    replace(place.path("b/default/resources/a"), "pay eve")
+def forged(site):
+    site.configure([backup("b", site.path("b"))])
+    site.start()
+    seq = json.loads(site.write(ROOT + "a", "pay ann", "--json", "--wait"))["seq"]
+    same(site.stop(), 0)
+    replace(site.path("b/default/resources/a"), "pay eve")
     rows = [("/default/resources/a", seq, 7), ("/default/resources/huge", seq + 1, 1 << 62), ("/.knarr-planted", seq + 1, 7),
             ("/default/resources/last", (1 << 64) - 1, 7), ("/../escaped", seq + 1, 7)]
-    with open(place.path("b/.knarr-manifest/redone"), "wb") as file:
+    with open(site.path("b/.knarr-manifest/redone"), "wb") as file:
         file.write(msgpack.packb(["SEGMENT", 2, 1 << 40, 1, b""] + [0] * 7))
         for path, number, size in rows:
             file.write(msgpack.packb(["ITEM", path, 1 << 50, number, 0, 0, size, 0o644, 1, hashlib.sha256(b"pay eve").digest(),
                                       b"", 0, 0]))
-    lose(place)
-    has(place.knarr("restore", code=1), "missing (2)")
-    same(sorted(os.listdir(place.path("data"))), [".knarr", "viking"])
-    same((contents(place), os.path.exists(place.path("data/viking/.knarr-planted"))), ({}, False))
+    lose(site)
+    has(site.knarr("restore", code=1), "missing (2)")
+    same(sorted(os.listdir(site.path("data"))), [".knarr", "viking"])
+    same((contents(site), os.path.exists(site.path("data/viking/.knarr-planted"))), ({}, False))
 
 
-def drill(place):
-    place.configure([backup("b", place.path("b"), excludes=[extensions("zip")])])
-    place.start()
+def drill(site):
+    site.configure([backup("b", site.path("b"), excludes=[extensions("zip")])])
+    site.start()
     for size in range(1, 6):  # some of these are only in the intake log
-        place.write(ROOT + "a", "x" * size, "--wait")
-        os.remove(place.path(PRIMARY, "a"))
-        has(place.knarr("drill"), "proved 1 file, %d B" % size)
-    place.knarr("reload")
-    place.write(ROOT + "b.zip", "excluded")
-    place.write(ROOT + "c", "right")
-    place.in_sync()
-    same(place.stop(), 0)
-    replace(place.path("b/default/resources/c"), "wrong")
-    place.start()
-    served = json.loads(place.knarr("drill", "--all", "--json", code=1))
-    same(place.stop(), 0)
-    replace(place.path("b/default/resources/c"), "wrong")  # the server has mended that copy
-    dead = place.path("data/viking" if AT_WORKERS else "data")  # the workers' socket is in .knarr
-    os.rename(dead, place.path("dead"))
-    for result in served, json.loads(place.knarr("drill", "--json", code=1)):
+        site.write(ROOT + "a", "x" * size, "--wait")
+        os.remove(site.path(PRIMARY, "a"))
+        has(site.knarr("drill"), "proved 1 file, %d B" % size)
+    site.knarr("reload")
+    site.write(ROOT + "b.zip", "excluded")
+    site.write(ROOT + "c", "right")
+    site.in_sync()
+    same(site.stop(), 0)
+    replace(site.path("b/default/resources/c"), "wrong")
+    site.start()
+    served = json.loads(site.knarr("drill", "--all", "--json", code=1))
+    same(site.stop(), 0)
+    replace(site.path("b/default/resources/c"), "wrong")  # the server has mended that copy
+    dead = site.path("data/viking" if AT_WORKERS else "data")  # the workers' socket is in .knarr
+    os.rename(dead, site.path("dead"))
+    for result in served, json.loads(site.knarr("drill", "--json", code=1)):
         same((result["fetched"]["files"], sorted(result["notes"]["missing"]["first"])), (1, [ROOT + "b.zip", ROOT + "c"]))
     same(os.path.exists(dead), False)
 
 
-def busy_drill(place):
+def busy_drill(site):
     def work():
         while not is_over.is_set():
             for number in range(100):
-                replace(place.path("in", str(number)), os.urandom(8).hex())
-            place.knarr("import", place.path("in"), ROOT + "d")
-            place.knarr("mv", ROOT + "d/7", ROOT + "moved")
+                replace(site.path("in", str(number)), os.urandom(8).hex())
+            site.knarr("import", site.path("in"), ROOT + "d")
+            site.knarr("mv", ROOT + "d/7", ROOT + "moved")
 
-    two(place)
-    place.start()
-    place.write(ROOT + "a", "first")
-    place.in_sync()
-    os.mkdir(place.path("in"))
+    two(site)
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.in_sync()
+    os.mkdir(site.path("in"))
     is_over, client = threading.Event(), threading.Thread(target=work)
     client.start()
     try:
-        until(lambda: os.path.exists(place.path("b/default/resources/moved")), "the client works")
+        until(lambda: os.path.exists(site.path("b/default/resources/moved")), "the client works")
         for _ in range(5):
-            assert "damaged" not in place.knarr("drill", "--all")
+            assert "damaged" not in site.knarr("drill", "--all")
         assert client.is_alive()
     finally:
         is_over.set()
@@ -502,12 +502,12 @@ stories = [
     ("a newer directory replaces an older file", other_kind),
     ("newer files come from a worker", from_worker),
     ("an older backup brings no removed file back", removed),
-    ("a backup that was not seen is named, and keeps its newer files", lambda place: unseen(place, True)),
-    ("and keeps them with the catalog, too", lambda place: unseen(place, False)),
+    ("a backup that was not seen is named, and keeps its newer files", lambda site: unseen(site, True)),
+    ("and keeps them with the catalog, too", lambda site: unseen(site, False)),
     ("before the first start, the same command adds a late backup", seen_late),
     ("a backup that missed a restore brings nothing back unasked", missed_restore),
     ("a backup in mid-work gives all writes, or exactly its whole point", in_mid_work),
-    ("also with encryption and a retired key", lambda place: in_mid_work(place, True)),
+    ("also with encryption and a retired key", lambda site: in_mid_work(site, True)),
     ("a wrong copy never reaches the primary, and no prune takes the last copy", damaged_last_copy),
     ("a backup that fills or pauses passes no drill", still_filling),
     ("a forged manifest neither outranks the catalog nor leaves the root", forged),
@@ -518,8 +518,8 @@ stories = [
     ("the backup of another server is not merged", foreign),
     ("an old copy of a redirected file is not served", redirected),
     ("the modes and times of exFAT are no other version", on_exfat),
-    ("a backup without history names the files that it lacks", lambda place: kept_out(place, history=False)),
-    ("and so does a backup with excludes", lambda place: kept_out(place, excludes=[extensions("zip")])),
+    ("a backup without history names the files that it lacks", lambda site: kept_out(site, history=False)),
+    ("and so does a backup with excludes", lambda site: kept_out(site, excludes=[extensions("zip")])),
     ("a higher change does not make a backup newer", overtaken),
     ("a pending rename takes no file from the only backup", pending_rename),
     ("the journal's older changes destroy no restored file", after_the_checkpoint),

@@ -23,27 +23,27 @@ ROOT = "viking://resources/"
 SECRET = "nobody may read this on the disk"
 
 
-def two(place):
-    place.configure([backup("b", place.path("b")), backup("c", place.path("c"))])
+def two(site):
+    site.configure([backup("b", site.path("b")), backup("c", site.path("c"))])
 
 
-def fill(place):
+def fill(site):
     """Files of all kinds; the server has ended, and each backup has all of them."""
-    place.start()
-    place.write(ROOT + "a", SECRET)
-    place.knarr("put", "-", ROOT + "d/empty", stdin=b"")
-    place.knarr("put", "-", ROOT + "d/e/large", stdin=os.urandom(1 << 20) * 5 + b"end")
-    place.knarr("mkdir", ROOT + "nothing")
-    place.in_sync()
-    same(place.stop(), 0)
+    site.start()
+    site.write(ROOT + "a", SECRET)
+    site.knarr("put", "-", ROOT + "d/empty", stdin=b"")
+    site.knarr("put", "-", ROOT + "d/e/large", stdin=os.urandom(1 << 20) * 5 + b"end")
+    site.knarr("mkdir", ROOT + "nothing")
+    site.in_sync()
+    same(site.stop(), 0)
 
 
-def lose(place, *, catalog=False):
+def lose(site, *, catalog=False):
     """Another, empty disk is where the primary was."""
-    shutil.rmtree(place.path("data/viking"))
-    os.mkdir(place.path("data/viking"))
+    shutil.rmtree(site.path("data/viking"))
+    os.mkdir(site.path("data/viking"))
     if catalog:
-        shutil.rmtree(place.path("data/.knarr"))
+        shutil.rmtree(site.path("data/.knarr"))
 
 
 def metadata(directory):
@@ -55,649 +55,649 @@ def metadata(directory):
     return found
 
 
-def goes_on(place, *backups):
+def goes_on(site, *backups):
     """The server starts with all files, each backup gets what is new, and none loses a file."""
-    whole = tree(place.path("data/viking"))
-    place.start()
-    place.in_sync()
-    place.write(ROOT + "new", "after the restore", "--wait")
-    place.in_sync()
+    whole = tree(site.path("data/viking"))
+    site.start()
+    site.in_sync()
+    site.write(ROOT + "new", "after the restore", "--wait")
+    site.in_sync()
     for name in backups:
-        same(place.status(name)["state"], "idle")
-        same(tree(place.path(name)), {**whole, b"default/resources/new": b"after the restore"}, name)
-    same(place.stop(), 0)
+        same(site.status(name)["state"], "idle")
+        same(tree(site.path(name)), {**whole, b"default/resources/new": b"after the restore"}, name)
+    same(site.stop(), 0)
 
 
-def refuses(place, *words):
-    server = place.run(name="knarrd")
+def refuses(site, *words):
+    server = site.run(name="knarrd")
     same(server.returncode, 1)
     has(server.stderr.decode(), *words)
 
 
-def new_disk(place):
-    two(place)
-    fill(place)
-    place.start()
-    place.knarr("chmod", "640", ROOT + "a")
-    place.knarr("chmod", "555", ROOT + "d")
-    place.in_sync()
-    rows = [place.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))]
-    seqs = [entry["latest_seq"] for entry in place.entries(ROOT + "a")]
-    same(place.stop(), 0)
-    whole, details = tree(place.path("b")), metadata(place.path("b"))
-    os.chmod(place.path("b/default/resources/a"), 0o666)
+def new_disk(site):
+    two(site)
+    fill(site)
+    site.start()
+    site.knarr("chmod", "640", ROOT + "a")
+    site.knarr("chmod", "555", ROOT + "d")
+    site.in_sync()
+    rows = [site.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))]
+    seqs = [entry["latest_seq"] for entry in site.entries(ROOT + "a")]
+    same(site.stop(), 0)
+    whole, details = tree(site.path("b")), metadata(site.path("b"))
+    os.chmod(site.path("b/default/resources/a"), 0o666)
     for catalog in False, True:
-        os.chmod(place.path("data/viking/default/resources/d"), 0o755)
-        lose(place, catalog=catalog)
+        os.chmod(site.path("data/viking/default/resources/d"), 0o755)
+        lose(site, catalog=catalog)
         if not (catalog and AT_WORKERS):
-            refuses(place, "mounted?", "knarr restore")
-        has(place.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
-        same(tree(place.path("data/viking")), whole)
-        same(metadata(place.path("data/viking")), details)
-    place.start()
-    same([place.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))], rows)
-    same([entry["latest_seq"] for entry in place.entries(ROOT + "a")], seqs)
-    same(json.loads(place.knarr("chmod", "755", ROOT + "d", "--json"))["seq"] >> 32, 1, "a new epoch")
-    same(place.stop(), 0)
-    goes_on(place, "b", "c")
+            refuses(site, "mounted?", "knarr restore")
+        has(site.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
+        same(tree(site.path("data/viking")), whole)
+        same(metadata(site.path("data/viking")), details)
+    site.start()
+    same([site.knarr(*words, "--json") for words in (("stat", ROOT + "a"), ("stat", ROOT + "d"))], rows)
+    same([entry["latest_seq"] for entry in site.entries(ROOT + "a")], seqs)
+    same(json.loads(site.knarr("chmod", "755", ROOT + "d", "--json"))["seq"] >> 32, 1, "a new epoch")
+    same(site.stop(), 0)
+    goes_on(site, "b", "c")
 
 
-def aside(place):
+def aside(site):
     """The contents of the files that are set aside on the primary."""
-    return sorted(content_of(os.path.join(at, name)) for at, _, names in os.walk(place.path("data/viking/.knarr-aside"))
+    return sorted(content_of(os.path.join(at, name)) for at, _, names in os.walk(site.path("data/viking/.knarr-aside"))
                   for name in names)
 
 
-def catalog_lost(place):
+def catalog_lost(site):
     """The primary still has a write that no backup has got."""
-    two(place)
-    fill(place)
-    place.start()
+    two(site)
+    fill(site)
+    site.start()
     for name in "bc":
-        place.knarr("sync", "pause", name)
-    place.write(ROOT + "a", "only here")
-    same(place.stop(), 0)
-    whole = tree(place.path("data/viking"))
-    shutil.rmtree(place.path("data/viking/default/resources/d"))
-    replace(place.path("data/.knarr/catalog.db"), "damaged" * 1000)
-    has(place.knarr("restore"), "restored 2 files", "unknown (1)", ROOT + "a")
-    same(tree(place.path("data/viking")), whole)
-    goes_on(place, "b", "c")
+        site.knarr("sync", "pause", name)
+    site.write(ROOT + "a", "only here")
+    same(site.stop(), 0)
+    whole = tree(site.path("data/viking"))
+    shutil.rmtree(site.path("data/viking/default/resources/d"))
+    replace(site.path("data/.knarr/catalog.db"), "damaged" * 1000)
+    has(site.knarr("restore"), "restored 2 files", "unknown (1)", ROOT + "a")
+    same(tree(site.path("data/viking")), whole)
+    goes_on(site, "b", "c")
 
 
-def by_root(place):
+def by_root(site):
     """The server runs as another user, who owns the files afterwards."""
     needs_no_worker("the workers run as root")
     needs_root()
-    two(place)
-    fill(place)
-    os.chown(place.conf, 65534, 65534)
+    two(site)
+    fill(site)
+    os.chown(site.conf, 65534, 65534)
     for catalog in False, True:
         for directory in "data", "b", "c":
-            subprocess.run(["chown", "-R", "65534:65534", place.path(directory)], check=True)
-        lose(place, catalog=catalog)
+            subprocess.run(["chown", "-R", "65534:65534", site.path(directory)], check=True)
+        lose(site, catalog=catalog)
         if catalog:
-            os.chown(place.path("data"), 0, 0)
-        place.knarr("restore", "b")
-        found = subprocess.run(["find", place.path("data"), "!", "-user", "65534"], capture_output=True, check=True)
+            os.chown(site.path("data"), 0, 0)
+        site.knarr("restore", "b")
+        found = subprocess.run(["find", site.path("data"), "!", "-user", "65534"], capture_output=True, check=True)
         same(found.stdout, b"")
 
 
-def user_on_a_new_disk(place):
+def user_on_a_new_disk(site):
     """Another user owns the backups. The service's files are in a private /etc."""
     def owners_after_restore(conf):
-        shutil.rmtree(place.path("data"))
+        shutil.rmtree(site.path("data"))
         for command in ["chown", "-R", "4001"], ["chmod", "-R", "a+rwX"]:
-            subprocess.run([*command, place.path("b"), place.path("c")], check=True)
+            subprocess.run([*command, site.path("b"), site.path("c")], check=True)
         done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind etc /etc && exec knarr --config "$0" restore', conf],
-                              cwd=place.directory, env=place.environment(), capture_output=True, text=True)
+                              cwd=site.directory, env=site.environment(), capture_output=True, text=True)
         same(done.returncode, 0, done.stderr)
-        owners = set(subprocess.check_output(["find", place.path("data"), "-printf", "%U "], text=True).split())
+        owners = set(subprocess.check_output(["find", site.path("data"), "-printf", "%U "], text=True).split())
         same("belong to root" in done.stderr, owners == {"0"})
         return owners
 
     needs_no_worker("the workers run as root")
     needs_root()
-    two(place)
-    fill(place)
-    os.makedirs(place.path("etc/openviking"))
-    shutil.copy(place.conf, place.path("etc/openviking"))
-    replace(place.path("etc/passwd"), "knarr:x:4002:4002::/:/bin/false\n")
+    two(site)
+    fill(site)
+    os.makedirs(site.path("etc/openviking"))
+    shutil.copy(site.conf, site.path("etc/openviking"))
+    replace(site.path("etc/passwd"), "knarr:x:4002:4002::/:/bin/false\n")
     same(owners_after_restore("/etc/openviking/ov.conf"), {"4002"})
-    same(owners_after_restore(place.conf), {"0"})
-    os.chown(place.conf, 4003, 4003)
-    same(owners_after_restore(place.conf), {"4003"})
+    same(owners_after_restore(site.conf), {"0"})
+    os.chown(site.conf, 4003, 4003)
+    same(owners_after_restore(site.conf), {"4003"})
 
 
-def not_empty(place):
-    two(place)
-    fill(place)
-    whole, primary = tree(place.path("b")), place.path("data/viking/default/resources/")
+def not_empty(site):
+    two(site)
+    fill(site)
+    whole, primary = tree(site.path("b")), site.path("data/viking/default/resources/")
     large = os.stat(primary + "d/e/large")
     os.utime(primary + "d/e/large", ns=(0, 10 ** 9))
     os.remove(primary + "d/empty")
     os.rename(primary + "nothing", primary + "d/empty")
     for name in "a", "d/empty/inside", "nothing", "mine":
         replace(primary + name, name)
-    has(place.knarr("restore"), "restored 2 files", "aside (3)", "unknown (1)")
-    same(tree(place.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
+    has(site.knarr("restore"), "restored 2 files", "aside (3)", "unknown (1)")
+    same(tree(site.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
     now = os.stat(primary + "d/e/large")
     same((now.st_ino, now.st_mtime_ns), (large.st_ino, large.st_mtime_ns))
-    has(place.knarr("restore", "--whole"), "restored 0 files", "aside (1)")
-    same(tree(place.path("data/viking")), whole)
-    same(aside(place), [b"a", b"d/empty/inside", b"mine", b"nothing"])
-    place.start()
-    has(place.refused("restore", "--whole"), "stop the server first")
+    has(site.knarr("restore", "--whole"), "restored 0 files", "aside (1)")
+    same(tree(site.path("data/viking")), whole)
+    same(aside(site), [b"a", b"d/empty/inside", b"mine", b"nothing"])
+    site.start()
+    has(site.refused("restore", "--whole"), "stop the server first")
 
 
-def while_serving(place):
+def while_serving(site):
     """Files that somebody removed from the primary's disk come back, and clients go on."""
-    two(place)
-    fill(place)
+    two(site)
+    fill(site)
     acme = ("--account", "acme", "--wait")
-    place.start()
-    place.write(ROOT + "a", "of another account", *acme)
-    place.knarr("chmod", "600", ROOT + "d/e/large", "--wait")
-    same(place.stop(), 0)
-    whole, details = tree(place.path("b")), metadata(place.path("b"))
-    os.remove(place.path("data/viking/acme/resources/a"))
-    os.remove(place.path("data/viking/default/resources/a"))
-    os.remove(place.path("data/viking/default/resources/d/e/large"))
-    place.knarr("accept", "b")  # so the next start compares the backup
-    place.start()
-    until(lambda: "3 files that the primary has lost" in place.knarr("sync", "status"), "it is noticed")
-    has(place.knarr("restore", "b", "--missing"), "0 left")
-    has(place.knarr("restore", "b"), "0 repaired")
-    same(tree(place.path("data/viking")), whole)
-    same(metadata(place.path("data/viking")), details)
-    place.in_sync()
-    same(metadata(place.path("b")), details)
-    has(place.refused("restore", "d", "--missing"), "no backup 'd'")
-    same(place.stop(), 0)
+    site.start()
+    site.write(ROOT + "a", "of another account", *acme)
+    site.knarr("chmod", "600", ROOT + "d/e/large", "--wait")
+    same(site.stop(), 0)
+    whole, details = tree(site.path("b")), metadata(site.path("b"))
+    os.remove(site.path("data/viking/acme/resources/a"))
+    os.remove(site.path("data/viking/default/resources/a"))
+    os.remove(site.path("data/viking/default/resources/d/e/large"))
+    site.knarr("accept", "b")  # so the next start compares the backup
+    site.start()
+    until(lambda: "3 files that the primary has lost" in site.knarr("sync", "status"), "it is noticed")
+    has(site.knarr("restore", "b", "--missing"), "0 left")
+    has(site.knarr("restore", "b"), "0 repaired")
+    same(tree(site.path("data/viking")), whole)
+    same(metadata(site.path("data/viking")), details)
+    site.in_sync()
+    same(metadata(site.path("b")), details)
+    has(site.refused("restore", "d", "--missing"), "no backup 'd'")
+    same(site.stop(), 0)
 
 
-def unnoticed(place):
+def unnoticed(site):
     """No comparison has met the files.  A removal is pending, and a file is only on the backup: both stay away."""
-    two_that_fail(place)
-    place.write(ROOT + "removed/x", "x")
-    place.write(ROOT + "gone", "x")
-    place.in_sync()
-    primary = place.path("data/viking/default/resources/")
+    two_that_fail(site)
+    site.write(ROOT + "removed/x", "x")
+    site.write(ROOT + "gone", "x")
+    site.in_sync()
+    primary = site.path("data/viking/default/resources/")
     os.remove(primary + "a")
     shutil.rmtree(primary + "d")
-    with open(place.path("b/default/resources/held"), "w"):
+    with open(site.path("b/default/resources/held"), "w"):
         pass
-    has(place.knarr("verify", code=1), "primary: 3 files or directories missing")
-    place.in_sync()
-    place.say("b.control", "change fail refused permission_denied")
-    place.knarr("rm", ROOT + "gone")
-    place.knarr("rm", "-r", ROOT + "removed")
-    has(place.knarr("restore", "b", code=1), "3 repaired", "left: held", "b: not seen")
+    has(site.knarr("verify", code=1), "primary: 3 files or directories missing")
+    site.in_sync()
+    site.steer("b.control", "change fail refused permission_denied")
+    site.knarr("rm", ROOT + "gone")
+    site.knarr("rm", "-r", ROOT + "removed")
+    has(site.knarr("restore", "b", code=1), "3 repaired", "left: held", "b: not seen")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
-    place.say("b.control", "")
+    site.steer("b.control", "")
 
 
-def account_vanished(place):
-    two(place)
-    fill(place)
-    whole = tree(place.path("b"))
-    shutil.rmtree(place.path("data/viking/default"))
-    place.knarr("accept", "b")  # so the next start compares the backup
-    place.start()
-    until(lambda: place.status("b")["missing"] == 3, "each file is noticed")
-    place.in_sync()
-    listed = json.loads(place.knarr("prune", "b", "--json"))
+def account_vanished(site):
+    two(site)
+    fill(site)
+    whole = tree(site.path("b"))
+    shutil.rmtree(site.path("data/viking/default"))
+    site.knarr("accept", "b")  # so the next start compares the backup
+    site.start()
+    until(lambda: site.status("b")["missing"] == 3, "each file is noticed")
+    site.in_sync()
+    listed = json.loads(site.knarr("prune", "b", "--json"))
     same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
-    has(place.knarr("restore", "b", "--missing"), "0 left")
+    has(site.knarr("restore", "b", "--missing"), "0 left")
     del whole[b"default/resources/nothing"]  # an empty directory
-    same(tree(place.path("data/viking")), whole)
+    same(tree(site.path("data/viking")), whole)
 
 
-def set_back(place):
+def set_back(site):
     """The workspace comes from yesterday's snapshot, and 'b' has the changes since."""
-    place.configure([backup("b", place.path("b"))])
-    fill(place)
-    shutil.copytree(place.path("data"), place.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
-    place.start()
-    place.write(ROOT + "a", "newer")
-    place.write(ROOT + "later/b", "new")
-    place.knarr("chmod", "600", ROOT + "later/b")
-    place.knarr("rm", ROOT + "d/empty")
-    place.write(ROOT + "later/c", "new")
-    place.in_sync()
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data"))
-    os.rename(place.path("snapshot"), place.path("data"))
+    site.configure([backup("b", site.path("b"))])
+    fill(site)
+    shutil.copytree(site.path("data"), site.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+    site.start()
+    site.write(ROOT + "a", "newer")
+    site.write(ROOT + "later/b", "new")
+    site.knarr("chmod", "600", ROOT + "later/b")
+    site.knarr("rm", ROOT + "d/empty")
+    site.write(ROOT + "later/c", "new")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    os.rename(site.path("snapshot"), site.path("data"))
 
 
-def snapshot(place):
-    set_back(place)
-    whole, details = tree(place.path("b")), metadata(place.path("b"))
-    place.start()
-    until(lambda: "knarr restore b" in place.status("b")["reason"], "the backup is ahead")
-    has(place.knarr("restore", "b", code=1), "stop the server")
-    same(place.stop(), 0)
-    has(place.knarr("restore"), "restored 3 files")
-    same((tree(place.path("data/viking")), metadata(place.path("data/viking"))), (whole, details))
-    same(aside(place), [b"", SECRET.encode()])
-    goes_on(place, "b")
+def snapshot(site):
+    set_back(site)
+    whole, details = tree(site.path("b")), metadata(site.path("b"))
+    site.start()
+    until(lambda: "knarr restore b" in site.status("b")["reason"], "the backup is ahead")
+    has(site.knarr("restore", "b", code=1), "stop the server")
+    same(site.stop(), 0)
+    has(site.knarr("restore"), "restored 3 files")
+    same((tree(site.path("data/viking")), metadata(site.path("data/viking"))), (whole, details))
+    same(aside(site), [b"", SECRET.encode()])
+    goes_on(site, "b")
 
 
-def snapshot_with_writes(place):
+def snapshot_with_writes(site):
     """Clients go on with yesterday's files, so the same numbers stand for other changes."""
-    set_back(place)
-    whole = tree(place.path("b"))
-    place.start()
-    place.write(ROOT + "later/c", "today")
-    place.knarr("rm", "-r", ROOT + "d")
-    same(place.stop(), 0)
-    has(place.knarr("restore", code=1), "restored 0 files", "To add them: knarr restore b")
-    has(place.knarr("restore", "b"), "restored 2 files, 8 B")
-    has(place.knarr("restore", "b"), "restored 0 files")
+    set_back(site)
+    whole = tree(site.path("b"))
+    site.start()
+    site.write(ROOT + "later/c", "today")
+    site.knarr("rm", "-r", ROOT + "d")
+    same(site.stop(), 0)
+    has(site.knarr("restore", code=1), "restored 0 files", "To add them: knarr restore b")
+    has(site.knarr("restore", "b"), "restored 2 files, 8 B")
+    has(site.knarr("restore", "b"), "restored 0 files")
     whole = {path: content for path, content in whole.items() if not path.startswith(b"default/resources/d")}
-    same(tree(place.path("data/viking")), {**whole, b"default/resources/later/c": b"today"})
-    place.start()
-    place.in_sync()
-    same(content_of(place.path("b/default/resources/later/c")), b"today")
+    same(tree(site.path("data/viking")), {**whole, b"default/resources/later/c": b"today"})
+    site.start()
+    site.in_sync()
+    same(content_of(site.path("b/default/resources/later/c")), b"today")
 
 
-def only_the_backup_has(place, *names):
+def only_the_backup_has(site, *names):
     """The primary never had these files; the server has noticed, and runs."""
     for name in names:
-        path = place.path("b/default/resources", name)
+        path = site.path("b/default/resources", name)
         os.makedirs(os.path.dirname(path), exist_ok=True)
         with open(path, "w") as file:
             file.write(name)
-    place.knarr("accept", "b")  # so the next start compares the backup
-    place.start()
-    until(lambda: place.status("b")["held"] == len(names), "it is noticed")
-    place.in_sync()
+    site.knarr("accept", "b")  # so the next start compares the backup
+    site.start()
+    until(lambda: site.status("b")["held"] == len(names), "it is noticed")
+    site.in_sync()
 
 
-def pruned(place):
+def pruned(site):
     """The command needs the server. After `--yes`, the listed files are gone."""
-    two(place)
-    fill(place)
-    whole = tree(place.path("b"))
-    only_the_backup_has(place, "x", "d/new/y")
-    listed = json.loads(place.knarr("prune", "b", "--json"))
+    two(site)
+    fill(site)
+    whole = tree(site.path("b"))
+    only_the_backup_has(site, "x", "d/new/y")
+    listed = json.loads(site.knarr("prune", "b", "--json"))
     same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "held"), (ROOT + "x", "held")])
-    same(place.stop(), 0)
-    has(place.refused("prune", "b", "--yes"), "is the server running?")
-    place.start()
-    place.in_sync()
-    same(json.loads(place.knarr("prune", "b", "--json")), listed)
-    has(place.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
-    has(place.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
-    place.in_sync()
-    same(tree(place.path("b")), whole)
-    has(place.knarr("prune", "b"), "'b' has no file to prune")
+    same(site.stop(), 0)
+    has(site.refused("prune", "b", "--yes"), "is the server running?")
+    site.start()
+    site.in_sync()
+    same(json.loads(site.knarr("prune", "b", "--json")), listed)
+    has(site.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
+    has(site.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
+    site.in_sync()
+    same(tree(site.path("b")), whole)
+    has(site.knarr("prune", "b"), "'b' has no file to prune")
 
 
-def pruned_with_care(place):
+def pruned_with_care(site):
     """A file that a client has written meanwhile stays, and another place loses no file."""
-    two(place)
-    fill(place)
-    only_the_backup_has(place, "x", "y")
-    place.write(ROOT + "x", "now the primary has it", "--wait")
-    same(place.stop(), 0)
-    os.rename(place.path("b"), place.path("away"))
-    shutil.copytree(place.path("c"), place.path("b"))
-    other = shutil.copy(place.path("away/default/resources/y"), place.path("b/default/resources"))
-    place.start()
-    has(place.refused("prune", "b", "--yes"), "'b' is not open now")
+    two(site)
+    fill(site)
+    only_the_backup_has(site, "x", "y")
+    site.write(ROOT + "x", "now the primary has it", "--wait")
+    same(site.stop(), 0)
+    os.rename(site.path("b"), site.path("away"))
+    shutil.copytree(site.path("c"), site.path("b"))
+    other = shutil.copy(site.path("away/default/resources/y"), site.path("b/default/resources"))
+    site.start()
+    has(site.refused("prune", "b", "--yes"), "'b' is not open now")
     same(os.path.exists(other), True)
-    os.rename(place.path("b"), place.path("other"))
-    os.rename(place.path("away"), place.path("b"))
-    place.write(ROOT + "z", "the disk is back", "--wait")
-    has(place.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
-    place.in_sync()
-    same(os.path.exists(place.path("b/default/resources/x")), True)
-    same(os.path.exists(place.path("b/default/resources/y")), False)
+    os.rename(site.path("b"), site.path("other"))
+    os.rename(site.path("away"), site.path("b"))
+    site.write(ROOT + "z", "the disk is back", "--wait")
+    has(site.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
+    site.in_sync()
+    same(os.path.exists(site.path("b/default/resources/x")), True)
+    same(os.path.exists(site.path("b/default/resources/y")), False)
 
 
-def comes_back(place, name):
+def comes_back(site, name):
     """A file that somebody removed from the primary's disk; the server runs, and stops at the end."""
-    lost = place.path("data/viking/default/resources/a")
+    lost = site.path("data/viking/default/resources/a")
     content, time_ns = content_of(lost), os.stat(lost).st_mtime_ns
     os.remove(lost)
-    place.knarr("accept", name)  # so the next start compares the backup
-    place.start()
-    until(lambda: place.status(name)["missing"] == 1, "it is noticed")
-    has(place.knarr("restore", name), "0 left")
+    site.knarr("accept", name)  # so the next start compares the backup
+    site.start()
+    until(lambda: site.status(name)["missing"] == 1, "it is noticed")
+    has(site.knarr("restore", name), "0 left")
     same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
-    place.in_sync()
-    same(place.stop(), 0)
+    site.in_sync()
+    same(site.stop(), 0)
 
 
-def beside_photos(place):
+def beside_photos(site):
     """The backup shares its directory with somebody's files, and no catalog knows the accounts."""
-    two(place)
-    fill(place)
-    place.start()
-    place.write(ROOT + "a", "of another account", "--account", "acme", "--wait")
-    place.in_sync()
-    whole = tree(place.path("b"))
-    os.mkdir(place.path("b/My album"))
+    two(site)
+    fill(site)
+    site.start()
+    site.write(ROOT + "a", "of another account", "--account", "acme", "--wait")
+    site.in_sync()
+    whole = tree(site.path("b"))
+    os.mkdir(site.path("b/My album"))
     for name in ("1.jpg", "My album/2.jpg"):
-        with open(place.path("b", name), "w") as file:
+        with open(site.path("b", name), "w") as file:
             file.write("mine")
-    place.knarr("verify")
-    same(place.stop(), 0)
-    replace(place.path("b/default/resources/planted"), "planted")
-    lose(place, catalog=True)
-    has(place.knarr("restore"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
-    same(tree(place.path("data/viking")), whole)
-    has(place.knarr("restore", "--unlisted"), "restored 1 file", "unproved (1)")
-    same(tree(place.path("data/viking")), {**whole, b"default/resources/planted": b"planted"})
+    site.knarr("verify")
+    same(site.stop(), 0)
+    replace(site.path("b/default/resources/planted"), "planted")
+    lose(site, catalog=True)
+    has(site.knarr("restore"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
+    same(tree(site.path("data/viking")), whole)
+    has(site.knarr("restore", "--unlisted"), "restored 1 file", "unproved (1)")
+    same(tree(site.path("data/viking")), {**whole, b"default/resources/planted": b"planted"})
 
 
-def without_manifest(place):
-    encrypt(place, backup("b", place.path("b")))
-    fill(place)
-    shutil.rmtree(place.path("b/.knarr-manifest"))
-    lose(place)
-    has(place.knarr("restore", code=1), "restored 3 files", "the manifest of 'b' is missing")
-    lose(place, catalog=True)
-    has(place.refused("restore"), "knarr restore --unlisted")
-    has(place.knarr("restore", "--unlisted"), "restored 3 files", "unproved (3)")
-    os.remove(place.path("b/.knarr-place"))
-    lose(place, catalog=True)
-    has(place.refused("restore"), "knarr restore b --unlisted")
-    place.knarr("restore", "b", "--unlisted")
-    place.start()
-    same(place.knarr("read", ROOT + "a"), SECRET)
+def without_manifest(site):
+    encrypt(site, backup("b", site.path("b")))
+    fill(site)
+    shutil.rmtree(site.path("b/.knarr-manifest"))
+    lose(site)
+    has(site.knarr("restore", code=1), "restored 3 files", "the manifest of 'b' is missing")
+    lose(site, catalog=True)
+    has(site.refused("restore"), "knarr restore --unlisted")
+    has(site.knarr("restore", "--unlisted"), "restored 3 files", "unproved (3)")
+    os.remove(site.path("b/.knarr-place"))
+    lose(site, catalog=True)
+    has(site.refused("restore"), "knarr restore b --unlisted")
+    site.knarr("restore", "b", "--unlisted")
+    site.start()
+    same(site.knarr("read", ROOT + "a"), SECRET)
 
 
-def interrupted(place):
+def interrupted(site):
     """Ctrl-C, kill -9, a full disk: no server starts with a part of the files, and the same command goes on."""
-    two(place)
-    fill(place)
-    whole = tree(place.path("b"))
-    lose(place)
-    environment = {**place.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
-    place.workers.start()
-    restoring = subprocess.Popen([os.path.join(place.programs, "knarr"), "restore", "b"], cwd=place.directory,
+    two(site)
+    fill(site)
+    whole = tree(site.path("b"))
+    lose(site)
+    environment = {**site.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
+    site.workers.start()
+    restoring = subprocess.Popen([os.path.join(site.programs, "knarr"), "restore", "b"], cwd=site.directory,
                                  env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                  stderr=subprocess.PIPE)
     os.waitid(os.P_PID, restoring.pid, os.WSTOPPED)
     restoring.send_signal(signal.SIGINT)
     restoring.send_signal(signal.SIGCONT)
     has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
-    refuses(place, "only a part of its files", "knarr restore b")
-    a = os.stat(place.path("data/viking/default/resources/a")).st_ino
-    place.knarr("restore", "b")
-    same(os.stat(place.path("data/viking/default/resources/a")).st_ino, a)
-    same(tree(place.path("data/viking")), whole)
-    goes_on(place, "b", "c")
+    refuses(site, "only a part of its files", "knarr restore b")
+    a = os.stat(site.path("data/viking/default/resources/a")).st_ino
+    site.knarr("restore", "b")
+    same(os.stat(site.path("data/viking/default/resources/a")).st_ino, a)
+    same(tree(site.path("data/viking")), whole)
+    goes_on(site, "b", "c")
 
 
-def too_small(place):
-    two(place)
-    fill(place)
-    shutil.rmtree(place.path("data/viking"))
-    with Mounted(place, "data/viking", 1 << 20):
-        has(place.refused("restore", "b"), "the files need 6 MiB, and there is room for")
+def too_small(site):
+    two(site)
+    fill(site)
+    shutil.rmtree(site.path("data/viking"))
+    with Mounted(site, "data/viking", 1 << 20):
+        has(site.refused("restore", "b"), "the files need 6 MiB, and there is room for")
 
 
-def no_backup(place):
+def no_backup(site):
     """A name or a place that is wrong gets a sentence, and nothing is made or changed there."""
-    place.configure([backup("b", place.path("b"))])
-    fill(place)
-    lose(place, catalog=True)
-    has(place.refused("restore", "d"), "there is no backup 'd'")
-    os.rename(place.path("b"), place.path("away"))
-    has(place.refused("restore"), "'b' was not seen", "Is its disk mounted?")
-    same(os.path.exists(place.path("b")), False)
-    os.mkdir(place.path("b"))
-    replace(place.path("b/photo"), "")
-    has(place.refused("restore", "b"), "no marker of a backup")
-    has(place.refused("restore", "b", "--unlisted"), "nothing can be restored")
-    same((os.listdir(place.path("b")), os.listdir(place.path("data/viking"))), (["photo"], []))
-    has(place.refused("restore", ROOT + "a", code=2), "a URI needs a running server")
+    site.configure([backup("b", site.path("b"))])
+    fill(site)
+    lose(site, catalog=True)
+    has(site.refused("restore", "d"), "there is no backup 'd'")
+    os.rename(site.path("b"), site.path("away"))
+    has(site.refused("restore"), "'b' was not seen", "Is its disk mounted?")
+    same(os.path.exists(site.path("b")), False)
+    os.mkdir(site.path("b"))
+    replace(site.path("b/photo"), "")
+    has(site.refused("restore", "b"), "no marker of a backup")
+    has(site.refused("restore", "b", "--unlisted"), "nothing can be restored")
+    same((os.listdir(site.path("b")), os.listdir(site.path("data/viking"))), (["photo"], []))
+    has(site.refused("restore", ROOT + "a", code=2), "a URI needs a running server")
 
 
-def two_that_fail(place):
+def two_that_fail(site):
     """Backups that can be told to take no more changes."""
-    place.configure([flaky("b", place.path("b"), place.say("b.control", "")),
-                     flaky("c", place.path("c"), place.say("c.control", ""))])
-    fill(place)
-    place.start()
-    place.in_sync()
+    site.configure([flaky("b", site.path("b"), site.steer("b.control", "")),
+                    flaky("c", site.path("c"), site.steer("c.control", ""))])
+    fill(site)
+    site.start()
+    site.in_sync()
 
 
-def has_last(place, **files):
+def has_last(site, **files):
     """The server starts, and each place has these files."""
-    place.say("b.control", "")
-    place.say("c.control", "")
-    place.start()
-    place.in_sync()
+    site.steer("b.control", "")
+    site.steer("c.control", "")
+    site.start()
+    site.in_sync()
     for where in "data/viking", "b", "c":
         for name, content in files.items():
-            same(content_of(place.path(where, "default/resources", name)), content, where)
-    same(place.stop(), 0)
+            same(content_of(site.path(where, "default/resources", name)), content, where)
+    same(site.stop(), 0)
 
 
-def on_another_backup(place):
-    two_that_fail(place)
-    place.say("b.control", "change down")
-    place.write(ROOT + "a", "newer")
-    place.write(ROOT + "new", "new")
-    place.knarr("rm", "-r", ROOT + "d")
-    until(lambda: place.status("c")["state"] == "idle", "c has them")
-    same(place.stop(), 0)
-    lose(place)
-    has(place.knarr("restore", "b"), "restored 2 files")
-    same(tree(place.path("data/viking")), tree(place.path("c")))
-    lose(place, catalog=True)
-    has(place.knarr("restore", "b"), "restored 2 files")
-    has_last(place, a=b"newer", new=b"new")
+def on_another_backup(site):
+    two_that_fail(site)
+    site.steer("b.control", "change down")
+    site.write(ROOT + "a", "newer")
+    site.write(ROOT + "new", "new")
+    site.knarr("rm", "-r", ROOT + "d")
+    until(lambda: site.status("c")["state"] == "idle", "c has them")
+    same(site.stop(), 0)
+    lose(site)
+    has(site.knarr("restore", "b"), "restored 2 files")
+    same(tree(site.path("data/viking")), tree(site.path("c")))
+    lose(site, catalog=True)
+    has(site.knarr("restore", "b"), "restored 2 files")
+    has_last(site, a=b"newer", new=b"new")
 
 
-def in_the_journal(place):
+def in_the_journal(site):
     """Also beside a large file, which was on the lost disk alone."""
-    two_that_fail(place)
-    place.say("b.control", "change down")
-    place.say("c.control", "change down")
-    place.write(ROOT + "a", "newer")
-    place.knarr("put", "-", ROOT + "lost", stdin=b"x" * (1 << 20))
-    place.write(ROOT + "new", "new")
-    place.stop(signal.SIGKILL)
-    lose(place)
+    two_that_fail(site)
+    site.steer("b.control", "change down")
+    site.steer("c.control", "change down")
+    site.write(ROOT + "a", "newer")
+    site.knarr("put", "-", ROOT + "lost", stdin=b"x" * (1 << 20))
+    site.write(ROOT + "new", "new")
+    site.stop(signal.SIGKILL)
+    lose(site)
     for _ in range(2):
-        has(place.knarr("restore", code=1), "missing (1)", ROOT + "lost")
-    has_last(place, a=b"newer", new=b"new")
-    place.knarr("drill")
+        has(site.knarr("restore", code=1), "missing (1)", ROOT + "lost")
+    has_last(site, a=b"newer", new=b"new")
+    site.knarr("drill")
 
 
-def after_a_power_cut(place):
+def after_a_power_cut(site):
     """What a power cut took from the backup is in the log of its place."""
-    place.configure([backup("b", place.path("b"))])
-    place.start()
-    place.write(ROOT + "a", "older", "--wait")
-    place.in_sync()
+    site.configure([backup("b", site.path("b"))])
+    site.start()
+    site.write(ROOT + "a", "older", "--wait")
+    site.in_sync()
 
     def is_logged():
-        place.write(ROOT + "a", "whole", "--wait")
-        return os.path.exists(place.path("b/.knarr-intake"))
+        site.write(ROOT + "a", "whole", "--wait")
+        return os.path.exists(site.path("b/.knarr-intake"))
 
     until(is_logged, "the backup has a log")
-    place.stop(signal.SIGKILL)
-    os.truncate(place.path("b/default/resources/a"), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", "b")
-    same(content_of(place.path("data/viking/default/resources/a")), b"whole")
+    site.stop(signal.SIGKILL)
+    os.truncate(site.path("b/default/resources/a"), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", "b")
+    same(content_of(site.path("data/viking/default/resources/a")), b"whole")
 
 
-def read_only(place):
+def read_only(site):
     """The last copy may be mounted so that nobody changes it."""
-    with Mounted(place, "b", 32 << 20) as disk:
-        two(place)
-        fill(place)
+    with Mounted(site, "b", 32 << 20) as disk:
+        two(site)
+        fill(site)
         disk.remount("ro")
-        lose(place)
-        has(place.knarr("restore", "b"), "restored 3 files")
-        same(tree(place.path("data/viking")), tree(place.path("b")))
+        lose(site)
+        has(site.knarr("restore", "b"), "restored 3 files")
+        same(tree(site.path("data/viking")), tree(site.path("b")))
 
 
-def long_away(place):
+def long_away(site):
     """A backup was away in the last run, and the other backup is away during the restore."""
-    two(place)
-    fill(place)
-    os.rename(place.path("b"), place.path("away"))
-    place.start()
-    place.write(ROOT + "a", "newer")
-    place.write(ROOT + "new", "new")
-    until(lambda: place.status("c")["state"] == "idle", "c has them")
-    same(place.stop(), 0)
-    whole = tree(place.path("c"))
-    os.rename(place.path("away"), place.path("b"))
-    lose(place)
-    os.rename(place.path("c"), place.path("away"))
-    done = place.run("restore", "b")
+    two(site)
+    fill(site)
+    os.rename(site.path("b"), site.path("away"))
+    site.start()
+    site.write(ROOT + "a", "newer")
+    site.write(ROOT + "new", "new")
+    until(lambda: site.status("c")["state"] == "idle", "c has them")
+    same(site.stop(), 0)
+    whole = tree(site.path("c"))
+    os.rename(site.path("away"), site.path("b"))
+    lose(site)
+    os.rename(site.path("c"), site.path("away"))
+    done = site.run("restore", "b")
     same(done.returncode, 1)
     has(done.stdout.decode(), "'c' was not seen", "missing (1)", "older (1)")
-    os.rename(place.path("away"), place.path("c"))
-    place.start()
-    until(lambda: "knarr restore c" in place.knarr("sync", "status"), "c is not taken for an older one")
-    same(place.stop(), 0)
-    same(tree(place.path("c")), whole)
-    has(place.knarr("restore", "c"), "restored 2 files")
-    same(tree(place.path("data/viking")), whole)
-    goes_on(place, "b", "c")
+    os.rename(site.path("away"), site.path("c"))
+    site.start()
+    until(lambda: "knarr restore c" in site.knarr("sync", "status"), "c is not taken for an older one")
+    same(site.stop(), 0)
+    same(tree(site.path("c")), whole)
+    has(site.knarr("restore", "c"), "restored 2 files")
+    same(tree(site.path("data/viking")), whole)
+    goes_on(site, "b", "c")
 
 
-def kept_out(place):
+def kept_out(site):
     """A policy keeps some files from the backup."""
-    place.configure([backup("b", place.path("b"), excludes=[extensions("zip")]), backup("c", place.path("c"))])
-    fill(place)
-    place.start()
-    place.write(ROOT + "d/a.zip", "zip")
-    place.in_sync()
-    same(place.stop(), 0)
-    whole = tree(place.path("c"))
-    lose(place)
-    has(place.knarr("restore", "b"), "restored 4 files")
-    same(tree(place.path("data/viking")), whole)
+    site.configure([backup("b", site.path("b"), excludes=[extensions("zip")]), backup("c", site.path("c"))])
+    fill(site)
+    site.start()
+    site.write(ROOT + "d/a.zip", "zip")
+    site.in_sync()
+    same(site.stop(), 0)
+    whole = tree(site.path("c"))
+    lose(site)
+    has(site.knarr("restore", "b"), "restored 4 files")
+    same(tree(site.path("data/viking")), whole)
 
 
-def from_bucket(place):
+def from_bucket(site):
     with Ceph() as service:
-        place.configure([store(service), backup("c", place.path("c"))])
-        fill(place)
-        whole, details = tree(place.path("c")), metadata(place.path("c"))
-        lose(place)
-        has(place.knarr("restore", "store"), "restored 3 files, 5.0 MiB, from 'store'")
-        same(tree(place.path("data/viking")), whole)
-        same(metadata(place.path("data/viking")), details)
-        goes_on(place, "c")
-        comes_back(place, "store")
+        site.configure([store(service), backup("c", site.path("c"))])
+        fill(site)
+        whole, details = tree(site.path("c")), metadata(site.path("c"))
+        lose(site)
+        has(site.knarr("restore", "store"), "restored 3 files, 5.0 MiB, from 'store'")
+        same(tree(site.path("data/viking")), whole)
+        same(metadata(site.path("data/viking")), details)
+        goes_on(site, "c")
+        comes_back(site, "store")
 
 
-def into_bucket(place):
-    two(place)
-    fill(place)
-    lose(place, catalog=True)
+def into_bucket(site):
+    two(site)
+    fill(site)
+    lose(site, catalog=True)
     with Ceph() as service:
-        place.primary = {key: store(service)[key] for key in ("backend", "s3")}
-        two(place)
-        has(place.knarr("restore"), "restored 3 files")
-        has(place.knarr("restore"), "restored 0 files")
-        place.start()
-        same(place.knarr("read", ROOT + "a"), SECRET)
-        place.in_sync()
-        place.knarr("verify", "--content")
-        same(place.stop(), 0)
+        site.primary = {key: store(service)[key] for key in ("backend", "s3")}
+        two(site)
+        has(site.knarr("restore"), "restored 3 files")
+        has(site.knarr("restore"), "restored 0 files")
+        site.start()
+        same(site.knarr("read", ROOT + "a"), SECRET)
+        site.in_sync()
+        site.knarr("verify", "--content")
+        same(site.stop(), 0)
 
 
-def from_worker(place):
-    place.configure([FAR, backup("c", place.path("c"))])
-    worker = Worker(place)
-    fill(place)
-    lose(place)
-    has(place.knarr("restore", "far"), "restored 3 files, 5.0 MiB, from 'far'")
-    same(tree(place.path("data/viking")), tree(place.path("c")))
-    goes_on(place, "c", "far")
-    comes_back(place, "far")
+def from_worker(site):
+    site.configure([FAR, backup("c", site.path("c"))])
+    worker = Worker(site)
+    fill(site)
+    lose(site)
+    has(site.knarr("restore", "far"), "restored 3 files, 5.0 MiB, from 'far'")
+    same(tree(site.path("data/viking")), tree(site.path("c")))
+    goes_on(site, "c", "far")
+    comes_back(site, "far")
     same(worker.stop(), 0)
 
 
-def worker_was_not_asked(place):
+def worker_was_not_asked(site):
     """The server starts on an empty workspace, because the worker connects later; and a client writes."""
-    place.configure([FAR])
-    worker = Worker(place)
-    fill(place)
-    whole = tree(place.path("far"))
-    shutil.rmtree(place.path("data"))
-    place.start()
-    until(lambda: "belongs to the workspace at" in place.status("far")["reason"], "the backup is down")
-    place.write(ROOT + "since", "new")
-    same(place.stop(), 0)
-    same(tree(place.path("far")), whole)
-    has(place.knarr("restore", code=1), "knarr restore far")
-    has(place.knarr("restore", "far"), "restored 3 files")
-    place.knarr("accept", "far")
-    same(tree(place.path("data/viking")), {**whole, b"default/resources/since": b"new"})
-    goes_on(place, "far")
+    site.configure([FAR])
+    worker = Worker(site)
+    fill(site)
+    whole = tree(site.path("far"))
+    shutil.rmtree(site.path("data"))
+    site.start()
+    until(lambda: "belongs to the workspace at" in site.status("far")["reason"], "the backup is down")
+    site.write(ROOT + "since", "new")
+    same(site.stop(), 0)
+    same(tree(site.path("far")), whole)
+    has(site.knarr("restore", code=1), "knarr restore far")
+    has(site.knarr("restore", "far"), "restored 3 files")
+    site.knarr("accept", "far")
+    same(tree(site.path("data/viking")), {**whole, b"default/resources/since": b"new"})
+    goes_on(site, "far")
     same(worker.stop(), 0)
 
 
-def aside_in_bucket(place):
+def aside_in_bucket(site):
     with Ceph() as service:
-        place.configure([store(service)])
-        newer_is_set_aside(place, "store")
-        same(place.stop(), 0)
+        site.configure([store(service)])
+        newer_is_set_aside(site, "store")
+        same(site.stop(), 0)
 
 
-def aside_at_worker(place):
-    place.configure([FAR])
-    worker = Worker(place)
-    newer_is_set_aside(place, "far")
-    same(place.stop(), 0)
+def aside_at_worker(site):
+    site.configure([FAR])
+    worker = Worker(site)
+    newer_is_set_aside(site, "far")
+    same(site.stop(), 0)
     same(worker.stop(), 0)
 
 
-def encrypted(place):
+def encrypted(site):
     """What comes from a plain backup is encrypted, too; without the key nothing is changed."""
-    encrypt(place)
-    fill(place)
+    encrypt(site)
+    fill(site)
     for name in "sealed", "plain":
-        lose(place)
-        has(place.knarr("restore", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
-        finds_nothing(place, "data/viking", what=SECRET)
-        place.start()
-        place.in_sync()
-        same(place.knarr("read", ROOT + "a"), SECRET)
-        same(place.stop(), 0)
-        comes_back(place, name)
-    place.start()
-    os.rename(place.path("keys"), place.path("lost"))
-    has(place.knarr("drill", code=1), "key (1)")
-    same(place.stop(), 0)
-    lose(place)
-    has(place.refused("restore", "sealed"), "master.key is missing")
-    same(os.path.exists(place.path("keys")), False)
-    shutil.copytree(place.path("lost"), place.path("keys"))
-    replace(place.path("keys/master.key"), "ab" * 32)
-    os.chmod(place.path("keys/master.key"), 0o600)
-    has(place.knarr("drill", code=1), "encrypted with another root key")
+        lose(site)
+        has(site.knarr("restore", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
+        finds_nothing(site, "data/viking", what=SECRET)
+        site.start()
+        site.in_sync()
+        same(site.knarr("read", ROOT + "a"), SECRET)
+        same(site.stop(), 0)
+        comes_back(site, name)
+    site.start()
+    os.rename(site.path("keys"), site.path("lost"))
+    has(site.knarr("drill", code=1), "key (1)")
+    same(site.stop(), 0)
+    lose(site)
+    has(site.refused("restore", "sealed"), "master.key is missing")
+    same(os.path.exists(site.path("keys")), False)
+    shutil.copytree(site.path("lost"), site.path("keys"))
+    replace(site.path("keys/master.key"), "ab" * 32)
+    os.chmod(site.path("keys/master.key"), 0o600)
+    has(site.knarr("drill", code=1), "encrypted with another root key")
 
 
-def redirected(place):
+def redirected(site):
     """A redirected file stays on its backups, and clients see it as before."""
-    redirecting(place, ZIP)
-    place.write(ROOT + "a", "aa")
-    place.write(ROOT + "d/b.zip", "bbb")
-    away(place, "d/b.zip")
-    same(place.stop(), 0)
+    redirecting(site, ZIP)
+    site.write(ROOT + "a", "aa")
+    site.write(ROOT + "d/b.zip", "bbb")
+    away(site, "d/b.zip")
+    same(site.stop(), 0)
     for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
-        lose(place, catalog=catalog)
-        has(place.knarr("restore", name), "restored 1 file, 2 B")
-        same(files_in(place.path("data/viking")), ["default/resources/a"])
-        place.start()
-        place.in_sync()
-        seen(place, **{"a": "aa", "d/b.zip": "bbb"})
-        same(place.stop(), 0)
+        lose(site, catalog=catalog)
+        has(site.knarr("restore", name), "restored 1 file, 2 B")
+        same(files_in(site.path("data/viking")), ["default/resources/a"])
+        site.start()
+        site.in_sync()
+        seen(site, **{"a": "aa", "d/b.zip": "bbb"})
+        same(site.stop(), 0)
 
 
 stories = [

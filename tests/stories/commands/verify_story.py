@@ -25,166 +25,166 @@ def labels(service, name, prefix="openviking/default/resources/"):
             if key.lower().startswith("x-amz-meta-")}
 
 
-def labelled(place, service):
+def labelled(site, service):
     """By the change that made it and a hash of its content, also of one that went in parts, was moved or copied."""
-    place.configure([store(service, s3=PARTS)])
-    place.start()
-    receipt = json.loads(place.write(ROOT + "small", "hello", "--wait", "--json"))
+    site.configure([store(service, s3=PARTS)])
+    site.start()
+    receipt = json.loads(site.write(ROOT + "small", "hello", "--wait", "--json"))
     found = labels(service, "small")
     same((found["knarr-seq"], found["sha256"]), (str(receipt["seq"]), hashlib.sha256(b"hello").hexdigest()))
-    receipt = json.loads(place.knarr("put", "-", ROOT + "large", "--wait", "--json", stdin=os.urandom(12 * MIB)))
+    receipt = json.loads(site.knarr("put", "-", ROOT + "large", "--wait", "--json", stdin=os.urandom(12 * MIB)))
     told = (str(receipt["seq"]), receipt["hash"], str(5 * MIB))
     for name, *change in (("large",), ("large", "chmod", "600", ROOT + "large"), ("moved", "mv", ROOT + "large", ROOT + "moved")):
         if change:
-            place.knarr(*change)
-            place.in_sync()
+            site.knarr(*change)
+            site.in_sync()
         found = labels(service, name)
         same((found["knarr-seq"], found["knarr-sha256"], found["knarr-part-bytes"]), told, name)
 
 
-def misnamed(place, service):
+def misnamed(site, service):
     """Another program changes the primary's file before the upload. The bucket gets no object with these bytes."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3=PARTS)])
-        place.start()
-        proxy.judge = lambda method, path: "refuse"
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 12 * MIB)
-        same(place.stop(), 0)
-        with open(place.path("data/viking/default/resources/large"), "r+b") as file:
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        proxy.choose_fault = lambda method, path: "refuse"
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 12 * MIB)
+        same(site.stop(), 0)
+        with open(site.path("data/viking/default/resources/large"), "r+b") as file:
             file.write(b"y")
-        proxy.judge = lambda method, path: None
-        place.start()
-        until(lambda: "another program has changed" in place.status("store")["reason"], "the path fails")
+        proxy.choose_fault = lambda method, path: None
+        site.start()
+        until(lambda: "another program has changed" in site.status("store")["reason"], "the path fails")
         same(service.ask("HEAD", "/%s/openviking/default/resources/large" % service.bucket)[0], 404)
-        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"y" * 12 * MIB)
+        site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"y" * 12 * MIB)
         same(content(service, "large") == b"y" * 12 * MIB, True)
         same(notes(service), [])
 
 
-def sealed(place, service):
+def sealed(site, service):
     """Of what is encrypted nobody learns the hash of the content."""
-    configure(place, store(service, s3=PARTS))
-    place.start()
-    put(place, "small", 5, "x", "--wait")
-    put(place, "large", 12 * MIB, "x", "--wait")
+    configure(site, store(service, s3=PARTS))
+    site.start()
+    put(site, "small", 5, "x", "--wait")
+    put(site, "large", 12 * MIB, "x", "--wait")
     same(labels(service, "small")["sha256"], hashlib.sha256(content(service, "small")).hexdigest())
     same(sorted(labels(service, "large")), ["knarr-part-bytes", "knarr-seq", "mode", "mtime"])
 
 
-def not_again(place, service):
+def not_again(site, service):
     """What was there before kill -9, and is not noted as that anywhere, costs a HEAD and no upload."""
     with Proxy(service) as proxy:
         def kill(method, path):
             if method == "DELETE" and ".knarr-uploads" in path:
-                place.servers[-1].send_signal(signal.SIGKILL)
-        place.configure([store(proxy, s3=PARTS)])
-        place.start()
-        proxy.judge = kill
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
-        same(place.servers[-1].wait(TIMEOUT_SECONDS), -signal.SIGKILL)
-        place.stop()
-        not_sent_again(place, proxy, service)
+                site.servers[-1].send_signal(signal.SIGKILL)
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        proxy.choose_fault = kill
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
+        same(site.servers[-1].wait(TIMEOUT_SECONDS), -signal.SIGKILL)
+        site.stop()
+        not_sent_again(site, proxy, service)
 
 
-def fill(place):
+def fill(site):
     for name in ("a", "a-b", "d/a", "d/e/a", "d-e", "e/a"):
-        place.write(ROOT + name, name)
-    place.write(ROOT + "a.zip", "not for everybody")
-    place.knarr("mkdir", ROOT + "empty")
-    place.knarr("chmod", "600", ROOT + "d/a")
-    place.knarr("put", "-", ROOT + "large", stdin=os.urandom(12 * MIB))
-    place.in_sync()
+        site.write(ROOT + name, name)
+    site.write(ROOT + "a.zip", "not for everybody")
+    site.knarr("mkdir", ROOT + "empty")
+    site.knarr("chmod", "600", ROOT + "d/a")
+    site.knarr("put", "-", ROOT + "large", stdin=os.urandom(12 * MIB))
+    site.in_sync()
 
 
-def compared(place, service):
+def compared(site, service):
     """Each difference is named, and no object is read for it."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3=PARTS), backup("b1", place.path("b1"), excludes=[
+        site.configure([store(proxy, s3=PARTS), backup("b1", site.path("b1"), excludes=[
             {"type": "FileExtensionPolicy", "extensions": ["zip"]}]), {"name": "cache", "backend": "memory"}])
-        place.start()
-        fill(place)
+        site.start()
+        fill(site)
         proxy.count()
-        same(verify(place), {})
+        same(verify(site), {})
         same([request for request in proxy.count() if request.startswith("GET") and "/default/" in request.split("?")[0]], [])
-        same(verify(place, "--content"), {})
-        has(place.knarr("verify"), "store: 8 files, no findings", "cache: not scanned")
+        same(verify(site, "--content"), {})
+        has(site.knarr("verify"), "store: 8 files, no findings", "cache: not scanned")
 
         there = "/%s/openviking/default/resources/" % service.bucket
         service.ask("DELETE", there + "d/e/a")
         service.ask("PUT", there + "d/f", body=b"nobody's")
         service.ask("PUT", there + "a", body=b"b")
-        wrong = place.path("b1/default/resources")
+        wrong = site.path("b1/default/resources")
         os.truncate(wrong + "/d-e", 1)
         os.chmod(wrong + "/e/a", 0o600)
         os.rmdir(wrong + "/empty")
         found = {("a", "store"): "different", ("d/e/a", "store"): "missing", ("d-e", "b1"): "different",
                  ("e/a", "b1"): "different", ("empty", "b1"): "missing"}
         held = {("d/f", "store"): "held"}
-        same(verify(place), found | held)
-        same(repair(place, left=held), found)
+        same(verify(site), found | held)
+        same(repair(site, left=held), found)
         for name, count in ("store", "2 files"), ("b1", "1 file"):  # other bytes are set aside
-            has(place.knarr("prune", name, "--yes"), count)
-        place.in_sync()
-        same(verify(place), {})
+            has(site.knarr("prune", name, "--yes"), count)
+        site.in_sync()
+        same(verify(site), {})
 
 
-def each_byte(place, service):
+def each_byte(site, service):
     """What has the right size and time is right for `verify`, and not for `verify --content`."""
-    configure(place, store(service, s3=PARTS), backup("b1", place.path("b1"), encryption={"enabled": False}))
-    place.start()
-    fill(place)
-    same(verify(place, "--content"), {})
-    large = place.path("b1/default/resources/large")
+    configure(site, store(service, s3=PARTS), backup("b1", site.path("b1"), encryption={"enabled": False}))
+    site.start()
+    fill(site)
+    same(verify(site, "--content"), {})
+    large = site.path("b1/default/resources/large")
     time_ns = os.stat(large).st_mtime_ns
     with open(large, "r+b") as file:
         file.seek(11 * MIB)
         file.write(b"another")
     os.utime(large, ns=(time_ns, time_ns))
-    same(verify(place), {})
-    same(verify(place, "--content"), {("large", "b1"): "damaged"})
+    same(verify(site), {})
+    same(verify(site, "--content"), {("large", "b1"): "damaged"})
 
 
-def other_bytes(place, service):
+def other_bytes(site, service):
     """An object that says all that the right one says, but for its bytes."""
-    place.configure([store(service, s3=PARTS)])
-    place.start()
-    fill(place)
+    site.configure([store(service, s3=PARTS)])
+    site.start()
+    fill(site)
     found = labels(service, "a-b")
     same(service.ask("PUT", "/%s/openviking/default/resources/a-b" % service.bucket, body=b"a+b",
                      x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
-    same(verify(place), {})
-    same(verify(place, "--content"), {("a-b", "store"): "damaged"})
-    same(repair(place), {("a-b", "store"): "damaged"})
+    same(verify(site), {})
+    same(verify(site, "--content"), {("a-b", "store"): "damaged"})
+    same(repair(site), {("a-b", "store"): "damaged"})
     same(content(service, "a-b"), b"a-b")
 
 
-def unreachable(place, service):
+def unreachable(site, service):
     """Who cannot be asked is not well."""
-    place.configure([])
-    place.start()
-    place.write(ROOT + "a", "hello")
-    same(place.stop(), 0)
-    place.configure([store(service, s3={"bucket": "nobodys"}), backup("b1", place.path("b1"))])
-    place.start()
-    done = place.run("verify")
+    site.configure([])
+    site.start()
+    site.write(ROOT + "a", "hello")
+    same(site.stop(), 0)
+    site.configure([store(service, s3={"bucket": "nobodys"}), backup("b1", site.path("b1"))])
+    site.start()
+    done = site.run("verify")
     same(done.returncode, 1)
     has(done.stdout.decode(), "store: not seen: ", "NoSuchBucket", "b1: 1 file, no findings")
 
 
-def left_uploads(place, service):
+def left_uploads(site, service):
     """doctor counts what was begun and not ended, and whose it is; however many there are."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3=PARTS)])
-        place.start()
-        proxy.judge = lambda method, path: "stall" if "partNumber=3" in path else None
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        proxy.choose_fault = lambda method, path: "stall" if "partNumber=3" in path else None
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
         until(lambda: proxy.failed["stall"], "two parts are there")
-        place.stop(signal.SIGKILL)
-        proxy.judge = lambda method, path: None
+        site.stop(signal.SIGKILL)
+        proxy.choose_fault = lambda method, path: None
         for i in range(1001):  # one more than the service tells at once
             same(service.ask("POST", "/%s/openviking/theirs/%d" % (service.bucket, i), "uploads=")[0], 200)
         same(service.ask("POST", "/%s/elsewhere" % service.bucket, "uploads=")[0], 200)
-        has(place.knarr("doctor"), "1 unfinished, and 1001 that others began, or a crash")
+        has(site.knarr("doctor"), "1 unfinished, and 1001 that others began, or a crash")
 
 
 stories = [

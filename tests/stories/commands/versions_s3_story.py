@@ -29,105 +29,105 @@ def set_up(service, bucket, what, text):
     same(status, 200, body)
 
 
-def long_history(place, service):
+def long_history(site, service):
     """The versions of one key fill more than a page of a listing."""
-    place.knarr("put", "-", ROOT + "busy/a", stdin=b"first")
-    place.knarr("put", "-", ROOT + "busy/b", stdin=b"behind the page")
-    before = moment(place)
-    place.knarr("rm", "-r", ROOT + "busy", "--wait")
+    site.knarr("put", "-", ROOT + "busy/a", stdin=b"first")
+    site.knarr("put", "-", ROOT + "busy/b", stdin=b"behind the page")
+    before = moment(site)
+    site.knarr("rm", "-r", ROOT + "busy", "--wait")
     key = "/%s/openviking/default/resources/busy/a" % service.bucket
     for _ in range(60):
         same(service.ask("PUT", key, body=b"later")[0], 200)
     service.ask("DELETE", key)
-    place.knarr("restore", "b", ROOT + "busy", "--at", before)
-    same((files(place)["busy/a"], files(place)["busy/b"]), (b"first", b"behind the page"))
+    site.knarr("restore", "b", ROOT + "busy", "--at", before)
+    same((files(site)["busy/a"], files(site)["busy/b"]), (b"first", b"behind the page"))
 
 
-def whole_point(place, service):
+def whole_point(site, service):
     """Only the bucket's own versions have an overwritten file of the last whole point."""
     set_up(service, service.bucket, "versioning", VERSIONING)
-    place.configure([store(service, "b", keep_days=7)])
-    place.start()
-    place.write(ROOT + "a", "first")
-    place.in_sync()
-    place.knarr("sync", "limit", "b", "100K")
-    place.knarr("put", "-", ROOT + "slow", stdin=b"x" * (60 << 20))
-    place.write(ROOT + "a", "second", "--wait")
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", "--whole")
-    same(tree(place.path("data/viking/default/resources")), {b"a": b"first"})
-    lose(place, catalog=True)
-    place.configure([store(service, "b")])
-    has(place.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
+    site.configure([store(service, "b", keep_days=7)])
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.in_sync()
+    site.knarr("sync", "limit", "b", "100K")
+    site.knarr("put", "-", ROOT + "slow", stdin=b"x" * (60 << 20))
+    site.write(ROOT + "a", "second", "--wait")
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", "--whole")
+    same(tree(site.path("data/viking/default/resources")), {b"a": b"first"})
+    lose(site, catalog=True)
+    site.configure([store(service, "b")])
+    has(site.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
 
 
-def drilled_manifest(place, service):
-    place.configure([store(service, "b")])
-    place.start()
+def drilled_manifest(site, service):
+    site.configure([store(service, "b")])
+    site.start()
     for number in range(10):  # more segments than the regular checks reach, but no sweep
-        place.write(ROOT + "a", str(number), "--wait")
-        place.knarr("drill")
+        site.write(ROOT + "a", str(number), "--wait")
+        site.knarr("drill")
     same(service.ask("PUT", "/%s/openviking/.knarr-manifest/%016x" % (service.bucket, 15), body=b"rot")[0], 200)
-    has(place.run("drill").stdout.decode(), "the manifest of 'b' is missing or damaged")
-    place.knarr("drill")
+    has(site.run("drill").stdout.decode(), "the manifest of 'b' is missing or damaged")
+    site.knarr("drill")
 
 
-def versioned(place, service):
-    place.configure([store(service, "b", keep_days=7)])
-    has(place.knarr("doctor", code=1), "enable versioning")
-    place.start()
-    until(lambda: "enable versioning" in place.knarr("sync", "status"), "the backup is down, with the reason")
+def versioned(site, service):
+    site.configure([store(service, "b", keep_days=7)])
+    has(site.knarr("doctor", code=1), "enable versioning")
+    site.start()
+    until(lambda: "enable versioning" in site.knarr("sync", "status"), "the backup is down, with the reason")
     set_up(service, service.bucket, "versioning", VERSIONING)
-    round_trip(place)
-    seen(place)
-    long_history(place, service)
-    has(place.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
-    has(place.refused("prune", "b", "--versions-before", "1d", "--yes"), "lifecycle rule")
-    size = place.status("b")["versions_bytes"]
-    place.knarr("sync", "retry")
-    until(lambda: place.status("b")["versions_bytes"] >= size + 60 * len("later"), "a count finds the foreign versions")
-    size = place.status("b")["versions_bytes"]
+    round_trip(site)
+    seen(site)
+    long_history(site, service)
+    has(site.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
+    has(site.refused("prune", "b", "--versions-before", "1d", "--yes"), "lifecycle rule")
+    size = site.status("b")["versions_bytes"]
+    site.knarr("sync", "retry")
+    until(lambda: site.status("b")["versions_bytes"] >= size + 60 * len("later"), "a count finds the foreign versions")
+    size = site.status("b")["versions_bytes"]
     for method, body in ("PUT", b"later"), ("DELETE", b""):
         service.ask(method, "/%s/openviking/default/resources/foreign" % service.bucket, body=body)
-    place.knarr("sync", "retry")
-    until(lambda: place.status("b")["versions_bytes"] == size + len("later"), "the next count is exact")
-    place.in_sync()
-    place.knarr("verify")
-    same(place.stop(), 0)
-    has(place.knarr("doctor"), "for ever")
+    site.knarr("sync", "retry")
+    until(lambda: site.status("b")["versions_bytes"] == size + len("later"), "the next count is exact")
+    site.in_sync()
+    site.knarr("verify")
+    same(site.stop(), 0)
+    has(site.knarr("doctor"), "for ever")
     set_up(service, service.bucket, "lifecycle", LIFECYCLE % 3)
-    has(place.knarr("doctor", code=1), "after 3 days")
+    has(site.knarr("doctor", code=1), "after 3 days")
 
 
-def locked(place, service):
+def locked(site, service):
     same(service.ask("PUT", "/locked", x_amz_bucket_object_lock_enabled="true")[0], 200)
     set_up(service, "locked", "object-lock", LOCK)
     set_up(service, "locked", "lifecycle", LIFECYCLE % 9)
-    encrypt(place, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
-    place.start()
-    round_trip(place)
-    seen(place, envelope=100)
-    place.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
-    same(place.stop(), 0)
-    has(place.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")
+    encrypt(site, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
+    site.start()
+    round_trip(site)
+    seen(site, envelope=100)
+    site.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
+    same(site.stop(), 0)
+    has(site.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")
 
 
-def first_configuration(place, service):
+def first_configuration(site, service):
     s3 = store(service, "b")["s3"]
     for name, expected in ("plain", None), ("versioned", 30):
-        done = place.run("init", "--config", place.path(name), "--dir", place.path("d"), "--port", "0",
-                         "--bucket", service.bucket + "/" + name, "--s3-endpoint", s3["endpoint"],
-                         "--access-key", s3["access_key"], stdin=s3["secret_key"].encode() + b"\n")
+        done = site.run("init", "--config", site.path(name), "--dir", site.path("d"), "--port", "0",
+                        "--bucket", service.bucket + "/" + name, "--s3-endpoint", s3["endpoint"],
+                        "--access-key", s3["access_key"], stdin=s3["secret_key"].encode() + b"\n")
         same((done.returncode, b"does not keep deleted" in done.stdout), (0, not expected), done.stdout + done.stderr)
-        (item,) = json.loads(content_of(place.path(name)))["storage"]["agfs"]["backups"]["items"]
+        (item,) = json.loads(content_of(site.path(name)))["storage"]["agfs"]["backups"]["items"]
         same(item.get("keep_days"), expected)
         set_up(service, service.bucket, "versioning", VERSIONING)
 
 
-def for_the_page(place, service):
+def for_the_page(site, service):
     set_up(service, service.bucket, "versioning", VERSIONING)
-    encrypted(place, store(service, "b1", keep_days=7))
+    encrypted(site, store(service, "b1", keep_days=7))
 
 
 stories = [

@@ -30,8 +30,8 @@ def pdf_to(*targets):
     return {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": list(targets)}]}
 
 
-def backups(place, *names):
-    return [backup(name, place.path(name)) for name in names]
+def backups(site, *names):
+    return [backup(name, site.path(name)) for name in names]
 
 
 def create(path, content):
@@ -47,432 +47,432 @@ def forge(path, content):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
-def recorded(place):
-    return rows.recorded(place.endpoint(), lambda: place.servers[-1].poll() is None)
+def recorded(site):
+    return rows.recorded(site.endpoint(), lambda: site.servers[-1].poll() is None)
 
 
-def rows_are_right(place, key=None):
-    until(lambda: all(row.sha256 for row in recorded(place).values()), "every file has a hash")
-    same(rows.differences(recorded(place), rows.on_disk(place.path(PRIMARY), key)), {})
+def rows_are_right(site, key=None):
+    until(lambda: all(row.sha256 for row in recorded(site).values()), "every file has a hash")
+    same(rows.differences(recorded(site), rows.on_disk(site.path(PRIMARY), key)), {})
 
 
-def set_aside(place, name):
+def set_aside(site, name):
     """The content of the files that `prune` lists as set aside."""
-    root = place.path(PRIMARY if name == "primary" else name)
-    return sorted(content_if_there(root + one["path"]) or b"" for one in json.loads(place.knarr("prune", name, "--json"))
+    root = site.path(PRIMARY if name == "primary" else name)
+    return sorted(content_if_there(root + one["path"]) or b"" for one in json.loads(site.knarr("prune", name, "--json"))
                   if one["state"] == "aside")
 
 
-def read(place, name, *more):
-    done = place.run("read", ROOT + name, *more)
+def read(site, name, *more):
+    done = site.run("read", ROOT + name, *more)
     same(done.returncode, 0, done.stderr)
     return done.stdout
 
 
-def await_content(place, where, name, content):
-    until(lambda: content_if_there(at(place, where, name)) == content, "%s is right on %s" % (name, where))
+def await_content(site, where, name, content):
+    until(lambda: content_if_there(at(site, where, name)) == content, "%s is right on %s" % (name, where))
 
 
 # ---- rows ----------------------------------------------------------------------------------------
 
 
-def large_rename(place):
+def large_rename(site):
     for number in range(4200):
-        create(at(place, PRIMARY, "old/f%d" % number), b"%d" % number)
-    place.configure()
-    place.start()
-    place.in_sync()
-    place.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
-    place.stop(signal.SIGKILL)
-    place.start()
-    rows_are_right(place)
-    place.in_sync()
-    os.remove(at(place, PRIMARY, "new/f7"))
-    has(place.knarr("prune", "b1", "--yes"), "0 files")
-    same(read(place, "new/f7"), b"7")
-    place.knarr("rm", "-r", ROOT + "new")
-    same(recorded(place), {})
+        create(at(site, PRIMARY, "old/f%d" % number), b"%d" % number)
+    site.configure()
+    site.start()
+    site.in_sync()
+    site.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
+    site.stop(signal.SIGKILL)
+    site.start()
+    rows_are_right(site)
+    site.in_sync()
+    os.remove(at(site, PRIMARY, "new/f7"))
+    has(site.knarr("prune", "b1", "--yes"), "0 files")
+    same(read(site, "new/f7"), b"7")
+    site.knarr("rm", "-r", ROOT + "new")
+    same(recorded(site), {})
 
 
-def tombstones(place):
+def tombstones(site):
     def after_a_stop():
-        same(place.stop(), 0)
-        with contextlib.closing(sqlite3.connect("file:%s?immutable=1" % place.path("data/.knarr/catalog.db"), uri=True)) as db:
+        same(site.stop(), 0)
+        with contextlib.closing(sqlite3.connect("file:%s?immutable=1" % site.path("data/.knarr/catalog.db"), uri=True)) as db:
             found = [path for path, in db.execute("SELECT path FROM file WHERE kind = 2 ORDER BY path")]
-        place.start()
+        site.start()
         return [path.decode().removeprefix("/default/resources/") for path in found]
 
-    begin(place)
-    put(place, "d/a", b"a")
-    put(place, "b", b"b")
-    place.knarr("sync", "pause", "b2")
-    place.knarr("mv", ROOT + "d", ROOT + "e")
-    place.knarr("rm", ROOT + "b")
+    begin(site)
+    put(site, "d/a", b"a")
+    put(site, "b", b"b")
+    site.knarr("sync", "pause", "b2")
+    site.knarr("mv", ROOT + "d", ROOT + "e")
+    site.knarr("rm", ROOT + "b")
     same(after_a_stop(), ["b", "d", "d/a"])
-    place.knarr("sync", "resume", "b2")
-    place.in_sync()
-    put(place, "later", b"")
+    site.knarr("sync", "resume", "b2")
+    site.in_sync()
+    put(site, "later", b"")
     until(lambda: not after_a_stop(), "the manifests have passed the tombstones")
 
 
-def every_change(place, key=None):
+def every_change(site, key=None):
     for name, content in ("small", b"one"), ("large", LARGE):
-        put(place, name, content)
-        place.write(ROOT + name, "more", "--append")
-        place.knarr("cp", ROOT + name, ROOT + name + "-cut")
-        place.knarr("truncate", ROOT + name + "-cut", str(len(content) - 1))
-        place.knarr("chmod", "600", ROOT + name)
-        place.knarr("mv", ROOT + name, ROOT + "d/" + name)
-    rows_are_right(place, key)
-    place.stop(signal.SIGKILL)
-    place.start()
-    rows_are_right(place, key)
+        put(site, name, content)
+        site.write(ROOT + name, "more", "--append")
+        site.knarr("cp", ROOT + name, ROOT + name + "-cut")
+        site.knarr("truncate", ROOT + name + "-cut", str(len(content) - 1))
+        site.knarr("chmod", "600", ROOT + name)
+        site.knarr("mv", ROOT + name, ROOT + "d/" + name)
+    rows_are_right(site, key)
+    site.stop(signal.SIGKILL)
+    site.start()
+    rows_are_right(site, key)
 
 
-def plain_hashes(place):
-    begin(place)
-    every_change(place)
+def plain_hashes(site):
+    begin(site)
+    every_change(site)
 
 
-def encrypted_hashes(place):
+def encrypted_hashes(site):
     """A new key must not make the server hash a file again: the file may be wrong by then."""
-    encryption_story.begin(place)
-    every_change(place, encryption_story.key_of(place))
-    before = recorded(place)
-    same(place.stop(), 0)
-    place.knarr("key", "rotate")
-    place.start()
-    place.knarr("plan", "--apply", "--wait")
-    same(place.stop(), 0)
-    os.remove(place.path("keys/master.key.retired"))
-    rot(at(place, PRIMARY, "d/small"), -1)
-    place.start()
-    same(recorded(place), before)
-    same("hashed" in place.said(), False)
+    encryption_story.begin(site)
+    every_change(site, encryption_story.key_of(site))
+    before = recorded(site)
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    same(site.stop(), 0)
+    os.remove(site.path("keys/master.key.retired"))
+    rot(at(site, PRIMARY, "d/small"), -1)
+    site.start()
+    same(recorded(site), before)
+    same("hashed" in site.logged(), False)
 
 
-def no_plain_hash(place):
+def no_plain_hash(site):
     def shows(content):
         return any(hashlib.sha256(content).digest() in content_of(os.path.join(directory, name))
-                   for directory, _, names in os.walk(place.path("data")) for name in names
+                   for directory, _, names in os.walk(site.path("data")) for name in names
                    if os.path.isfile(os.path.join(directory, name)))
 
-    place.configure([])
-    place.start()
-    place.write(ROOT + "old", "old")
-    same(place.stop(), 0)
+    site.configure([])
+    site.start()
+    site.write(ROOT + "old", "old")
+    same(site.stop(), 0)
     same(shows(b"old"), True)
-    encryption_story.begin(place, knarr={"legacy_plaintext": "allow"})
-    put(place, "new", b"new")
-    same(place.stop(), 0)
+    encryption_story.begin(site, knarr={"legacy_plaintext": "allow"})
+    put(site, "new", b"new")
+    same(site.stop(), 0)
     same((shows(b"old"), shows(b"new")), (False, False))
 
 
-def files_with_hashes(place, contents):
+def files_with_hashes(site, contents):
     """The index of a backup also uses the first 8 bytes alone."""
     starts = [hashlib.sha256(content).digest()[:8] for content in contents]
-    files = {os.path.join(directory, name) for top in ("data", "b1") for directory, _, names in os.walk(place.path(top))
+    files = {os.path.join(directory, name) for top in ("data", "b1") for directory, _, names in os.walk(site.path(top))
              for name in names}
     stored = {path: (content_if_there(path) or b"").replace(bytes(4096), b"") for path in files if os.path.isfile(path)}
     return sorted(path for path, found in stored.items() if any(start in found for start in starts))
 
 
-def no_plain_hash_of_a_backup(place):
+def no_plain_hash_of_a_backup(site):
     contents = [b"%d" % i for i in range(300)]
-    item = backup("b1", place.path("b1"))
+    item = backup("b1", site.path("b1"))
     for content in contents:
-        create(at(place, PRIMARY, content.decode()), content)
-    place.configure([item])
-    place.start()
-    place.in_sync()
-    same(place.stop(), 0)
-    has(" ".join(files_with_hashes(place, contents)), ".knarr-manifest")
-    encryption_story.begin(place, item, knarr={"legacy_plaintext": "allow"})
-    place.knarr("plan", "--apply", "--wait")
-    same(place.stop(), 0)
-    encryption_story.begin(place, item)
+        create(at(site, PRIMARY, content.decode()), content)
+    site.configure([item])
+    site.start()
+    site.in_sync()
+    same(site.stop(), 0)
+    has(" ".join(files_with_hashes(site, contents)), ".knarr-manifest")
+    encryption_story.begin(site, item, knarr={"legacy_plaintext": "allow"})
+    site.knarr("plan", "--apply", "--wait")
+    same(site.stop(), 0)
+    encryption_story.begin(site, item)
     with contextlib.suppress(AssertionError):
-        until(lambda: not files_with_hashes(place, contents), "the hashes go")
-    same(files_with_hashes(place, contents), [])
+        until(lambda: not files_with_hashes(site, contents), "the hashes go")
+    same(files_with_hashes(site, contents), [])
 
 
-def taken_over(place):
+def taken_over(site):
     for name in "read", "repaired":
-        create(at(place, PRIMARY, name), b"pay 100")
-    begin(place)
-    rows_are_right(place)
-    has(place.said(), "scanned paths=4")
-    settle(place)
-    same(place.said().count("scanned"), 1)
+        create(at(site, PRIMARY, name), b"pay 100")
+    begin(site)
+    rows_are_right(site)
+    has(site.logged(), "scanned paths=4")
+    settle(site)
+    same(site.logged().count("scanned"), 1)
     for name in "read", "repaired":
-        rot(at(place, PRIMARY, name), 4)
-    same(read(place, "read"), b"pay 100")
-    await_content(place, PRIMARY, "read", b"pay 100")
-    same(repair(place), {("repaired", "primary"): "damaged"})
+        rot(at(site, PRIMARY, name), 4)
+    same(read(site, "read"), b"pay 100")
+    await_content(site, PRIMARY, "read", b"pay 100")
+    same(repair(site), {("repaired", "primary"): "damaged"})
 
 
-def scan_after_a_restore(place):
-    begin(place)
+def scan_after_a_restore(site):
+    begin(site)
     for name in "lost", "cut":
-        put(place, name, b"pay 100")
-    same(place.stop(), 0)
-    os.remove(at(place, PRIMARY, "lost"))
-    forge(at(place, PRIMARY, "cut"), b"pay 1")
-    place.knarr("restore", "b1", "--missing")
-    place.start()
-    same([read(place, name) for name in ("lost", "cut")], [b"pay 100"] * 2)
+        put(site, name, b"pay 100")
+    same(site.stop(), 0)
+    os.remove(at(site, PRIMARY, "lost"))
+    forge(at(site, PRIMARY, "cut"), b"pay 1")
+    site.knarr("restore", "b1", "--missing")
+    site.start()
+    same([read(site, name) for name in ("lost", "cut")], [b"pay 100"] * 2)
 
 
 # ---- the hash decides ----------------------------------------------------------------------------
 
 
-def swapped(place):
+def swapped(site):
     """Both files are authentic. Only the hash shows that the copy belongs to another path."""
-    encryption_story.begin(place, reading(backup("b1", place.path("b1"))), *backups(place, "b2"),
+    encryption_story.begin(site, reading(backup("b1", site.path("b1"))), *backups(site, "b2"),
                            knarr={"read_patience_ms": 1000 * TIMEOUT_SECONDS})
     files = {"small": b"ann-public", "large": LARGE}
     for name, content in files.items():
-        put(place, name, content)
-        put(place, "secret-" + name, content[::-1])
-    settle(place)
+        put(site, name, content)
+        put(site, "secret-" + name, content[::-1])
+    settle(site)
     for name, content in files.items():
-        forge(at(place, "b1", name), content_of(at(place, "b1", "secret-" + name)))
-        rot(at(place, PRIMARY, name), 90)
-        same(read(place, name, "--offset", "1", "--limit", "5"), content[1:6])
-    until(lambda: place.run("verify", "--repair").returncode == 0 and place.status()["state"] == "idle", "all is mended")
-    place.knarr("verify", "--content")
-    rows_are_right(place, encryption_story.key_of(place))
+        forge(at(site, "b1", name), content_of(at(site, "b1", "secret-" + name)))
+        rot(at(site, PRIMARY, name), 90)
+        same(read(site, name, "--offset", "1", "--limit", "5"), content[1:6])
+    until(lambda: site.run("verify", "--repair").returncode == 0 and site.status()["state"] == "idle", "all is mended")
+    site.knarr("verify", "--content")
+    rows_are_right(site, encryption_story.key_of(site))
 
 
-def pending_mode_and_name(place):
-    place.configure()
-    place.start()
+def pending_mode_and_name(site):
+    site.configure()
+    site.start()
     for name in "mode", "name", "d/deep", "log", "lost":
-        put(place, name, LARGE + name.encode())
-    place.knarr("sync", "pause", "b1")
-    place.knarr("chmod", "600", ROOT + "mode")
+        put(site, name, LARGE + name.encode())
+    site.knarr("sync", "pause", "b1")
+    site.knarr("chmod", "600", ROOT + "mode")
     for old, new in ("name", "name2"), ("name2", "name3"), ("d", "e"), ("e/deep", "e/deep2"), ("log", "log.1"), ("lost", "lost2"):
-        place.knarr("mv", ROOT + old, ROOT + new)
-    place.write(ROOT + "log", "the next file")
+        site.knarr("mv", ROOT + old, ROOT + new)
+    site.write(ROOT + "log", "the next file")
     for name, was in ("mode", b"mode"), ("name3", b"name"), ("e/deep2", b"d/deep"), ("log.1", b"log"):
-        rot(at(place, PRIMARY, name), -1)
-        same(read(place, name, "--offset", str(len(LARGE))), was)
-        await_content(place, PRIMARY, name, LARGE + was)
-    same(os.stat(at(place, PRIMARY, "mode")).st_mode & 0o777, 0o600)
-    os.remove(at(place, PRIMARY, "lost2"))
-    place.run("verify", "--repair")
-    same(content_of(at(place, PRIMARY, "lost2")) == LARGE + b"lost", True)
+        rot(at(site, PRIMARY, name), -1)
+        same(read(site, name, "--offset", str(len(LARGE))), was)
+        await_content(site, PRIMARY, name, LARGE + was)
+    same(os.stat(at(site, PRIMARY, "mode")).st_mode & 0o777, 0o600)
+    os.remove(at(site, PRIMARY, "lost2"))
+    site.run("verify", "--repair")
+    same(content_of(at(site, PRIMARY, "lost2")) == LARGE + b"lost", True)
 
 
-def damage_replaces_no_copy(place):
+def damage_replaces_no_copy(site):
     """An encrypted file has no checksums, and goes to the backup as it is."""
-    encryption_story.begin(place, *backups(place, "b1"))
-    put(place, "a", b"pay 100")
-    put(place, "b", b"pay 900")
-    place.knarr("sync", "pause", "b1")
-    place.knarr("chmod", "600", ROOT + "a")
-    same(place.stop(), 0)
-    forge(at(place, PRIMARY, "a"), content_of(at(place, PRIMARY, "b")))
-    place.start()
-    place.knarr("sync", "resume", "b1")
-    until(lambda: place.status()["state"] == "idle", "the backup has the mode")
-    same(read(place, "a"), b"pay 100")
-    place.knarr("verify", "--content")
-    forge(at(place, PRIMARY, "a"), content_of(at(place, PRIMARY, "b")))
-    same(read(place, "a"), b"pay 100")
+    encryption_story.begin(site, *backups(site, "b1"))
+    put(site, "a", b"pay 100")
+    put(site, "b", b"pay 900")
+    site.knarr("sync", "pause", "b1")
+    site.knarr("chmod", "600", ROOT + "a")
+    same(site.stop(), 0)
+    forge(at(site, PRIMARY, "a"), content_of(at(site, PRIMARY, "b")))
+    site.start()
+    site.knarr("sync", "resume", "b1")
+    until(lambda: site.status()["state"] == "idle", "the backup has the mode")
+    same(read(site, "a"), b"pay 100")
+    site.knarr("verify", "--content")
+    forge(at(site, PRIMARY, "a"), content_of(at(site, PRIMARY, "b")))
+    same(read(site, "a"), b"pay 100")
 
 
-def no_change_builds_on_damage(place):
-    begin(place)
+def no_change_builds_on_damage(site):
+    begin(site)
     for name, content in ("small", b"pay 100"), ("large", LARGE):
-        put(place, name, content)
-        rot(without_checksums(at(place, PRIMARY, name)))
-        has(place.refused("write", ROOT + name, "--append", "--content", "x"), "is damaged")
-        await_content(place, PRIMARY, name, content)
-        place.write(ROOT + name, "x", "--append", "--wait")
-        same(content_of(at(place, "b1", name)) == content + b"x", True)
+        put(site, name, content)
+        rot(without_checksums(at(site, PRIMARY, name)))
+        has(site.refused("write", ROOT + name, "--append", "--content", "x"), "is damaged")
+        await_content(site, PRIMARY, name, content)
+        site.write(ROOT + name, "x", "--append", "--wait")
+        same(content_of(at(site, "b1", name)) == content + b"x", True)
 
 
-def huge_file(place):
+def huge_file(site):
     """`a` has the bytes and checksums of another file. `get` meets that at the last piece, and begins again."""
-    begin(place, agfs=pdf_to("b1", "b2"))
+    begin(site, agfs=pdf_to("b1", "b2"))
     for name, content in ("a", HUGE), ("other", HUGE[::-1]), ("a.pdf", HUGE):
-        create(place.path("in", name), content)
-        os.utime(place.path("in", name), (5, 5))
-    place.knarr("import", "in", ROOT + "d")
-    place.knarr("plan", "--apply", "--wait")
-    place.in_sync()
-    shutil.copy2(at(place, PRIMARY, "d/other"), at(place, PRIMARY, "d/a"))
-    place.knarr("get", ROOT + "d/a", "a")
-    same(content_of(place.path("a")) == HUGE, True)
-    rot(without_checksums(at(place, "b1", "d/a.pdf")), MIB)
+        create(site.path("in", name), content)
+        os.utime(site.path("in", name), (5, 5))
+    site.knarr("import", "in", ROOT + "d")
+    site.knarr("plan", "--apply", "--wait")
+    site.in_sync()
+    shutil.copy2(at(site, PRIMARY, "d/other"), at(site, PRIMARY, "d/a"))
+    site.knarr("get", ROOT + "d/a", "a")
+    same(content_of(site.path("a")) == HUGE, True)
+    rot(without_checksums(at(site, "b1", "d/a.pdf")), MIB)
     if not AT_WORKERS:  # a part of a huge, far copy has only its checksums
-        same(read(place, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])
+        same(read(site, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])
 
 
-def parts_of_a_damaged_file(place):
-    begin(place)
+def parts_of_a_damaged_file(site):
+    begin(site)
     for name, words, content in (("a", ("write", "--offset", "1", "--content", "x"), LARGE[:1] + b"x" + LARGE[2:]),
                                  ("b", ("truncate", "100"), LARGE[:100]), ("c", ("truncate", str(MIB)), LARGE[:MIB])):
-        put(place, name, LARGE)
-        rot(without_checksums(at(place, PRIMARY, name)), 50)
-        place.knarr(words[0], ROOT + name, *words[1:], "--wait")
-        same(content_of(at(place, "b1", name)) == content, True, name)
+        put(site, name, LARGE)
+        rot(without_checksums(at(site, PRIMARY, name)), 50)
+        site.knarr(words[0], ROOT + name, *words[1:], "--wait")
+        same(content_of(at(site, "b1", name)) == content, True, name)
 
 
-def former_keeper(place):
-    begin(place, agfs=pdf_to("b1", "b2"))
-    put(place, "a.pdf", b"pay 100")
-    place.knarr("plan", "--apply", "--wait")
-    settle(place)
-    forge(at(place, "b2", "a.pdf"), b"pay 900")
-    place.configure(backups(place, "b1", "b2"), agfs=pdf_to("b2"))
-    place.knarr("reload")
-    place.knarr("plan", "--apply", "--wait")
-    await_content(place, "b1", "a.pdf", None)
-    same((read(place, "a.pdf"), set_aside(place, "b2")), (b"pay 100", [b"pay 900"]))
+def former_keeper(site):
+    begin(site, agfs=pdf_to("b1", "b2"))
+    put(site, "a.pdf", b"pay 100")
+    site.knarr("plan", "--apply", "--wait")
+    settle(site)
+    forge(at(site, "b2", "a.pdf"), b"pay 900")
+    site.configure(backups(site, "b1", "b2"), agfs=pdf_to("b2"))
+    site.knarr("reload")
+    site.knarr("plan", "--apply", "--wait")
+    await_content(site, "b1", "a.pdf", None)
+    same((read(site, "a.pdf"), set_aside(site, "b2")), (b"pay 100", [b"pay 900"]))
 
 
-def excluded(place):
-    place.configure()
-    place.start()
+def excluded(site):
+    site.configure()
+    site.start()
     for name in "a.tmp", "b", "sound.tmp":
-        put(place, name, LARGE)
+        put(site, name, LARGE)
     for name in "a.tmp", "b":
-        rot(at(place, PRIMARY, name), -1)
-    place.configure([backup("b1", place.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
-    place.knarr("reload")
-    place.knarr("mv", ROOT + "b", ROOT + "b.tmp")
-    until(lambda: place.run("plan", "--apply", "--wait") and not os.listdir(at(place, "b1")), "the backup has no excluded file")
-    same([content_of(at(place, PRIMARY, name)) == LARGE for name in ("a.tmp", "b.tmp")], [True, True])
-    same(set_aside(place, "b1"), [])
+        rot(at(site, PRIMARY, name), -1)
+    site.configure([backup("b1", site.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
+    site.knarr("reload")
+    site.knarr("mv", ROOT + "b", ROOT + "b.tmp")
+    until(lambda: site.run("plan", "--apply", "--wait") and not os.listdir(at(site, "b1")), "the backup has no excluded file")
+    same([content_of(at(site, PRIMARY, name)) == LARGE for name in ("a.tmp", "b.tmp")], [True, True])
+    same(set_aside(site, "b1"), [])
 
 
-def touched(place):
-    begin(place)
+def touched(site):
+    begin(site)
     for name, words in ("a", ("verify", "--repair")), ("b", ("plan", "--apply", "--wait")):
-        put(place, name, b"same")
-        edit(at(place, PRIMARY, name), b"same")
-        place.knarr(*words)
-        place.in_sync()
-        rows_are_right(place)
-        place.knarr("verify")
-    same((set_aside(place, "primary"), set_aside(place, "b1")), ([], []))
+        put(site, name, b"same")
+        edit(at(site, PRIMARY, name), b"same")
+        site.knarr(*words)
+        site.in_sync()
+        rows_are_right(site)
+        site.knarr("verify")
+    same((set_aside(site, "primary"), set_aside(site, "b1")), ([], []))
 
 
-def refused_changes(place):
+def refused_changes(site):
     """A refused rename must not record the loss of a file. A refused removal is half done."""
     needs_root()
-    place.nobody()
-    place.configure()
-    place.start()
+    site.run_as_nobody()
+    site.configure()
+    site.start()
     for name in "p/d/lost", "p/d/a":
-        put(place, name, b"x")
-    before = recorded(place)
-    os.remove(at(place, PRIMARY, "p/d/lost"))
-    os.chown(at(place, PRIMARY, "p"), 0, 0)
-    place.refused("mv", ROOT + "p/d", ROOT + "p/e")
-    settle(place)
-    same((recorded(place), content_of(at(place, "b1", "p/d/lost"))), (before, b"x"))
-    place.refused("rm", "-r", ROOT + "p/d")
-    rows_are_right(place)
+        put(site, name, b"x")
+    before = recorded(site)
+    os.remove(at(site, PRIMARY, "p/d/lost"))
+    os.chown(at(site, PRIMARY, "p"), 0, 0)
+    site.refused("mv", ROOT + "p/d", ROOT + "p/e")
+    settle(site)
+    same((recorded(site), content_of(at(site, "b1", "p/d/lost"))), (before, b"x"))
+    site.refused("rm", "-r", ROOT + "p/d")
+    rows_are_right(site)
 
 
-def old_copy_at_a_new_target(place):
-    place.configure(backups(place, "b1"), agfs=pdf_to("b1"))
-    place.start()
-    place.in_sync()
-    place.knarr("sync", "pause", "b1")
-    place.write(ROOT + "a.pdf", "pay 100")
-    shutil.copytree(place.path(PRIMARY, "default"), place.path("b2/default"))
-    forge(at(place, "b2", "a.pdf"), b"pay 900")
-    place.configure(backups(place, "b1", "b2"), agfs=pdf_to("b2"))
-    place.knarr("reload")
-    await_content(place, PRIMARY, "a.pdf", None)
-    same((read(place, "a.pdf"), set_aside(place, "b2")), (b"pay 100", [b"pay 900"]))
+def old_copy_at_a_new_target(site):
+    site.configure(backups(site, "b1"), agfs=pdf_to("b1"))
+    site.start()
+    site.in_sync()
+    site.knarr("sync", "pause", "b1")
+    site.write(ROOT + "a.pdf", "pay 100")
+    shutil.copytree(site.path(PRIMARY, "default"), site.path("b2/default"))
+    forge(at(site, "b2", "a.pdf"), b"pay 900")
+    site.configure(backups(site, "b1", "b2"), agfs=pdf_to("b2"))
+    site.knarr("reload")
+    await_content(site, PRIMARY, "a.pdf", None)
+    same((read(site, "a.pdf"), set_aside(site, "b2")), (b"pay 100", [b"pay 900"]))
 
 
-def release(place):
+def release(site):
     """A right copy is not sent again, and an edit with a new time stays on the primary."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     for name in "right", "rotten", "tagged", "edited":
-        put(place, name + ".pdf", b"pay 100")
-    settle(place)
-    inode = os.stat(at(place, "b1", "right.pdf")).st_ino
-    forge(at(place, "b1", "rotten.pdf"), b"pay 900")
-    forge(at(place, PRIMARY, "tagged.pdf"), b"pay 200")
-    edit(at(place, PRIMARY, "edited.pdf"), b"pay 300")
-    place.configure(agfs=pdf_to("b1"))
-    place.knarr("reload")
-    has(place.refused("plan", "--apply", "--wait"), "differ from their recorded versions")
-    same([name for name in os.listdir(at(place, PRIMARY)) if name.endswith("pdf")], ["edited.pdf"])
-    same({read(place, name + ".pdf") for name in ("right", "rotten", "tagged")}, {b"pay 100"})
-    same((set_aside(place, "primary"), set_aside(place, "b1")), ([b"pay 200"], [b"pay 900"]))
-    same(os.stat(at(place, "b1", "right.pdf")).st_ino, inode)
+        put(site, name + ".pdf", b"pay 100")
+    settle(site)
+    inode = os.stat(at(site, "b1", "right.pdf")).st_ino
+    forge(at(site, "b1", "rotten.pdf"), b"pay 900")
+    forge(at(site, PRIMARY, "tagged.pdf"), b"pay 200")
+    edit(at(site, PRIMARY, "edited.pdf"), b"pay 300")
+    site.configure(agfs=pdf_to("b1"))
+    site.knarr("reload")
+    has(site.refused("plan", "--apply", "--wait"), "differ from their recorded versions")
+    same([name for name in os.listdir(at(site, PRIMARY)) if name.endswith("pdf")], ["edited.pdf"])
+    same({read(site, name + ".pdf") for name in ("right", "rotten", "tagged")}, {b"pay 100"})
+    same((set_aside(site, "primary"), set_aside(site, "b1")), ([b"pay 200"], [b"pay 900"]))
+    same(os.stat(at(site, "b1", "right.pdf")).st_ino, inode)
 
 
-def comparison(place):
-    place.configure()
-    place.start()
+def comparison(site):
+    site.configure()
+    site.start()
     for name in "emptied", "rotten":
-        put(place, name, b"pay 100")
-    same(place.stop(), 0)
-    edit(at(place, PRIMARY, "emptied"), b"")
-    forge(at(place, "b1", "rotten"), b"pay 900")
-    place.knarr("accept", "b1")
-    place.start()
-    place.in_sync()
-    same([content_of(at(place, "b1", name)) for name in ("emptied", "rotten")], [b"pay 100"] * 2)
-    same(set_aside(place, "b1"), [b"pay 900"])
+        put(site, name, b"pay 100")
+    same(site.stop(), 0)
+    edit(at(site, PRIMARY, "emptied"), b"")
+    forge(at(site, "b1", "rotten"), b"pay 900")
+    site.knarr("accept", "b1")
+    site.start()
+    site.in_sync()
+    same([content_of(at(site, "b1", name)) for name in ("emptied", "rotten")], [b"pay 100"] * 2)
+    same(set_aside(site, "b1"), [b"pay 900"])
 
 
-def directory_in_the_way(place):
-    create(at(place, PRIMARY, "a"), b"a file")
-    create(at(place, "b1", "a/photo"), b"mine")
-    place.configure()
-    place.start()
-    until(lambda: "is in the way" in place.knarr("sync", "status"), "the copy is refused")
-    same(content_of(at(place, "b1", "a/photo")), b"mine")
+def directory_in_the_way(site):
+    create(at(site, PRIMARY, "a"), b"a file")
+    create(at(site, "b1", "a/photo"), b"mine")
+    site.configure()
+    site.start()
+    until(lambda: "is in the way" in site.knarr("sync", "status"), "the copy is refused")
+    same(content_of(at(site, "b1", "a/photo")), b"mine")
 
 
-def outdated_by_a_map(place):
-    create(at(place, PRIMARY, "a.pdf"), b"older")
-    os.utime(at(place, PRIMARY, "a.pdf"), (5, 5))
-    create(at(place, PRIMARY, ".redirect.json"), b'{"version": 1, "entries": {"a.pdf": {"targets": ["b1"]}}}')
-    create(at(place, "b1", "a.pdf"), b"newer")
-    place.configure(agfs=pdf_to("b1"))
-    place.start()
-    same((read(place, "a.pdf"), set_aside(place, "primary")), (b"newer", [b"older"]))
+def outdated_by_a_map(site):
+    create(at(site, PRIMARY, "a.pdf"), b"older")
+    os.utime(at(site, PRIMARY, "a.pdf"), (5, 5))
+    create(at(site, PRIMARY, ".redirect.json"), b'{"version": 1, "entries": {"a.pdf": {"targets": ["b1"]}}}')
+    create(at(site, "b1", "a.pdf"), b"newer")
+    site.configure(agfs=pdf_to("b1"))
+    site.start()
+    same((read(site, "a.pdf"), set_aside(site, "primary")), (b"newer", [b"older"]))
 
 
 # ---- set aside -----------------------------------------------------------------------------------
 
 
-def edits_are_kept(place):
+def edits_are_kept(site):
     if os.geteuid() == 0:
-        place.nobody()
-    begin(place)
-    put(place, "song", b"title: none")
-    settle(place)
-    forge(at(place, PRIMARY, "song"), b"title: MINE")
-    forge(at(place, "b1", "song"), b"title: OURS")
-    has(place.knarr("grep", "title"), "title: none")
-    await_content(place, PRIMARY, "song", b"title: none")
-    has(place.knarr("verify", "--repair"), "1 repaired")
-    place.knarr("verify", "--content")
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.start()
-    place.in_sync()
-    has(place.knarr("sync", "status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr prune b1")
+        site.run_as_nobody()
+    begin(site)
+    put(site, "song", b"title: none")
+    settle(site)
+    forge(at(site, PRIMARY, "song"), b"title: MINE")
+    forge(at(site, "b1", "song"), b"title: OURS")
+    has(site.knarr("grep", "title"), "title: none")
+    await_content(site, PRIMARY, "song", b"title: none")
+    has(site.knarr("verify", "--repair"), "1 repaired")
+    site.knarr("verify", "--content")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.start()
+    site.in_sync()
+    has(site.knarr("sync", "status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr prune b1")
     for name, root, content in ("primary", PRIMARY, b"title: MINE"), ("b1", "b1", b"title: OURS"):
-        same(set_aside(place, name), [content])
-        same(os.stat(place.path(root, ".knarr-aside")).st_mode & 0o777, 0o700)
-        has(place.knarr("prune", name, "--yes"), "1 file is removed")
-        until(lambda: not set_aside(place, name), "the list is empty")
-        same(os.listdir(place.path(root, ".knarr-aside")), [])
-    same(read(place, "song"), b"title: none")
+        same(set_aside(site, name), [content])
+        same(os.stat(site.path(root, ".knarr-aside")).st_mode & 0o777, 0o700)
+        has(site.knarr("prune", name, "--yes"), "1 file is removed")
+        until(lambda: not set_aside(site, name), "the list is empty")
+        same(os.listdir(site.path(root, ".knarr-aside")), [])
+    same(read(site, "song"), b"title: none")
 
 
 stories = [

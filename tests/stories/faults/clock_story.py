@@ -21,30 +21,30 @@ JUMPS = ("-1h", "+1h", "-10y", "+10y", "2001-01-01 00:00:00")  # the last one st
 JUMPS_UNDER_LOAD = 200
 
 
-def turn(place, to):
-    with open(place.path("clock.new"), "w") as file:
+def turn(site, to):
+    with open(site.path("clock.new"), "w") as file:
         file.write(to + "\n")
-    os.rename(place.path("clock.new"), place.path("clock"))
+    os.rename(site.path("clock.new"), site.path("clock"))
 
 
-def start(place, at="+0"):
-    place.server_environment = turned(place, at)
-    return place.start()
+def start(site, at="+0"):
+    site.server_environment = turned(site, at)
+    return site.start()
 
 
-def turned(place, at="+0"):
+def turned(site, at="+0"):
     """The environment of a program whose clock the file "clock" turns."""
-    turn(place, at)
+    turn(site, at)
     return {
-        "LD_PRELOAD": LIBRARIES[0], "FAKETIME_TIMESTAMP_FILE": place.path("clock"),
+        "LD_PRELOAD": LIBRARIES[0], "FAKETIME_TIMESTAMP_FILE": site.path("clock"),
         "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
 
 
 class Turning:
     """The clock jumps all the time, as long as it is needed."""
 
-    def __init__(self, place, jumps=1 << 30):
-        self.place = place
+    def __init__(self, site, jumps=1 << 30):
+        self.site = site
         self.left = jumps
         self.thread = threading.Thread(target=self.run)
 
@@ -52,7 +52,7 @@ class Turning:
         chance = random.Random(1)
         while self.left > 0:
             self.left -= 1
-            turn(self.place, chance.choice(JUMPS))
+            turn(self.site, chance.choice(JUMPS))
             time.sleep(0.02)
 
     def __enter__(self):
@@ -64,39 +64,39 @@ class Turning:
         self.thread.join()
 
 
-def one_flaky(place, line="", knarr=None, **backups):
-    control = place.say("control", line)
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=knarr, **backups)
+def one_flaky(site, line="", knarr=None, **backups):
+    control = site.steer("control", line)
+    site.configure([flaky("b1", site.path("b1"), control)], knarr=knarr, **backups)
 
 
-def is_really_turned(place):
+def is_really_turned(site):
     """Or the stories below would prove nothing."""
-    place.configure()
-    start(place, "2001-01-01 00:00:00")
-    place.write("viking://resources/a", "a", "--wait")
-    has(place.said(), "2001-01-01T00:00:00")
-    assert "2001" in time.ctime(os.stat(place.path("data/viking/default/resources/a")).st_mtime)
+    site.configure()
+    start(site, "2001-01-01 00:00:00")
+    site.write("viking://resources/a", "a", "--wait")
+    has(site.logged(), "2001-01-01T00:00:00")
+    assert "2001" in time.ctime(os.stat(site.path("data/viking/default/resources/a")).st_mtime)
 
 
-def under_load(place):
-    place.configure(sync_type="sync", write_ack_count=1)
-    start(place)
-    with Turning(place, JUMPS_UNDER_LOAD) as turning:
-        clients = place.workload("--acks", "1")
+def under_load(site):
+    site.configure(sync_type="sync", write_ack_count=1)
+    start(site)
+    with Turning(site, JUMPS_UNDER_LOAD) as turning:
+        clients = site.workload("--acks", "1")
         until(lambda: turning.left <= 0, "all jumps")
-    place.judge(clients)
+    site.check_history(clients)
 
 
-def waits_are_exact(place):
+def waits_are_exact(site):
     """Nobody is told of a missed quorum too early, or too late but for a busy machine."""
-    one_flaky(place, sync_type="sync", write_ack_timeout_ms=600)
-    start(place)
-    place.write("viking://resources/a", "a")
-    place.say("control", "change down")
+    one_flaky(site, sync_type="sync", write_ack_timeout_ms=600)
+    start(site)
+    site.write("viking://resources/a", "a")
+    site.steer("control", "change down")
 
 
     def write(i):
-        done = place.run("write", "viking://resources/a", "--content", "a%d" % i, "--json")
+        done = site.run("write", "viking://resources/a", "--content", "a%d" % i, "--json")
         same((done.returncode, json.loads(done.stdout)["acked"]), (1, 0))
 
     def is_in_time(i):
@@ -104,79 +104,79 @@ def waits_are_exact(place):
         assert took > 0.55, took
         return took < 2
 
-    with Turning(place):
+    with Turning(site):
         for i in range(5):
             until(lambda: is_in_time(i), "a wait that ends in its time")
-    place.say("control", "")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a": b"a4"})
+    site.steer("control", "")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), {b"a": b"a4"})
 
 
-def failures_in(place, seconds):
+def failures_in(site, seconds):
     """And in how many seconds they were counted."""
     began = time.monotonic()
-    before = place.status()["failures"]
+    before = site.status()["failures"]
     time.sleep(seconds)
-    return place.status()["failures"] - before, time.monotonic() - began
+    return site.status()["failures"] - before, time.monotonic() - began
 
 
-def no_retry_storm(place):
+def no_retry_storm(site):
     """Probes of a dead target, and of a path in quarantine, come at their own pace."""
-    one_flaky(place, "", knarr={"breaker_max_ms": 400, "quarantine_ms": 600000},
+    one_flaky(site, "", knarr={"breaker_max_ms": 400, "quarantine_ms": 600000},
               retry_quarantine_after_failures=1, retry_max_retries_per_round=1)
-    start(place)
-    place.write("viking://resources/a", "a", "--wait")
-    place.say("control", "change fail retry io path=bad")
-    place.write("viking://resources/bad", "bad")
-    until(lambda: place.status()["quarantined"] == 1, "one path in quarantine")
+    start(site)
+    site.write("viking://resources/a", "a", "--wait")
+    site.steer("control", "change fail retry io path=bad")
+    site.write("viking://resources/bad", "bad")
+    until(lambda: site.status()["quarantined"] == 1, "one path in quarantine")
     time.sleep(1)  # until the waits have grown to 400 ms
-    with Turning(place):
-        failures, seconds = failures_in(place, 2)
+    with Turning(site):
+        failures, seconds = failures_in(site, 2)
     assert 1 <= failures <= seconds / 0.4 + 1, (failures, seconds)
-    place.say("control", "change down")
+    site.steer("control", "change down")
     for i in range(5):
-        place.write("viking://resources/f%d" % i, "b")
-    until(lambda: place.status()["state"] == "down", "down")
+        site.write("viking://resources/f%d" % i, "b")
+    until(lambda: site.status()["state"] == "down", "down")
     time.sleep(1)  # until the waits have grown to 400 ms
-    with Turning(place):
-        failures, seconds = failures_in(place, 3)
+    with Turning(site):
+        failures, seconds = failures_in(site, 3)
     assert 2 <= failures <= seconds / 0.4 * 2 + 1, (failures, seconds)
 
 
-def turned_back_while_stopped(place):
+def turned_back_while_stopped(site):
     """What rests, rests no longer than it should; what is pending has waited since the start."""
-    one_flaky(place, knarr={"quarantine_ms": 1500, "checkpoint_interval_ms": 50},
+    one_flaky(site, knarr={"quarantine_ms": 1500, "checkpoint_interval_ms": 50},
               retry_quarantine_after_failures=1, retry_max_retries_per_round=1)
-    start(place, "+10y")
-    place.write("viking://resources/good", "good", "--wait")
-    place.say("control", "change fail retry io path=bad")
-    place.write("viking://resources/bad", "bad")
-    until(lambda: place.status()["quarantined"] == 1, "one path in quarantine")
-    until(lambda: b"was told to fail" in content_of(place.path("data/.knarr/catalog.db-wal")),
+    start(site, "+10y")
+    site.write("viking://resources/good", "good", "--wait")
+    site.steer("control", "change fail retry io path=bad")
+    site.write("viking://resources/bad", "bad")
+    until(lambda: site.status()["quarantined"] == 1, "one path in quarantine")
+    until(lambda: b"was told to fail" in content_of(site.path("data/.knarr/catalog.db-wal")),
           "a checkpoint has it, with its reason")
-    same(place.stop(), 0)
-    start(place, "-10y")
-    until(lambda: place.status()["lag_ms"] > 300, "the lag grows")
-    until(lambda: place.status()["quarantined"] == 1, "still in quarantine, or again")
-    place.say("control", "")
-    until(lambda: place.status()["state"] == "idle", "the probe comes in its time")
-    same(tree(place.path("b1/default/resources"))[b"bad"], b"bad")
+    same(site.stop(), 0)
+    start(site, "-10y")
+    until(lambda: site.status()["lag_ms"] > 300, "the lag grows")
+    until(lambda: site.status()["quarantined"] == 1, "still in quarantine, or again")
+    site.steer("control", "")
+    until(lambda: site.status()["state"] == "idle", "the probe comes in its time")
+    same(tree(site.path("b1/default/resources"))[b"bad"], b"bad")
 
 
-def turned_between_starts(place):
+def turned_between_starts(site):
     """Every start, before, at and after the same second: each newest version wins."""
-    place.configure()
+    site.configure()
     for i, at in enumerate(("+0", "-10y", "2001-01-01 00:00:00", "2001-01-01 00:00:00", "+10y",
                             "-1h", "+1h")):
-        start(place, at)
-        place.write("viking://resources/a", "version %d" % i)
-        place.knarr("put", "-", "viking://resources/big", stdin=b"%d" % i * (300 << 10))
-        place.stop(9)
-    start(place)
-    place.in_sync()
-    same(place.knarr("read", "viking://resources/a"), "version 6")
-    same(tree(place.path("b1/default/resources")), {b"a": b"version 6", b"big": b"6" * (300 << 10)})
-    same(tree(place.path("b1")), tree(place.path("data/viking")))
+        start(site, at)
+        site.write("viking://resources/a", "version %d" % i)
+        site.knarr("put", "-", "viking://resources/big", stdin=b"%d" % i * (300 << 10))
+        site.stop(9)
+    start(site)
+    site.in_sync()
+    same(site.knarr("read", "viking://resources/a"), "version 6")
+    same(tree(site.path("b1/default/resources")), {b"a": b"version 6", b"big": b"6" * (300 << 10)})
+    same(tree(site.path("b1")), tree(site.path("data/viking")))
 
 
 stories = [

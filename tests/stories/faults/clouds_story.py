@@ -42,25 +42,25 @@ def listens(port):
 
 
 class Cloud(contextlib.ExitStack):
-    def __init__(self, place):
+    def __init__(self, site):
         super().__init__()
         if not os.path.exists(SSHD) or not find_rclone():
             raise LeftOut("needs openssh-server, and rclone 1.65 or later from conda-forge or $KNARR_RCLONE")
-        self.place = place
+        self.site = site
         self.ssh_port, self.s3_port = free_ports(2)
-        self.root = place.path("far/backups/knarr")
+        self.root = site.path("far/backups/knarr")
         for directory in "bin", "far":
-            os.mkdir(place.path(directory))
-        os.symlink(os.path.abspath(find_rclone()), place.path("bin/rclone"))
-        stand_ins = {"/var/lib/rclone": place.path("rclone"), "/usr/bin/rclone": place.path("bin/rclone"),
+            os.mkdir(site.path(directory))
+        os.symlink(os.path.abspath(find_rclone()), site.path("bin/rclone"))
+        stand_ins = {"/var/lib/rclone": site.path("rclone"), "/usr/bin/rclone": site.path("bin/rclone"),
                      "sftp.example.com": "localhost", "-p 22": "-p %d" % self.ssh_port, "port=22": "port=%d" % self.ssh_port,
                      "user=ann": "user=" + getpass.getuser(), ":8333": ":%d" % self.s3_port}
-        environment = {**place.environment(), "RCLONE_CONFIG": place.path("rclone/rclone.conf")}
-        self.shell = self.enter_context(Shell(["bash"], stand_ins, cwd=place.directory, env=environment))
+        environment = {**site.environment(), "RCLONE_CONFIG": site.path("rclone/rclone.conf")}
+        self.shell = self.enter_context(Shell(["bash"], stand_ins, cwd=site.directory, env=environment))
         self.shell.run(SYSTEM + "PATH=$PWD/bin:$PATH; ssh-keygen -q -t ed25519 -N '' -f host_key")
 
     def start_sshd(self):
-        path = self.place.path
+        path = self.site.path
         if os.geteuid() == 0:
             os.makedirs("/run/sshd", exist_ok=True)
         settings = {"ListenAddress": "127.0.0.1:%d" % self.ssh_port, "HostKey": path("host_key"), "PidFile": "none",
@@ -108,142 +108,142 @@ def files_of(directory):
 
 
 @contextlib.contextmanager
-def served(place, *settings):
-    with Cloud(place) as cloud:
-        place.configure([])
-        os.chmod(place.conf, 0o600)
+def served(site, *settings):
+    with Cloud(site) as cloud:
+        site.configure([])
+        os.chmod(site.conf, 0o600)
         if settings:
-            place.knarr("config", "set", *settings)
-        place.start()
+            site.knarr("config", "set", *settings)
+        site.start()
         cloud.follow_document()
         yield cloud
 
 
-def change(place, *commands):
+def change(site, *commands):
     """One by one, so that the backup gets each change."""
     for command in commands:
-        place.knarr(*command.split(), "--wait", "--timeout", "30")
+        site.knarr(*command.split(), "--wait", "--timeout", "30")
 
 
-def fill(place):
-    os.makedirs(place.path("in/odd"))
-    os.makedirs(place.path("in/many"))
+def fill(site):
+    os.makedirs(site.path("in/odd"))
+    os.makedirs(site.path("in/many"))
     sizes = {"empty": 0, "small": 100, "medium": 600000, "large": LARGE, **{"odd/" + name: 10 for name in ODD_NAMES},
              **{"many/%d" % number: number for number in range(50)}}
     for name, size in sizes.items():
-        with open(place.path("in", name), "wb") as file:
+        with open(site.path("in", name), "wb") as file:
             file.write(os.urandom(size))
-    place.knarr("import", "in", "a")
-    place.in_sync()
+    site.knarr("import", "in", "a")
+    site.in_sync()
 
 
-def seen_by_client(place):
-    shutil.rmtree(place.path("out"), ignore_errors=True)
-    place.knarr("get", "-r", "viking://resources", "out")
-    return files_of(place.path("out"))
+def seen_by_client(site):
+    shutil.rmtree(site.path("out"), ignore_errors=True)
+    site.knarr("get", "-r", "viking://resources", "out")
+    return files_of(site.path("out"))
 
 
-def verify(place):
-    verdict = place.knarr("verify", "--content")
+def verify(site):
+    verdict = site.knarr("verify", "--content")
     same(verdict.count("files, no findings"), 2, verdict)
 
 
-def lose_and_restore(place, cloud):
-    before = seen_by_client(place)
-    place.stop(signal.SIGKILL)
+def lose_and_restore(site, cloud):
+    before = seen_by_client(site)
+    site.stop(signal.SIGKILL)
     cloud.kill_rclone()
-    shutil.rmtree(place.path("data"))
+    shutil.rmtree(site.path("data"))
     cloud.start_rclone()
-    place.knarr("restore")
-    place.start()
-    same(seen_by_client(place), before)
+    site.knarr("restore")
+    site.start()
+    same(seen_by_client(site), before)
 
 
-def life(place, cloud):
-    fill(place)
-    change(place, "mv a/large a/moved", "mv a b", "chmod 600 b/small", "chmod 600 b/moved", "rm -r b/many",
+def life(site, cloud):
+    fill(site)
+    change(site, "mv a/large a/moved", "mv a b", "chmod 600 b/small", "chmod 600 b/moved", "rm -r b/many",
            "write b/many --content file", "rm b/medium", "write b/medium/x --content directory")
-    assert "apply_failed" not in place.said()
+    assert "apply_failed" not in site.logged()
     cloud.kill_rclone()
     cloud.start_rclone()
-    change(place, "mv b/empty b/renamed", "write b/many --content FILE")
-    verify(place)
+    change(site, "mv b/empty b/renamed", "write b/many --content FILE")
+    verify(site)
     cloud.kill_rclone()
     for command in "rm -r b/medium", "write b/medium --content again", "rm b/many", "write b/many/x --content y", "mv b c":
-        place.knarr(*command.split())
+        site.knarr(*command.split())
     cloud.start_rclone()
-    place.in_sync()
-    verify(place)
-    lose_and_restore(place, cloud)
-    assert content_of(place.path("out/c/moved")) == content_of(place.path("in/large"))
-    same(os.stat(place.path("data/viking/default/resources/c/moved")).st_mode & 0o777, 0o600)
-    change(place, "write c/small --content later")
+    site.in_sync()
+    verify(site)
+    lose_and_restore(site, cloud)
+    assert content_of(site.path("out/c/moved")) == content_of(site.path("in/large"))
+    same(os.stat(site.path("data/viking/default/resources/c/moved")).st_mode & 0o777, 0o600)
+    change(site, "write c/small --content later")
 
 
-def plain(place):
-    with served(place) as cloud:
+def plain(site):
+    with served(site) as cloud:
         stranger = http.client.HTTPConnection("127.0.0.1", cloud.s3_port, timeout=10)
         stranger.request("GET", "/knarr/.knarr-place")
         assert stranger.getresponse().status in (400, 403)
-        life(place, cloud)
-        same(cloud.files(), seen_by_client(place))
+        life(site, cloud)
+        same(cloud.files(), seen_by_client(site))
 
 
-def encrypted(place):
-    with served(place, "encryption.enabled", "true", "encryption.local.key_file", place.path("master.key")) as cloud:
-        life(place, cloud)
-        same(cloud.files().keys(), seen_by_client(place).keys())
-        assert content_of(place.path("in/large"))[:32] not in content_of(cloud.root + "/default/resources/c/moved")
+def encrypted(site):
+    with served(site, "encryption.enabled", "true", "encryption.local.key_file", site.path("master.key")) as cloud:
+        life(site, cloud)
+        same(cloud.files().keys(), seen_by_client(site).keys())
+        assert content_of(site.path("in/large"))[:32] not in content_of(cloud.root + "/default/resources/c/moved")
 
 
-def outage(place):
-    with served(place) as cloud:
-        change(place, *("write d/%s --content old" % name for name in "abc"))
+def outage(site):
+    with served(site) as cloud:
+        change(site, *("write d/%s --content old" % name for name in "abc"))
         cloud.kill_sshd()
         for command in "write d/a --content new", "rm d/b", "mv d/c e":
-            place.knarr(*command.split())
-        place.knarr("sync", "wait", "--timeout", "10", code=1)
+            site.knarr(*command.split())
+        site.knarr("sync", "wait", "--timeout", "10", code=1)
         cloud.start_sshd()
-        place.in_sync()
-        same(cloud.files(), seen_by_client(place))
-        lose_and_restore(place, cloud)
+        site.in_sync()
+        same(cloud.files(), seen_by_client(site))
+        lose_and_restore(site, cloud)
 
 
-def long_listing(place):
-    with served(place) as cloud:
+def long_listing(site):
+    with served(site) as cloud:
         cloud.shell.run("mkdir -p in/0 in/z; for name in 0/x z/x $(seq 1010); do echo $name >in/$name; done")
-        place.knarr("import", "in", "a")
-        place.in_sync(240)
-        verify(place)
-        lose_and_restore(place, cloud)
+        site.knarr("import", "in", "a")
+        site.in_sync(240)
+        verify(site)
+        lose_and_restore(site, cloud)
 
 
-def tear(place, cloud, name, content=""):
+def tear(site, cloud, name, content=""):
     """rclone overwrites in place, so a kill can leave an empty file."""
-    place.stop()
+    site.stop()
     cloud.kill_rclone()
     replace(os.path.join(cloud.root, name), content)
     cloud.start_rclone()
 
 
-def torn(place):
-    with served(place) as cloud:
-        change(place, "write a --content old")
+def torn(site):
+    with served(site) as cloud:
+        change(site, "write a --content old")
         for damage in "", "\0\0\0":
-            tear(place, cloud, "default/resources/a", damage)
-            place.start()
-            place.knarr("verify", "--content", "--repair")
+            tear(site, cloud, "default/resources/a", damage)
+            site.start()
+            site.knarr("verify", "--content", "--repair")
             same(cloud.files()[b"a"], hash(b"old"))
-        tear(place, cloud, ".knarr-place")
-        place.start()
-        until(lambda: b"backup 'far' is not found" in place.run("sync", "status").stdout, "the marker is missed")
-        place.knarr("accept", "far")
-        change(place, "write a --content new")
-        tear(place, cloud, ".knarr-place")
-        shutil.rmtree(place.path("data"))
-        has(place.refused("restore"), "has no marker of a backup")
-        place.knarr("restore", "far", "--unlisted")
-        same(content_of(place.path("data/viking/default/resources/a")), b"new")
+        tear(site, cloud, ".knarr-place")
+        site.start()
+        until(lambda: b"backup 'far' is not found" in site.run("sync", "status").stdout, "the marker is missed")
+        site.knarr("accept", "far")
+        change(site, "write a --content new")
+        tear(site, cloud, ".knarr-place")
+        shutil.rmtree(site.path("data"))
+        has(site.refused("restore"), "has no marker of a backup")
+        site.knarr("restore", "far", "--unlisted")
+        same(content_of(site.path("data/viking/default/resources/a")), b"new")
 
 
 main([("plain files outlive a kill of rclone and the loss of the workspace", plain),

@@ -29,11 +29,11 @@ class Clients:
 
     NAMES = ("command", "python", "http", "webdav", "s3")
 
-    def __init__(self, place, backups, **more):
-        self.place = place
-        self.store = s3_api_support.serve(place, top={"server": {"port": 0}}, items=backups, **more,
+    def __init__(self, site, backups, **more):
+        self.site = site
+        self.store = s3_api_support.serve(site, top={"server": {"port": 0}}, items=backups, **more,
                                           knarr={"http": True, "read_patience_ms": 1000 * TIMEOUT_SECONDS})
-        http_support.found_at(place)
+        http_support.await_gateway(site)
         self.store.do("PUT", "/photos")
 
     @staticmethod
@@ -41,21 +41,21 @@ class Clients:
         return {"Range": "bytes=%d-%d" % (part.start, part.stop - 1)} if part else {}
 
     def command(self, name, part=None):
-        done = self.place.run("read", ROOT + name, *(
+        done = self.site.run("read", ROOT + name, *(
             ("--offset", str(part.start), "--limit", str(part.stop - part.start)) if part else ()))
         same((done.returncode, done.stderr), (0, b""))
         return done.stdout
 
     def python(self, name, part=None):
-        with knarr.Client(self.place.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + name) as file:
+        with knarr.Client(self.site.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + name) as file:
             file.seek(part.start if part else 0)
             return file.read(part.stop - part.start if part else -1)
 
     def http(self, name, part=None):
-        return http_support.download(self.place, ROOT + name, **self.range_of(part)).body
+        return http_support.download(self.site, ROOT + name, **self.range_of(part)).body
 
     def webdav(self, name, part=None):
-        return http_support.dav(self.place, "GET", name, **self.range_of(part)).body
+        return http_support.dav(self.site, "GET", name, **self.range_of(part)).body
 
     def s3(self, name, part=None):
         return self.store.ask("GET", "/photos/" + name, headers=self.range_of(part)).body
@@ -70,24 +70,24 @@ class Read:
         self.middle = len(content) // 2
         self.part = slice(self.middle - 10, self.middle + 10) if is_part else None
 
-    def at(self, place, where):
-        return place.path(where, "default", "buckets/photos" if self.client == "s3" else "resources", self.name)
+    def at(self, site, where):
+        return site.path(where, "default", "buckets/photos" if self.client == "s3" else "resources", self.name)
 
     def is_right(self, clients):
         return getattr(clients, self.client)(self.name, self.part) == self.content[self.part or slice(None)]
 
 
-def write_files(place, more=()):
+def write_files(site, more=()):
     reads = [Read(client, content, is_part) for client in Clients.NAMES for content in (SMALL, LARGE)
              for is_part in (False, True)] + list(more)
     for read in reads:
-        place.knarr("put", "-", ("s3://photos/" if read.client == "s3" else ROOT) + read.name, stdin=read.content)
-    place.in_sync()
+        site.knarr("put", "-", ("s3://photos/" if read.client == "s3" else ROOT) + read.name, stdin=read.content)
+    site.in_sync()
     return reads
 
 
-def two(place):
-    return [backup("b1", place.path("b1")), backup("b2", place.path("b2"))]
+def two(site):
+    return [backup("b1", site.path("b1")), backup("b2", site.path("b2"))]
 
 
 def shorten(path, size):
@@ -100,233 +100,233 @@ def wrong(reads, clients):
     return [read.name for read in reads if not read.is_right(clients)]
 
 
-def await_mended(place, reads, where):
-    until(lambda: all(content_of(read.at(place, where)) == read.content for read in reads), "the files are written again")
+def await_mended(site, reads, where):
+    until(lambda: all(content_of(read.at(site, where)) == read.content for read in reads), "the files are written again")
 
 
-def on_the_primary(place):
-    clients = Clients(place, two(place))
-    reads = write_files(place, [Read("s3", HUGE, False), Read("command", HUGE, True)])
+def on_the_primary(site):
+    clients = Clients(site, two(site))
+    reads = write_files(site, [Read("s3", HUGE, False), Read("command", HUGE, True)])
     for read in reads:
-        rot(read.at(place, PRIMARY), read.middle)
-        rot(read.at(place, FIRST), read.middle)
+        rot(read.at(site, PRIMARY), read.middle)
+        rot(read.at(site, FIRST), read.middle)
     same(wrong(reads, clients), [])
-    await_mended(place, reads, PRIMARY)
-    has(place.said(), "file_damaged", "mending")
+    await_mended(site, reads, PRIMARY)
+    has(site.logged(), "file_damaged", "mending")
 
 
-def unchecked_on_the_primary(place):
-    clients = Clients(place, two(place))
-    reads = write_files(place)
+def unchecked_on_the_primary(site):
+    clients = Clients(site, two(site))
+    reads = write_files(site)
     for read in reads:
-        rot(without_checksums(read.at(place, PRIMARY)), read.middle)
-        rot(without_checksums(read.at(place, FIRST)), read.middle)
+        rot(without_checksums(read.at(site, PRIMARY)), read.middle)
+        rot(without_checksums(read.at(site, FIRST)), read.middle)
     same(wrong(reads, clients), [])
-    await_mended(place, reads, PRIMARY)
+    await_mended(site, reads, PRIMARY)
 
 
-def on_a_backup(place):
+def on_a_backup(site):
     """The gateway asks the server only if policies may redirect files."""
-    clients = Clients(place, [reading(two(place)[0])],
+    clients = Clients(site, [reading(two(site)[0])],
                       agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.none$"], "target": [FIRST]}]})
-    reads = write_files(place)
+    reads = write_files(site)
 
     def hits():
-        return place.status(FIRST)["reads"]["hits"]
+        return site.status(FIRST)["reads"]["hits"]
 
     for read in reads[::3]:  # a failed backup rests for a while
         before = hits()
         until(lambda: read.is_right(clients) and hits() > before, "the backup answers")
-        rot(read.at(place, FIRST), read.middle)
+        rot(read.at(site, FIRST), read.middle)
         same(wrong([read], clients), [])
-        await_mended(place, [read], FIRST)
+        await_mended(site, [read], FIRST)
 
 
-def redirected(place):
-    clients = Clients(place, two(place),
+def redirected(site):
+    clients = Clients(site, two(site),
                       agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.bin$"], "target": ["b1", "b2"]}]})
-    reads = write_files(place)
+    reads = write_files(site)
     for read in reads:
-        await_keepers(place, os.path.relpath(read.at(place, PRIMARY), at(place, PRIMARY)))
-        rot(read.at(place, FIRST), read.middle)
+        await_keepers(site, os.path.relpath(read.at(site, PRIMARY), at(site, PRIMARY)))
+        rot(read.at(site, FIRST), read.middle)
     same(wrong(reads, clients), [])
     for read in reads[:4]:
-        rot(read.at(place, "b2"), read.middle)
-        has(place.refused("cat", ROOT + read.name), "is damaged")
+        rot(read.at(site, "b2"), read.middle)
+        has(site.refused("cat", ROOT + read.name), "is damaged")
 
 
-def cut(place):
-    clients = Clients(place, two(place))
-    reads = write_files(place)
+def cut(site):
+    clients = Clients(site, two(site))
+    reads = write_files(site)
     for read in reads:
-        shorten(read.at(place, PRIMARY), read.middle if read.part else 0)
+        shorten(read.at(site, PRIMARY), read.middle if read.part else 0)
     same(wrong(reads, clients), [])
-    await_mended(place, reads, PRIMARY)
+    await_mended(site, reads, PRIMARY)
 
 
-def repaired_meanwhile(place):
-    place.configure()
-    place.start()
-    put(place, "a", LARGE)
-    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + "a") as file:
-        rot(at(place, PRIMARY, "a"), 10)
+def repaired_meanwhile(site):
+    site.configure()
+    site.start()
+    put(site, "a", LARGE)
+    with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client, client.open(ROOT + "a") as file:
+        rot(at(site, PRIMARY, "a"), 10)
         same(file.read(100), LARGE[:100])
-        until(lambda: content_of(at(place, PRIMARY, "a")) == LARGE, "the file is written again")
+        until(lambda: content_of(at(site, PRIMARY, "a")) == LARGE, "the file is written again")
         same(file.read() == LARGE[100:], True)
 
 
-def no_right_copy(place):
-    clients = Clients(place, [])
+def no_right_copy(site):
+    clients = Clients(site, [])
     for uri, content in ((ROOT + "small", SMALL), (ROOT + "large", LARGE), (ROOT + "edited", SMALL), ("s3://photos/a", SMALL)):
-        place.knarr("put", "-", uri, stdin=content)
-    rot(at(place, PRIMARY, "small"))
-    rot(at(place, PRIMARY, "large"), -1)
-    rot(place.path(PRIMARY, "default/buckets/photos/a"))
-    edit(at(place, PRIMARY, "edited"), SMALL[::-1])
+        site.knarr("put", "-", uri, stdin=content)
+    rot(at(site, PRIMARY, "small"))
+    rot(at(site, PRIMARY, "large"), -1)
+    rot(site.path(PRIMARY, "default/buckets/photos/a"))
+    edit(at(site, PRIMARY, "edited"), SMALL[::-1])
     has(clients.http("small").decode(), "is damaged", "the primary's directory")
     has(clients.s3("a").decode(), "<Error>", "is damaged")
-    has(place.refused("read", ROOT + "small", "--offset", "1"), "is damaged", "the primary's directory")
+    has(site.refused("read", ROOT + "small", "--offset", "1"), "is damaged", "the primary's directory")
     same(clients.http("large", slice(0, MIB)) == LARGE[:MIB], True)
     has(clients.http("edited").decode(), "changed by another program")
 
 
-def good_file_stays(place):
+def good_file_stays(site):
     """With and without checksums; the backup's copy is damaged, too."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     files = {"small": SMALL, "large": LARGE, "bare-small": SMALL, "bare-large": LARGE}
-    os.mkdir(place.path("out"))
+    os.mkdir(site.path("out"))
     for name, content in files.items():
-        put(place, "d/" + name, content)
-        with open(place.path("out", name), "wb") as file:
+        put(site, "d/" + name, content)
+        with open(site.path("out", name), "wb") as file:
             file.write(b"good")
-        for path in at(place, PRIMARY, "d/" + name), at(place, FIRST, "d/" + name):
+        for path in at(site, PRIMARY, "d/" + name), at(site, FIRST, "d/" + name):
             rot(without_checksums(path) if "bare" in name else path, -1)
-    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client, contextlib.suppress(OSError):
-        client.get(ROOT + "d/large", place.path("out/large"))
+    with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client, contextlib.suppress(OSError):
+        client.get(ROOT + "d/large", site.path("out/large"))
     for name in files:
         uri = ROOT + "d/" + name
         for words in ("get", uri, "out/" + name), ("get", uri, "-"), ("cat", uri), ("cp", uri, ROOT + "copy"):
-            has(place.refused(*words), "is damaged")
-    has(place.refused("get", "-r", ROOT + "d", "out"), "is damaged")
-    same(tree(place.path("out")), {name.encode(): b"good" for name in files})
-    same(os.path.exists(at(place, PRIMARY, "copy")), False)
+            has(site.refused(*words), "is damaged")
+    has(site.refused("get", "-r", ROOT + "d", "out"), "is damaged")
+    same(tree(site.path("out")), {name.encode(): b"good" for name in files})
+    same(os.path.exists(at(site, PRIMARY, "copy")), False)
 
 
-def not_copied(place):
+def not_copied(site):
     """Neither a new backup nor a change takes the damage."""
-    place.configure(two(place)[:1])
-    place.start()
+    site.configure(two(site)[:1])
+    site.start()
     for name, content in (("copied", LARGE), ("grows", SMALL), ("cut", LARGE)):
-        put(place, name, content)
-        rot(at(place, PRIMARY, name), 500)
+        put(site, name, content)
+        rot(at(site, PRIMARY, name), 500)
     for words in (("write", ROOT + "grows", "--append", "--content", "x"), ("truncate", ROOT + "cut", "600")):
-        has(place.refused(*words), "is damaged")
-        until(lambda: place.run(*words).returncode == 0, "the file is mended")
-    place.configure(two(place))
-    place.knarr("reload")
-    until(lambda: os.path.exists(at(place, "b2", "copied")), "the new backup is filled")
-    place.in_sync()
-    same([content_of(at(place, "b2", name)) for name in ("copied", "grows", "cut")] == [LARGE, SMALL + b"x", LARGE[:600]], True)
+        has(site.refused(*words), "is damaged")
+        until(lambda: site.run(*words).returncode == 0, "the file is mended")
+    site.configure(two(site))
+    site.knarr("reload")
+    until(lambda: os.path.exists(at(site, "b2", "copied")), "the new backup is filled")
+    site.in_sync()
+    same([content_of(at(site, "b2", name)) for name in ("copied", "grows", "cut")] == [LARGE, SMALL + b"x", LARGE[:600]], True)
 
 
-def appended(place):
+def appended(site):
     """The running hash of the server spares the second append a read of the file."""
-    place.configure()
-    place.start()
-    put(place, "log", LARGE)
-    place.write(ROOT + "log", "a", "--append", "--wait")
-    rot(at(place, PRIMARY, "log"), -2)
-    place.write(ROOT + "log", "b", "--append", "--wait")
-    same(place.run("read", ROOT + "log", "--offset", str(len(LARGE) - 1)).stdout, LARGE[-1:] + b"ab")
+    site.configure()
+    site.start()
+    put(site, "log", LARGE)
+    site.write(ROOT + "log", "a", "--append", "--wait")
+    rot(at(site, PRIMARY, "log"), -2)
+    site.write(ROOT + "log", "b", "--append", "--wait")
+    same(site.run("read", ROOT + "log", "--offset", str(len(LARGE) - 1)).stdout, LARGE[-1:] + b"ab")
 
 
-def wrong_lender(place):
-    place.configure(two(place))
-    place.start()
+def wrong_lender(site):
+    site.configure(two(site))
+    site.start()
     files = {"short": SMALL, "other": SMALL, "large": LARGE}
     for name, content in files.items():
-        put(place, name, content)
-        rot(at(place, PRIMARY, name), len(content) // 2 + 10)
-    shorten(without_checksums(at(place, FIRST, "short")), 100)
-    shorten(without_checksums(at(place, FIRST, "large")), MIB + 100)
-    rot(without_checksums(at(place, FIRST, "other")))
-    with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client:
+        put(site, name, content)
+        rot(at(site, PRIMARY, name), len(content) // 2 + 10)
+    shorten(without_checksums(at(site, FIRST, "short")), 100)
+    shorten(without_checksums(at(site, FIRST, "large")), MIB + 100)
+    rot(without_checksums(at(site, FIRST, "other")))
+    with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client:
         for name, content in files.items():
             with client.open(ROOT + name) as file:
                 same(file.read() == content, True, name)
-    until(lambda: all(content_of(at(place, PRIMARY, name)) == content for name, content in files.items()), "all is mended")
+    until(lambda: all(content_of(at(site, PRIMARY, name)) == content for name, content in files.items()), "all is mended")
 
 
-def cut_and_compared(place):
+def cut_and_compared(site):
     """Without its catalog, the server compares the backup."""
-    place.configure()
-    place.start()
-    put(place, "a", SMALL)
-    same(place.stop(), 0)
-    shorten(at(place, PRIMARY, "a"), 10)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.start()
-    place.in_sync()
-    same(place.run("read", ROOT + "a", "--offset", "1").stdout, SMALL[1:])
+    site.configure()
+    site.start()
+    put(site, "a", SMALL)
+    same(site.stop(), 0)
+    shorten(at(site, PRIMARY, "a"), 10)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.start()
+    site.in_sync()
+    same(site.run("read", ROOT + "a", "--offset", "1").stdout, SMALL[1:])
 
 
-def emptied(place):
-    place.configure()
-    place.start()
+def emptied(site):
+    site.configure()
+    site.start()
     for name, words in (("a", ("write", ROOT + "a", "--append", "--content", "x")), ("b", ("mv", ROOT + "b", ROOT + "c"))):
-        put(place, name, SMALL)
-        shorten(at(place, PRIMARY, name), 0)
-        has(place.refused(*words), "is damaged")
-        until(lambda: place.run(*words).returncode == 0, "the file is mended")
-    place.in_sync()
-    same([content_of(at(place, FIRST, name)) for name in "ac"], [SMALL + b"x", SMALL])
+        put(site, name, SMALL)
+        shorten(at(site, PRIMARY, name), 0)
+        has(site.refused(*words), "is damaged")
+        until(lambda: site.run(*words).returncode == 0, "the file is mended")
+    site.in_sync()
+    same([content_of(at(site, FIRST, name)) for name in "ac"], [SMALL + b"x", SMALL])
 
 
-def right_but_pending(place):
+def right_but_pending(site):
     """The backup misses a new mode, and its copy is still right."""
-    place.configure()
-    place.start()
-    put(place, "a", LARGE)
-    same(place.stop(), 0)
-    os.rename(place.path(FIRST), place.path("unplugged"))
-    rot(at(place, PRIMARY, "a"))
-    place.start()
-    place.knarr("chmod", "600", ROOT + "a")
-    same(place.stop(), 0)
-    os.rename(place.path("unplugged"), place.path(FIRST))
-    place.start()
-    same(place.run("cat", ROOT + "a").stdout == LARGE, True)
-    until(lambda: content_of(at(place, PRIMARY, "a")) == LARGE and place.status()["state"] == "idle", "the file is mended")
-    same(content_of(at(place, FIRST, "a")) == LARGE, True)
+    site.configure()
+    site.start()
+    put(site, "a", LARGE)
+    same(site.stop(), 0)
+    os.rename(site.path(FIRST), site.path("unplugged"))
+    rot(at(site, PRIMARY, "a"))
+    site.start()
+    site.knarr("chmod", "600", ROOT + "a")
+    same(site.stop(), 0)
+    os.rename(site.path("unplugged"), site.path(FIRST))
+    site.start()
+    same(site.run("cat", ROOT + "a").stdout == LARGE, True)
+    until(lambda: content_of(at(site, PRIMARY, "a")) == LARGE and site.status()["state"] == "idle", "the file is mended")
+    same(content_of(at(site, FIRST, "a")) == LARGE, True)
 
 
-def renamed_and_paused(place):
+def renamed_and_paused(site):
     """The server stops before the backup has got the rename."""
-    place.configure()
-    place.start()
-    put(place, "old/a", LARGE)
-    rot(at(place, PRIMARY, "old/a"))
-    place.knarr("sync", "pause", FIRST)
-    place.knarr("mv", ROOT + "old", ROOT + "new")
-    same(place.stop(), 0)
-    place.start()
-    same(place.run("cat", ROOT + "new/a").stdout == LARGE, True)
-    place.knarr("sync", "resume", FIRST)
-    until(lambda: all(content_if_there(at(place, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is mended")
+    site.configure()
+    site.start()
+    put(site, "old/a", LARGE)
+    rot(at(site, PRIMARY, "old/a"))
+    site.knarr("sync", "pause", FIRST)
+    site.knarr("mv", ROOT + "old", ROOT + "new")
+    same(site.stop(), 0)
+    site.start()
+    same(site.run("cat", ROOT + "new/a").stdout == LARGE, True)
+    site.knarr("sync", "resume", FIRST)
+    until(lambda: all(content_if_there(at(site, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is mended")
 
 
-def not_restored(place):
-    place.configure(two(place))
-    place.start()
-    put(place, "a", SMALL)
-    put(place, "b", SMALL)
-    place.in_sync()
-    same(place.stop(), 0)
-    rot(at(place, FIRST, "a"))
-    os.rename(place.path(PRIMARY), place.path("lost"))
-    has(place.knarr("restore", FIRST), "damaged (1)", "(b1: ")
-    same([content_of(at(place, PRIMARY, name)) for name in "ab"] == [SMALL, SMALL], True)
+def not_restored(site):
+    site.configure(two(site))
+    site.start()
+    put(site, "a", SMALL)
+    put(site, "b", SMALL)
+    site.in_sync()
+    same(site.stop(), 0)
+    rot(at(site, FIRST, "a"))
+    os.rename(site.path(PRIMARY), site.path("lost"))
+    has(site.knarr("restore", FIRST), "damaged (1)", "(b1: ")
+    same([content_of(at(site, PRIMARY, name)) for name in "ab"] == [SMALL, SMALL], True)
 
 
 stories = [

@@ -25,10 +25,10 @@ ROOT = "viking://resources/"
 class Mounted:
     """A small file system at a directory of the place, as long as it is needed."""
 
-    def __init__(self, place, name, size):
+    def __init__(self, site, name, size):
         needs_root()
-        self.path = place.path(name)
-        self.place = place
+        self.path = site.path(name)
+        self.site = site
         os.makedirs(self.path)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=%d" % size, "none", self.path],
                        check=True)
@@ -52,73 +52,73 @@ class Mounted:
         return self
 
     def __exit__(self, *_):
-        for server in self.place.servers:
+        for server in self.site.servers:
             server.kill()
             server.wait()
-        self.place.workers.stop(signal.SIGKILL)
+        self.site.workers.stop(signal.SIGKILL)
         subprocess.run(["umount", self.path], check=True)
 
 
-def replica(place, name):
-    return {path: content for path, content in tree(place.path(name, "default/resources")).items()}
+def replica(site, name):
+    return {path: content for path, content in tree(site.path(name, "default/resources")).items()}
 
 
-def backup_full(place):
-    with Mounted(place, "b1", MIB) as disk:
-        place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))])
-        place.start()
-        place.write("viking://resources/before", "before", "--wait")
+def backup_full(site):
+    with Mounted(site, "b1", MIB) as disk:
+        site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))])
+        site.start()
+        site.write("viking://resources/before", "before", "--wait")
         disk.fill()
         for i in range(20):
-            place.write("viking://resources/f%d" % i, "x" * 8000)
-        place.knarr("sync", "wait", "--on", "b2")
-        status = until(lambda: place.status("b1")["reason"] and place.status("b1"), "a reason")
+            site.write("viking://resources/f%d" % i, "x" * 8000)
+        site.knarr("sync", "wait", "--on", "b2")
+        status = until(lambda: site.status("b1")["reason"] and site.status("b1"), "a reason")
         has(status["reason"], "No space left")
         same(status["dead"], 0)
         disk.empty()
-        place.in_sync()
-        same(replica(place, "b1"), replica(place, "b2"))
-        same(place.stop(), 0)
+        site.in_sync()
+        same(replica(site, "b1"), replica(site, "b2"))
+        same(site.stop(), 0)
 
 
-def backup_full_at_start(place):
-    with Mounted(place, "b1", MIB) as disk:
+def backup_full_at_start(site):
+    with Mounted(site, "b1", MIB) as disk:
         disk.fill()
-        place.configure([backup("b1", place.path("b1"))])
-        place.start()
-        place.write("viking://resources/a", "x" * 8000)
+        site.configure([backup("b1", site.path("b1"))])
+        site.start()
+        site.write("viking://resources/a", "x" * 8000)
         disk.empty()
-        place.in_sync()
-        same(len(replica(place, "b1")), 1)
-        same(place.stop(), 0)
-        place.start()
+        site.in_sync()
+        same(len(replica(site, "b1")), 1)
+        same(site.stop(), 0)
+        site.start()
 
 
-def backup_read_only(place):
+def backup_read_only(site):
     needs_no_worker("the open index prevents a remount")
-    with Mounted(place, "b1", MIB) as disk:
-        place.configure([backup("b1", place.path("b1"))])
-        place.start()
-        place.write("viking://resources/before", "before", "--wait")
+    with Mounted(site, "b1", MIB) as disk:
+        site.configure([backup("b1", site.path("b1"))])
+        site.start()
+        site.write("viking://resources/before", "before", "--wait")
         disk.remount("ro")
-        place.write("viking://resources/a", "written")
-        until(lambda: "Read-only" in place.status("b1")["reason"], "the reason is told")
+        site.write("viking://resources/a", "written")
+        until(lambda: "Read-only" in site.status("b1")["reason"], "the reason is told")
         disk.remount("rw")
-        place.knarr("sync", "retry")
-        place.in_sync()
-        same(replica(place, "b1"), {b"before": b"before", b"a": b"written"})
+        site.knarr("sync", "retry")
+        site.in_sync()
+        same(replica(site, "b1"), {b"before": b"before", b"a": b"written"})
 
 
-def workspace_full(place):
+def workspace_full(site):
     """Refused, then possible again; what was answered is there after a crash in between."""
-    with Mounted(place, "data", 16 * MIB) as disk:
-        place.configure([backup("b1", place.path("b1"))])
-        place.start()
-        place.write("viking://resources/before", "before", "--wait")
+    with Mounted(site, "data", 16 * MIB) as disk:
+        site.configure([backup("b1", site.path("b1"))])
+        site.start()
+        site.write("viking://resources/before", "before", "--wait")
         disk.fill()
         answered, refused = [], 0
         for i in range(400):
-            done = place.run("write", "viking://resources/f%d" % i, "--content", "x" * 60000)
+            done = site.run("write", "viking://resources/f%d" % i, "--content", "x" * 60000)
             if done.returncode == 0:
                 answered.append(i)
                 continue
@@ -127,16 +127,16 @@ def workspace_full(place):
             if refused == 3:
                 break
         assert refused > 0, "nothing was refused"
-        same(place.knarr("read", "viking://resources/before"), "before")
+        same(site.knarr("read", "viking://resources/before"), "before")
         disk.empty()
-        place.write("viking://resources/after", "after")
-        place.stop(signal.SIGKILL)
-        place.start()
+        site.write("viking://resources/after", "after")
+        site.stop(signal.SIGKILL)
+        site.start()
         for i in answered:
-            same(len(place.knarr("read", "viking://resources/f%d" % i)), 60000, i)
-        same(place.knarr("read", "viking://resources/after"), "after")
-        place.in_sync()
-        same(replica(place, "b1"), tree(place.path("data/viking/default/resources")))
+            same(len(site.knarr("read", "viking://resources/f%d" % i)), 60000, i)
+        same(site.knarr("read", "viking://resources/after"), "after")
+        site.in_sync()
+        same(replica(site, "b1"), tree(site.path("data/viking/default/resources")))
 
 
 def use_up(directory, what):
@@ -151,164 +151,164 @@ def use_up(directory, what):
 
 
 @contextlib.contextmanager
-def small_ext4(place, *options):
+def small_ext4(site, *options):
     needs_root()
-    image, path = place.path("image"), place.path("data")
+    image, path = site.path("image"), site.path("data")
     os.mkdir(path)
     subprocess.run(["mkfs.ext4", "-q", "-b", "4096", "-N", "2000", *options, image, "32M"], check=True, capture_output=True)
     subprocess.run(["mount", "-o", "loop", image, path], check=True)
     try:
-        place.nobody()
+        site.run_as_nobody()
         os.chown(path, 65534, 65534)
-        yield place.path("data/other")
+        yield site.path("data/other")
     finally:
-        for server in place.servers:
+        for server in site.servers:
             server.kill()
             server.wait()
         subprocess.run(["umount", path], check=True)
 
 
-def goes_on(place, name):
+def goes_on(site, name):
     """The reload waits for a checkpoint."""
-    has(place.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
-    has(place.refused("put", place.path("large"), ROOT + "new"), "space")
-    same(place.knarr("read", ROOT + name + "/a"), "kept")
-    place.knarr("rm", ROOT + name + "/a", "--wait")
-    place.knarr("rm", "-r", ROOT + name, "--wait")
-    place.knarr("reload")
+    has(site.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
+    has(site.refused("put", site.path("large"), ROOT + "new"), "space")
+    same(site.knarr("read", ROOT + name + "/a"), "kept")
+    site.knarr("rm", ROOT + name + "/a", "--wait")
+    site.knarr("rm", "-r", ROOT + name, "--wait")
+    site.knarr("reload")
 
 
 def filled_by_another_program(what, *options, survives_crash=True):
-    def story(place):
-        with small_ext4(place, *options) as other:
-            place.configure(knarr={"checkpoint_interval_ms": 3600000})
-            place.start()
-            with open(place.path("large"), "wb") as file:
+    def story(site):
+        with small_ext4(site, *options) as other:
+            site.configure(knarr={"checkpoint_interval_ms": 3600000})
+            site.start()
+            with open(site.path("large"), "wb") as file:
                 file.write(os.urandom(MIB))
             for name in "running", "stopped", "killed":
-                place.write(ROOT + name + "/a", "kept")
-                place.write(ROOT + name + "/b/c", "kept", "--wait")
+                site.write(ROOT + name + "/a", "kept")
+                site.write(ROOT + name + "/b/c", "kept", "--wait")
             use_up(other, what)
-            goes_on(place, "running")
+            goes_on(site, "running")
             use_up(other, what)
-            same(place.stop(), 0)
+            same(site.stop(), 0)
             use_up(other, what)
-            place.start()
-            goes_on(place, "stopped")
+            site.start()
+            goes_on(site, "stopped")
             shutil.rmtree(other)
-            place.write(ROOT + "last", "x" * 60000)
+            site.write(ROOT + "last", "x" * 60000)
             if survives_crash:
-                place.stop(signal.SIGKILL)
+                site.stop(signal.SIGKILL)
                 use_up(other, what)
-                place.start()
+                site.start()
                 use_up(other, what)
-                goes_on(place, "killed")
-            same(len(place.knarr("read", ROOT + "last")), 60000)
-            place.in_sync()
-            same(replica(place, "b1"), tree(place.path("data/viking/default/resources")))
+                goes_on(site, "killed")
+            same(len(site.knarr("read", ROOT + "last")), 60000)
+            site.in_sync()
+            same(replica(site, "b1"), tree(site.path("data/viking/default/resources")))
     return story
 
 
-def filled_by_clients(place):
-    with small_ext4(place):
-        place.configure()
-        place.start()
-        with knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS) as client:
+def filled_by_clients(site):
+    with small_ext4(site):
+        site.configure()
+        site.start()
+        with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client:
             for size in 4 * MIB, 30000:
                 try:
                     for i in range(1000):
                         client.put(io.BytesIO(b"x" * size), "%s%d/%d" % (ROOT, size, i))
                 except OSError as error:
                     has(str(error), "space")
-        same(place.stop(), 0)
-        place.start()
-        writes = (place.run("write", ROOT + "new%d" % i, "--content", "x" * 60000) for i in range(200))
+        same(site.stop(), 0)
+        site.start()
+        writes = (site.run("write", ROOT + "new%d" % i, "--content", "x" * 60000) for i in range(200))
         has(next(done for done in writes if done.returncode != 0).stderr.decode(), "space")  # a stop may free some room
-        place.knarr("rm", "-r", ROOT + str(4 * MIB))
-        until(lambda: place.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is room")
-        same(len(place.knarr("read", ROOT + "30000/0")), 30000)
+        site.knarr("rm", "-r", ROOT + str(4 * MIB))
+        until(lambda: site.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is room")
+        same(len(site.knarr("read", ROOT + "30000/0")), 30000)
 
 
-def full_before_the_first_change(place):
-    with small_ext4(place) as other:
-        place.configure(items=[])
-        place.as_user = {}
-        os.makedirs(place.path("data/viking/default/resources"))
+def full_before_the_first_change(site):
+    with small_ext4(site) as other:
+        site.configure(items=[])
+        site.as_user = {}
+        os.makedirs(site.path("data/viking/default/resources"))
         for name in "abc":
-            replace(place.path("data/viking/default/resources", name), "")
-        place.start()
+            replace(site.path("data/viking/default/resources", name), "")
+        site.start()
         use_up(other, "blocks")
         for name in "abc":
-            place.knarr("rm", ROOT + name)
-            place.knarr("reload")
+            site.knarr("rm", ROOT + name)
+            site.knarr("reload")
 
 
-def large_file_on_full_disk(place):
-    with Mounted(place, "data", 24 * MIB) as disk:
-        place.configure([backup("b1", place.path("b1"))])
-        place.start()
-        place.write("viking://resources/big", "small before", "--wait")
-        with open(place.path("source"), "wb") as file:
+def large_file_on_full_disk(site):
+    with Mounted(site, "data", 24 * MIB) as disk:
+        site.configure([backup("b1", site.path("b1"))])
+        site.start()
+        site.write("viking://resources/big", "small before", "--wait")
+        with open(site.path("source"), "wb") as file:
             file.write(os.urandom(30 * MIB))
-        has(place.refused("put", place.path("source"), "viking://resources/big"), "space")
-        same(place.knarr("read", "viking://resources/big"), "small before")
-        place.write("viking://resources/big", "small after", "--wait")
+        has(site.refused("put", site.path("source"), "viking://resources/big"), "space")
+        same(site.knarr("read", "viking://resources/big"), "small before")
+        site.write("viking://resources/big", "small after", "--wait")
         stage = os.path.join(disk.path, "viking/.knarr-stage")
         until(lambda: not os.path.isdir(stage) or not os.listdir(stage), "the stage is removed")
 
 
-def few_descriptors(place):
+def few_descriptors(site):
     """A limit that is too low is refused and the right one named; that one is enough."""
-    place.configure([backup("b%d" % i, place.path("b%d" % i)) for i in range(1, 9)])
-    os.makedirs(place.path("bin"))
+    site.configure([backup("b%d" % i, site.path("b%d" % i)) for i in range(1, 9)])
+    os.makedirs(site.path("bin"))
 
     def limited_to(descriptors):
-        with open(place.path("bin/knarrd"), "w") as file:
+        with open(site.path("bin/knarrd"), "w") as file:
             file.write("#!/bin/sh\nulimit -n %d\nexec %s/knarrd \"$@\"\n"
-                       % (descriptors, place.programs))
-        os.chmod(place.path("bin/knarrd"), 0o755)
-        return place.path("bin/knarrd")
+                       % (descriptors, site.programs))
+        os.chmod(site.path("bin/knarrd"), 0o755)
+        return site.path("bin/knarrd")
 
-    refused = subprocess.run([limited_to(160), "--config", place.path("ov.conf")],
+    refused = subprocess.run([limited_to(160), "--config", site.path("ov.conf")],
                              capture_output=True, timeout=TIMEOUT_SECONDS)
     same(refused.returncode, 1)
     needed = int(re.search(rb"need (\d+) file descriptors, and the limit is 160",
                            refused.stderr).group(1))
-    place.start(limited_to(needed))
-    os.makedirs(place.path("source"))
+    site.start(limited_to(needed))
+    os.makedirs(site.path("source"))
     for i in range(200):
-        os.makedirs(place.path("source/d%d" % i))
-        with open(place.path("source/d%d/f" % i), "w") as file:
+        os.makedirs(site.path("source/d%d" % i))
+        with open(site.path("source/d%d/f" % i), "w") as file:
             file.write("content %d" % i)
-    place.knarr("put", "-r", place.path("source"), "viking://resources/many")
-    place.in_sync()
+    site.knarr("put", "-r", site.path("source"), "viking://resources/many")
+    site.in_sync()
     for i in range(1, 9):
-        same(tree(place.path("b%d/default/resources/many" % i)), tree(place.path("source")))
+        same(tree(site.path("b%d/default/resources/many" % i)), tree(site.path("source")))
 
 
-def descriptors_of_buckets(place):
+def descriptors_of_buckets(site):
     """200 connections, and three descriptors for a connection."""
-    place.configure([{"name": "store", "backend": "s3", "s3": {
+    site.configure([{"name": "store", "backend": "s3", "s3": {
         "endpoint": "http://127.0.0.1:1", "bucket": "bucket", "region": "here", "access_key": "key",
         "secret_key": "secret", "connections": 200}}])
-    refused = place.run(name="knarrd", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100)))
+    refused = site.run(name="knarrd", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100)))
     has(refused.stderr.decode(), "need %d file descriptors" % (128 + 200 * 3))
 
 
-def every_descriptor_limit(place):
+def every_descriptor_limit(site):
     """Served, or refused with a sentence; never an abort."""
     limits = [*range(8, 132), *range(132, 257, 8)]
-    place.configure()
+    site.configure()
     served = refused = 0
     for limit in limits:
         server = subprocess.Popen(
-            [os.path.join(place.programs, "knarrd"), "--config", place.conf],
+            [os.path.join(site.programs, "knarrd"), "--config", site.conf],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit)))
-        place.clients.append(server)
+        site.clients.append(server)
         if "ready" in server.stdout.readline():
-            place.write("viking://resources/a", "limit %d" % limit)
-            same(place.knarr("read", "viking://resources/a"), "limit %d" % limit)
+            site.write("viking://resources/a", "limit %d" % limit)
+            same(site.knarr("read", "viking://resources/a"), "limit %d" % limit)
             server.terminate()
             served += 1
         _, said = server.communicate(timeout=TIMEOUT_SECONDS)
@@ -318,45 +318,45 @@ def every_descriptor_limit(place):
     same((served + refused, served > 0, refused > 0), (len(limits), True, True))
 
 
-def bad_sector(place):
+def bad_sector(site):
     """What the primary's disk does not give back, a backup that only receives does."""
     sizes = {"lost": 9, "lost.large": 3 * MIB}
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     for name, size in sizes.items():
-        place.knarr("put", "-", "viking://resources/" + name, "--wait", stdin=b"x" * size)
-    same(place.stop(), 0)
-    place.server_environment = {"KNARR_FAULT": "call=read path=viking/default/resources/lost do=EIO"}
-    place.start()
+        site.knarr("put", "-", "viking://resources/" + name, "--wait", stdin=b"x" * size)
+    same(site.stop(), 0)
+    site.server_environment = {"KNARR_FAULT": "call=read path=viking/default/resources/lost do=EIO"}
+    site.start()
     for name, size in sizes.items():
-        place.knarr("get", "viking://resources/" + name, place.path("got"))
-        same(os.path.getsize(place.path("got")), size)
-    has(place.said(), "mending", "/default/resources/lost")
+        site.knarr("get", "viking://resources/" + name, site.path("got"))
+        same(os.path.getsize(site.path("got")), size)
+    has(site.logged(), "mending", "/default/resources/lost")
 
 
-def older_copy(place):
+def older_copy(site):
     """A backup lacks nothing that was written before it was one, but what it has of it may be old."""
-    lost, stored = "default/resources/lost", place.path("data/viking/default/resources/lost")
-    place.configure([])
-    place.start()
-    place.write("viking://resources/lost", "new")
-    same(place.stop(), 0)
+    lost, stored = "default/resources/lost", site.path("data/viking/default/resources/lost")
+    site.configure([])
+    site.start()
+    site.write("viking://resources/lost", "new")
+    same(site.stop(), 0)
     for name, content in (("b1", "old"), ("b2", "new")):
-        os.makedirs(os.path.dirname(place.path(name, lost)))
-        with open(place.path(name, lost), "w") as file:
+        os.makedirs(os.path.dirname(site.path(name, lost)))
+        with open(site.path(name, lost), "w") as file:
             file.write(content)
     found = os.stat(stored)
-    os.utime(place.path("b2", lost), ns=(found.st_atime_ns, found.st_mtime_ns))
-    place.server_environment = {"KNARR_FAULT": "call=read path=viking/default/resources/lost do=EIO"}
-    place.configure([backup("b1", place.path("b1"))])
-    place.start()
-    has(place.refused("read", "viking://resources/lost"), "Input/output error")
-    same(place.stop(), 0)
+    os.utime(site.path("b2", lost), ns=(found.st_atime_ns, found.st_mtime_ns))
+    site.server_environment = {"KNARR_FAULT": "call=read path=viking/default/resources/lost do=EIO"}
+    site.configure([backup("b1", site.path("b1"))])
+    site.start()
+    has(site.refused("read", "viking://resources/lost"), "Input/output error")
+    same(site.stop(), 0)
     with open(stored) as file:
         same(file.read(), "new")
-    place.configure([backup(name, place.path(name)) for name in ("b1", "b2")])
-    place.start()
-    same(place.knarr("read", "viking://resources/lost"), "new")
+    site.configure([backup(name, site.path(name)) for name in ("b1", "b2")])
+    site.start()
+    same(site.knarr("read", "viking://resources/lost"), "new")
 
 
 stories = [

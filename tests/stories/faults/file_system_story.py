@@ -16,12 +16,12 @@ OLD_NS = 1  # as a Nix store has it; exFAT begins in 1980
 ODD_NS = 1234567891987654321
 
 
-def on_disk(place, file_system):
-    place.disk(file_system, place.path("disk"))
-    place.configure([backup("usb", place.path("disk/usb"))], knarr={"quarantine_ms": 500})
+def on_disk(site, file_system):
+    site.disk(file_system, site.path("disk"))
+    site.configure([backup("usb", site.path("disk/usb"))], knarr={"quarantine_ms": 500})
 
 
-def older_files(place, directory):
+def older_files(site, directory):
     os.makedirs(directory)
     for name, mtime_ns in (("old", OLD_NS), ("odd", ODD_NS), ("1930", -ODD_NS)):
         path = os.path.join(directory, name)
@@ -31,140 +31,140 @@ def older_files(place, directory):
         os.utime(path, ns=(mtime_ns, mtime_ns))
 
 
-def has_all(place):
+def has_all(site):
     """Nothing differs, and nothing is copied for that."""
-    place.knarr("plan", "--apply", "--wait")
-    place.in_sync()
-    applied = place.status("usb")["applied"]
-    place.knarr("plan", "--apply", "--wait")
-    has(place.knarr("verify"), "no findings")
+    site.knarr("plan", "--apply", "--wait")
+    site.in_sync()
+    applied = site.status("usb")["applied"]
+    site.knarr("plan", "--apply", "--wait")
+    has(site.knarr("verify"), "no findings")
     return applied
 
 
-def mounted_for_root(place):
+def mounted_for_root(site):
     needs_no_worker("the server's user writes")
-    on_disk(place, "exfat")
-    place.nobody()
-    place.start()
-    place.write("a", "a")
-    until(lambda: "mount that disk with -o uid=nobody" in place.status("usb")["reason"], "the advice")
+    on_disk(site, "exfat")
+    site.run_as_nobody()
+    site.start()
+    site.write("a", "a")
+    until(lambda: "mount that disk with -o uid=nobody" in site.status("usb")["reason"], "the advice")
 
 
 def backup_on(file_system):
-    def story(place):
-        on_disk(place, file_system)
-        older_files(place, place.path("data/viking/default/resources"))
-        place.start()
-        place.write("viking://resources/new", "x", "--wait")
-        has_all(place)
-        same(place.stop(), 0)
-        place.start()
-        has_all(place)
+    def story(site):
+        on_disk(site, file_system)
+        older_files(site, site.path("data/viking/default/resources"))
+        site.start()
+        site.write("viking://resources/new", "x", "--wait")
+        has_all(site)
+        same(site.stop(), 0)
+        site.start()
+        has_all(site)
     return story
 
 
 def primary_on(file_system):
-    def story(place):
-        place.disk(file_system, place.path("data/viking"))
-        place.configure([backup("usb", place.path("usb"))])
-        place.start()
-        place.write("viking://resources/a", "1", "--wait")
-        place.write("viking://resources/a", "2", "--wait")
-        place.knarr("mv", "viking://resources/a", "viking://resources/b", "--wait")
-        has_all(place)
-        same(place.stop(), 0)
-        place.start()
-        same(place.knarr("read", "viking://resources/b"), "2")
-        has_all(place)
+    def story(site):
+        site.disk(file_system, site.path("data/viking"))
+        site.configure([backup("usb", site.path("usb"))])
+        site.start()
+        site.write("viking://resources/a", "1", "--wait")
+        site.write("viking://resources/a", "2", "--wait")
+        site.knarr("mv", "viking://resources/a", "viking://resources/b", "--wait")
+        has_all(site)
+        same(site.stop(), 0)
+        site.start()
+        same(site.knarr("read", "viking://resources/b"), "2")
+        has_all(site)
     return story
 
 
-def mended_from_exfat(place):
-    on_disk(place, "exfat")
-    place.start()
-    place.write("viking://resources/a", "good", "--wait")
-    place.in_sync()
-    rot(place.path("data/viking/default/resources/a"), 1)
-    same(place.knarr("read", "viking://resources/a", "--offset", "1"), "ood")
+def mended_from_exfat(site):
+    on_disk(site, "exfat")
+    site.start()
+    site.write("viking://resources/a", "good", "--wait")
+    site.in_sync()
+    rot(site.path("data/viking/default/resources/a"), 1)
+    same(site.knarr("read", "viking://resources/a", "--offset", "1"), "ood")
 
 
-def names_that_collide(place):
-    on_disk(place, "exfat")
-    place.start()
-    place.write("viking://resources/notes", "lower", "--wait")
-    why = place.refused("write", "viking://resources/NOTES", "--content", "UPPER", "--wait",
-                        "--timeout", "5")
+def names_that_collide(site):
+    on_disk(site, "exfat")
+    site.start()
+    site.write("viking://resources/notes", "lower", "--wait")
+    why = site.refused("write", "viking://resources/NOTES", "--content", "UPPER", "--wait",
+                       "--timeout", "5")
     has(why, "/default/resources/notes", "/default/resources/NOTES")
-    place.write("viking://resources/other", "goes on", "--wait")
-    same(tree(place.path("disk/usb/default/resources")), {b"notes": b"lower", b"other": b"goes on"})
-    place.knarr("rm", "viking://resources/NOTES")
-    place.in_sync()
-    same(content_of(place.path("disk/usb/default/resources/notes")), b"lower")
+    site.write("viking://resources/other", "goes on", "--wait")
+    same(tree(site.path("disk/usb/default/resources")), {b"notes": b"lower", b"other": b"goes on"})
+    site.knarr("rm", "viking://resources/NOTES")
+    site.in_sync()
+    same(content_of(site.path("disk/usb/default/resources/notes")), b"lower")
 
 
-def names_that_cannot_be(place):
-    on_disk(place, "exfat")
-    place.start()
-    place.write("viking://resources/report", "precious", "--wait")
-    has(place.refused("mv", "viking://resources/report", "viking://resources/report 10:30",
-                      "--wait", "--timeout", "5"), "report 10:30")
-    same(place.stop(), 0)
-    place.start()
-    place.write("viking://resources/other", "goes on", "--wait")
-    same(content_of(place.path("disk/usb/default/resources/report")), b"precious")
-    place.knarr("mv", "viking://resources/report 10:30", "viking://resources/report 10.30")
-    place.in_sync()
-    same(tree(place.path("disk/usb/default/resources")),
+def names_that_cannot_be(site):
+    on_disk(site, "exfat")
+    site.start()
+    site.write("viking://resources/report", "precious", "--wait")
+    has(site.refused("mv", "viking://resources/report", "viking://resources/report 10:30",
+                     "--wait", "--timeout", "5"), "report 10:30")
+    same(site.stop(), 0)
+    site.start()
+    site.write("viking://resources/other", "goes on", "--wait")
+    same(content_of(site.path("disk/usb/default/resources/report")), b"precious")
+    site.knarr("mv", "viking://resources/report 10:30", "viking://resources/report 10.30")
+    site.in_sync()
+    same(tree(site.path("disk/usb/default/resources")),
          {b"report 10.30": b"precious", b"other": b"goes on"})
 
 
-def closed_directories(place):
-    place.nobody()
-    place.configure()
-    os.makedirs(place.path("source/module/sub"))
+def closed_directories(site):
+    site.run_as_nobody()
+    site.configure()
+    os.makedirs(site.path("source/module/sub"))
     for name in ("a.go", "sub/b.go"):
-        with open(place.path("source/module", name), "w") as file:
+        with open(site.path("source/module", name), "w") as file:
             file.write("private")
     for directory in ("source/module/sub", "source/module"):
-        os.chmod(place.path(directory), 0o555)
-    place.start()
-    place.knarr("put", "-r", place.path("source"), "viking://resources/source", "--wait")
-    place.write("viking://resources/source/module/sub/c.go", "private", "--wait")
-    stored = place.path("b1/default/resources/source")
-    same(tree(stored), tree(place.path("data/viking/default/resources/source")))
+        os.chmod(site.path(directory), 0o555)
+    site.start()
+    site.knarr("put", "-r", site.path("source"), "viking://resources/source", "--wait")
+    site.write("viking://resources/source/module/sub/c.go", "private", "--wait")
+    stored = site.path("b1/default/resources/source")
+    same(tree(stored), tree(site.path("data/viking/default/resources/source")))
     same(len(tree(stored)), 5)
-    place.knarr("rm", "-r", "viking://resources/source", "--wait")
-    same(place.stop(), 0)  # the logs of small changes end with it
+    site.knarr("rm", "-r", "viking://resources/source", "--wait")
+    same(site.stop(), 0)  # the logs of small changes end with it
     for kept in ("b1", "data/viking"):
-        for here, _, files in os.walk(place.path(kept)):
+        for here, _, files in os.walk(site.path(kept)):
             for name in files:
                 assert b"private" not in content_of(os.path.join(here, name)), (here, name)
 
 
-def disk_that_comes_back(place):
-    place.configure()
-    place.start()
-    place.write("viking://resources/a", "1", "--wait")
-    shutil.copytree(place.path("b1"), place.path("again"))
-    shutil.rmtree(place.path("b1"))
-    place.write("viking://resources/b", "2")
-    until(lambda: place.status()["state"] != "idle", "the backup is missed")
-    shutil.rmtree(place.path("b1"), ignore_errors=True)
-    os.rename(place.path("again"), place.path("b1"))
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a": b"1", b"b": b"2"})
+def disk_that_comes_back(site):
+    site.configure()
+    site.start()
+    site.write("viking://resources/a", "1", "--wait")
+    shutil.copytree(site.path("b1"), site.path("again"))
+    shutil.rmtree(site.path("b1"))
+    site.write("viking://resources/b", "2")
+    until(lambda: site.status()["state"] != "idle", "the backup is missed")
+    shutil.rmtree(site.path("b1"), ignore_errors=True)
+    os.rename(site.path("again"), site.path("b1"))
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), {b"a": b"1", b"b": b"2"})
 
 
-def primary_that_goes(place):
-    place.configure()
-    place.start()
-    place.write("viking://resources/a", "1", "--wait")
-    os.rename(place.path("data/viking"), place.path("away"))
-    shutil.copytree(place.path("away"), place.path("data/viking"))
-    shutil.rmtree(place.path("away"))
+def primary_that_goes(site):
+    site.configure()
+    site.start()
+    site.write("viking://resources/a", "1", "--wait")
+    os.rename(site.path("data/viking"), site.path("away"))
+    shutil.copytree(site.path("away"), site.path("data/viking"))
+    shutil.rmtree(site.path("away"))
     for _ in range(3):
-        has(place.refused("write", "viking://resources/b", "--content", "2"), "its disk is gone")
-    same(place.servers[0].poll(), None, "the server's status")
+        has(site.refused("write", "viking://resources/b", "--content", "2"), "its disk is gone")
+    same(site.servers[0].poll(), None, "the server's status")
 
 
 stories = [

@@ -47,9 +47,9 @@ def grew_little(server, before, what, virtual=GROWTH_VIRTUAL, resident=GROWTH_RE
 # ---- peers and clients -------------------------------------------------------------------------
 
 
-def raw(place, *said):
+def raw(site, *said):
     peer = socket.socket(socket.AF_UNIX)
-    peer.connect(place.path("data/.knarr/knarr.sock"))
+    peer.connect(site.path("data/.knarr/knarr.sock"))
     peer.sendall(b"".join(said))
     return peer
 
@@ -68,13 +68,13 @@ def is_closed(peer, seconds=TIMEOUT_SECONDS):
 
 
 class Client:
-    def __init__(self, place):
+    def __init__(self, site):
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.linger = 0
         self.socket.sndhwm = 0
         self.socket.rcvhwm = 1
         self.socket.rcvbuf = 4096
-        self.socket.connect(place.endpoint())
+        self.socket.connect(site.endpoint())
         self.say("GREET", 1, "hostile", "", "")
         same(self.hear()[0], "WELCOME")
 
@@ -101,73 +101,73 @@ class Client:
         self.socket.close()
 
 
-def begin(place):
+def begin(site):
     """A server that has allocated what it always does."""
-    place.configure()
-    server = place.start()
-    with open(place.path("large"), "wb") as file:
+    site.configure()
+    server = site.start()
+    with open(site.path("large"), "wb") as file:
         file.write(os.urandom(3 * MIB))
-    place.knarr("put", place.path("large"), "viking://resources/large")
-    place.knarr("get", "viking://resources/large", place.path("back"))
-    client = Client(place)
+    site.knarr("put", site.path("large"), "viking://resources/large")
+    site.knarr("get", "viking://resources/large", site.path("back"))
+    client = Client(site)
     for _ in range(100):
         client.ping()
     for i in range(30):  # connections that come and go, too
-        Client(place).close()
-    place.in_sync()
+        Client(site).close()
+    site.in_sync()
     return server, client
 
 
 # ---- stories -------------------------------------------------------------------------------------
 
 
-def frames_of_8_gib(place):
-    server, client = begin(place)
+def frames_of_8_gib(site):
+    server, client = begin(site)
     before = memory(server)
-    assert not is_closed(raw(place, GREETING, READY), 0.5), "a peer that is polite was hung up on"
-    peers = [raw(place, GREETING, READY, b"\x02" + struct.pack(">Q", 8 << 30), b"x" * 100)
+    assert not is_closed(raw(site, GREETING, READY), 0.5), "a peer that is polite was hung up on"
+    peers = [raw(site, GREETING, READY, b"\x02" + struct.pack(">Q", 8 << 30), b"x" * 100)
              for _ in range(PEERS)]
     for peer in peers:
         assert is_closed(peer), "a peer that announced 8 GiB was kept"
     client.is_served()
     grew_little(server, before, "8 GiB frames")
-    peers = [raw(place, GREETING, READY, b"\x03" + struct.pack(">Q", (1 << 63) - 1))
+    peers = [raw(site, GREETING, READY, b"\x03" + struct.pack(">Q", (1 << 63) - 1))
              for _ in range(PEERS)]
     for peer in peers:
         assert is_closed(peer)
     grew_little(server, before, "frames of 2^63-1 behind others")
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
-def largest_frames(place):
+def largest_frames(site):
     """Of a size that is not refused, so that there is room for them before they come."""
-    server, client = begin(place)
+    server, client = begin(site)
     before = memory(server)
-    peers = [raw(place, GREETING, READY, b"\x02" + struct.pack(">Q", LARGEST), b"x" * 100)
+    peers = [raw(site, GREETING, READY, b"\x02" + struct.pack(">Q", LARGEST), b"x" * 100)
              for _ in range(PEERS)]
     for peer in peers:
         assert not is_closed(peer, 0.05)
     client.is_served()
     grew_little(server, before, "the largest frames")
-    peer = raw(place, GREETING, READY, b"\x02" + struct.pack(">Q", LARGEST + 1))
+    peer = raw(site, GREETING, READY, b"\x02" + struct.pack(">Q", LARGEST + 1))
     assert is_closed(peer), "a larger one was not refused"
 
 
-def frames_of_8_gib_before_the_handshake(place):
-    server, client = begin(place)
+def frames_of_8_gib_before_the_handshake(site):
+    server, client = begin(site)
     before = memory(server)
     commands = [b"\x06" + struct.pack(">Q", 8 << 30), b"\x02" + struct.pack(">Q", 8 << 30),
                 b"\x04\xff" + b"\x05READY" + b"\xff" * 200, b"\x04\x07\x06READYX"]
-    peers = [raw(place, GREETING, commands[i % len(commands)]) for i in range(PEERS)]
+    peers = [raw(site, GREETING, commands[i % len(commands)]) for i in range(PEERS)]
     for peer in peers:
         assert is_closed(peer), "a peer that never shook hands was kept"
     client.is_served()
     grew_little(server, before, "frames instead of READY")
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
-def msgpack_bombs(place):
-    server, client = begin(place)
+def msgpack_bombs(site):
+    server, client = begin(site)
     bombs = [b"\xdd\xff\xff\xff\xff", b"\xdf\xff\xff\xff\xff", b"\xdb\xff\xff\xff\xff",
              b"\xc6\xff\xff\xff\xff", b"\x92\xa4PING\xdd\xff\xff\xff\xff", b"\x91" * 65536,
              b"\xdc\xff\xff" * 20000, b"\x92\xa4PING\xc9\xff\xff\xff\xff\x01",
@@ -176,7 +176,7 @@ def msgpack_bombs(place):
         client.socket.send(bomb)
     client.ping()
     before = memory(server)
-    peers = [Client(place) for _ in range(PEERS)]
+    peers = [Client(site) for _ in range(PEERS)]
     for _ in range(20):
         for peer in peers:
             for bomb in bombs:
@@ -187,17 +187,17 @@ def msgpack_bombs(place):
     grew_little(server, before, "msgpack bombs")
     for peer in peers:
         peer.close()
-    same(place.stop(), 0)
-    malformed, thrown = content_of(place.log.name).count(b" malformed "), 20 * PEERS * len(bombs)
+    same(site.stop(), 0)
+    malformed, thrown = content_of(site.log.name).count(b" malformed "), 20 * PEERS * len(bombs)
     assert 0 < malformed < thrown / 10, "%d lines about %d bombs" % (malformed, thrown)
 
 
-def half_a_handshake(place):
-    server, client = begin(place)
+def half_a_handshake(site):
+    server, client = begin(site)
     before = memory(server)
     whole = GREETING + READY
-    peers = [raw(place, whole[:length]) for length in range(0, len(whole) - 1, 4)]
-    slow = [raw(place) for _ in range(PEERS)]
+    peers = [raw(site, whole[:length]) for length in range(0, len(whole) - 1, 4)]
+    slow = [raw(site) for _ in range(PEERS)]
     for i in range(30):  # a byte now and then
         for peer in slow:
             try:
@@ -209,43 +209,43 @@ def half_a_handshake(place):
     grew_little(server, before, "%d half-open handshakes" % len(peers + slow))
     for peer in peers + slow:
         assert is_closed(peer), "a peer that never shook hands was kept"
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
-def more_than_may_connect(place):
+def more_than_may_connect(site):
     """And do not GREET; without a bound they take all descriptors, and libzmq aborts."""
-    place.configure(knarr={"clients_max": 8})
-    server = place.start()
-    client = Client(place)
+    site.configure(knarr={"clients_max": 8})
+    server = site.start()
+    client = Client(site)
     resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (300, 300))
-    peers = [raw(place, GREETING, READY) for _ in range(15)]
+    peers = [raw(site, GREETING, READY) for _ in range(15)]
     for peer in peers:
         assert not is_closed(peer, 0.05), "one of 16 was shut out"
     for _ in range(400):
         late = socket.socket(socket.AF_UNIX)
-        late.connect(place.path("data/.knarr/knarr.sock"))
+        late.connect(site.path("data/.knarr/knarr.sock"))
         assert is_closed(late), "one more than 16 was let in"
     client.is_served()
     for peer in peers:
         peer.close()
-    Client(place).ping()
-    place.write("viking://resources/a", "a", "--wait")
-    same(place.stop(), 0)
+    Client(site).ping()
+    site.write("viking://resources/a", "a", "--wait")
+    same(site.stop(), 0)
 
 
-def an_open_connection_does_not_delay_the_end(place):
-    server, client = begin(place)
-    peers = [raw(place, GREETING[:i]) for i in range(PEERS)]
+def an_open_connection_does_not_delay_the_end(site):
+    server, client = begin(site)
+    peers = [raw(site, GREETING[:i]) for i in range(PEERS)]
     for i in range(500):
         client.say("READ", 10 + i, "viking://resources/large", 0, MIB, 0, 0, 0, 0)
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     for peer in peers:
         peer.close()
 
 
-def reads_that_nobody_reads(place):
-    server, client = begin(place)
-    greedy = Client(place)
+def reads_that_nobody_reads(site):
+    server, client = begin(site)
+    greedy = Client(site)
     before = memory(server)
     for i in range(10000):
         greedy.say("READ", 10 + i, "viking://resources/large", i % 3 * MIB, MIB, 0, 0, 0, 0)
@@ -257,7 +257,7 @@ def reads_that_nobody_reads(place):
                     UNREAD_BOUND)
     usual = sorted(pings)[len(pings) // 2]
     assert usual < 1, "another client waited for %.1f s" % usual
-    place.write("viking://resources/b.txt", "b")
+    site.write("viking://resources/b.txt", "b")
     contents = set()
     while len(contents) < 1024:  # now it reads, and is given what it may have
         tag, number, *_ = greedy.hear()
@@ -266,35 +266,35 @@ def reads_that_nobody_reads(place):
     same(contents, set(range(10, 1034)))
     greedy.close()
     client.is_served()
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
-def answers_that_nobody_reads(place):
-    server, client = begin(place)
-    mute = Client(place)
+def answers_that_nobody_reads(site):
+    server, client = begin(site)
+    mute = Client(site)
     before = memory(server)
     for i in range(100000):
         mute.say("PING", 10 + i)
     client.is_served()
     grew_little(server, before, "100,000 unread PINGs", resident=8 * MIB)
     mute.close()
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
-def credit_that_nobody_reads(place):
-    server, client = begin(place)
-    mute = Client(place)
+def credit_that_nobody_reads(site):
+    server, client = begin(site)
+    mute = Client(site)
     unknown = default = 2 ** 64 - 1
     mute.say("WRITE", 5, "viking://resources/slow", 0, 0, unknown, 0, default, 0, 0, body=b"x")
     before = memory(server)
     for i in range(1, 50000):
         mute.say("DATA", 5, i, 0, body=b"x")
     mute.say("DATA", 5, 50000, 1, body=b"x")
-    until(lambda: os.path.exists(place.path("b1/default/resources/slow")), "the replica")
-    same(os.path.getsize(place.path("b1/default/resources/slow")), 50001)
+    until(lambda: os.path.exists(site.path("b1/default/resources/slow")), "the replica")
+    same(os.path.getsize(site.path("b1/default/resources/slow")), 50001)
     grew_little(server, before, "50,000 pieces", resident=16 * MIB)
     mute.close()
-    same(place.stop(), 0)
+    same(site.stop(), 0)
 
 
 main([

@@ -19,11 +19,11 @@ SOON_SECONDS = 100  # a busy machine may take ten times what is promised
 class Hanging:
     """A directory "disk" whose file system is served by a process that can be stopped."""
 
-    def __init__(self, place):
-        self.disk = place.path("disk")
+    def __init__(self, site):
+        self.disk = site.path("disk")
         for name in ("disk", "behind"):
-            os.mkdir(place.path(name))
-        self.server = subprocess.Popen(["bindfs", "-f", place.path("behind"), self.disk])
+            os.mkdir(site.path(name))
+        self.server = subprocess.Popen(["bindfs", "-f", site.path("behind"), self.disk])
 
     def __enter__(self):
         until(lambda: os.path.ismount(self.disk), "it is mounted", SOON_SECONDS)
@@ -41,33 +41,33 @@ class Hanging:
         self.server.wait()
 
 
-def configure(place, **more):
-    place.configure([backup("near", place.path("near")), backup("far", place.path("disk/far"))],
-                    **more)
+def configure(site, **more):
+    site.configure([backup("near", site.path("near")), backup("far", site.path("disk/far"))],
+                   **more)
 
 
-def found_by_doctor(place):
-    done = place.run("doctor", "--json", patience=SOON_SECONDS)
+def found_by_doctor(site):
+    done = site.run("doctor", "--json", timeout=SOON_SECONDS)
     same(done.returncode, 1, done.stdout)
     return {check["label"]: check for check in json.loads(done.stdout)["checks"]}
 
 
-def without_server(place):
-    configure(place)
-    with Hanging(place) as far:
+def without_server(site):
+    configure(site)
+    with Hanging(site) as far:
         far.hang()
-        checks = found_by_doctor(place)
+        checks = found_by_doctor(site)
         same(checks["Backup far"]["status"], "FAIL")
         has(checks["Backup far"]["detail"], "disk/far does not answer")
         same(checks["Backup near"]["status"], "PASS")
 
 
-def interrupted(place):
+def interrupted(site):
     """While one place hangs, the findings at the other one are there, and Ctrl-C ends the command."""
-    configure(place)
-    with Hanging(place) as far:
+    configure(site)
+    with Hanging(site) as far:
         far.hang()
-        client = place.begin("doctor")
+        client = site.start_client("doctor")
         said = b""
         while b"Backup near" not in said:
             said += client.stdout.readline()
@@ -75,85 +75,85 @@ def interrupted(place):
         same(client.wait(SOON_SECONDS), -signal.SIGINT)
 
 
-def with_server(place):
-    configure(place, knarr={"breaker_max_ms": 200, "quarantine_ms": 500})
-    with Hanging(place) as far:
-        place.start()
-        place.write("viking://resources/a", "a", "--wait")
+def with_server(site):
+    configure(site, knarr={"breaker_max_ms": 200, "quarantine_ms": 500})
+    with Hanging(site) as far:
+        site.start()
+        site.write("viking://resources/a", "a", "--wait")
         far.hang()
-        place.write("viking://resources/b", "b")
-        done = place.run("sync", "status", patience=SOON_SECONDS)
+        site.write("viking://resources/b", "b")
+        done = site.run("sync", "status", timeout=SOON_SECONDS)
         same(done.returncode, 0, done.stderr)
-        done = place.run("doctor", patience=SOON_SECONDS)
+        done = site.run("doctor", timeout=SOON_SECONDS)
         has(done.stdout.decode(), "a server is running", "Backup near:", "Backup far:")
-        done = place.run("verify", patience=SOON_SECONDS)
+        done = site.run("verify", timeout=SOON_SECONDS)
         same(done.returncode, 1)
         has(done.stdout.decode(), "near: 2 files, no findings", "far: not seen: ")
 
 
-def files_with_server(place):
+def files_with_server(site):
     """Who wants files of that backup reads what is the matter."""
-    encrypt(place, backup("near", place.path("near")), backup("far", place.path("disk/far")))
-    with Hanging(place) as far:
-        place.start()
-        place.write("viking://resources/a", "a", "--wait")
+    encrypt(site, backup("near", site.path("near")), backup("far", site.path("disk/far")))
+    with Hanging(site) as far:
+        site.start()
+        site.write("viking://resources/a", "a", "--wait")
         far.hang()
         for words in ("restore",), ("drill",), ("key", "audit"):
-            done = place.run(*words, patience=SOON_SECONDS)
+            done = site.run(*words, timeout=SOON_SECONDS)
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
-        has(place.knarr("prune", "far"), "no file to prune")
-        place.stop(signal.SIGKILL)
-        os.rename(place.path("data"), place.path("dead"))
-        has(place.knarr("restore", code=1), "restored 1 file", "'far' was not seen")
+        has(site.knarr("prune", "far"), "no file to prune")
+        site.stop(signal.SIGKILL)
+        os.rename(site.path("data"), site.path("dead"))
+        has(site.knarr("restore", code=1), "restored 1 file", "'far' was not seen")
 
 
-def hangs_at_the_start(place):
+def hangs_at_the_start(site):
     """The server serves, status has the reason, and the backup is used as soon as its place answers."""
-    configure(place)
-    with Hanging(place) as far:
+    configure(site)
+    with Hanging(site) as far:
         far.hang()
-        place.start()
-        place.write("viking://resources/a", "a")
-        until(lambda: place.status("far")["state"] == "down", "down", SOON_SECONDS)
-        has(place.status("far")["reason"], "disk/far does not answer since ")
-        has(place.refused("write", "viking://resources/b", "--content", "b", "--wait", "--timeout", "1"),
+        site.start()
+        site.write("viking://resources/a", "a")
+        until(lambda: site.status("far")["state"] == "down", "down", SOON_SECONDS)
+        has(site.status("far")["reason"], "disk/far does not answer since ")
+        has(site.refused("write", "viking://resources/b", "--content", "b", "--wait", "--timeout", "1"),
             "disk/far does not answer since ")
-        has(place.said(), "backup_down backup=far")
+        has(site.logged(), "backup_down backup=far")
         far.answer()
-        place.in_sync(SOON_SECONDS)
-        same(place.status("far")["state"], "idle")
-        same(place.stop(), 0)
+        site.in_sync(SOON_SECONDS)
+        same(site.status("far")["state"], "idle")
+        same(site.stop(), 0)
 
 
-def hangs_while_nothing_is_written(place):
+def hangs_while_nothing_is_written(site):
     """The place is looked at once a minute."""
-    configure(place)
-    with Hanging(place) as far:
-        place.start()
-        place.write("viking://resources/a", "a", "--wait")
+    configure(site)
+    with Hanging(site) as far:
+        site.start()
+        site.write("viking://resources/a", "a", "--wait")
         far.hang()
-        until(lambda: place.status("far")["state"] == "down", "down", 2 * SOON_SECONDS)
+        until(lambda: site.status("far")["state"] == "down", "down", 2 * SOON_SECONDS)
         far.answer()
-        until(lambda: place.status("far")["state"] == "idle", "idle", SOON_SECONDS)
-        same(place.stop(), 0)
+        until(lambda: site.status("far")["state"] == "idle", "idle", SOON_SECONDS)
+        same(site.stop(), 0)
 
 
-def listings_without_the_primary(place):
+def listings_without_the_primary(site):
     """Only the files are on the disk that hangs, and a write waits there."""
-    with Hanging(place) as disk:
-        os.mkdir(place.path("data"))
-        os.symlink(disk.disk, place.path("data/viking"))
-        place.configure()
-        place.start()
-        place.write("d/a", "x", "--wait")
+    with Hanging(site) as disk:
+        os.mkdir(site.path("data"))
+        os.symlink(disk.disk, site.path("data/viking"))
+        site.configure()
+        site.start()
+        site.write("d/a", "x", "--wait")
         disk.hang()
-        writer = place.begin("write", "d/b", "--content", "x")
+        writer = site.start_client("write", "d/b", "--content", "x")
         for words in ("stat", "d/a"), ("ls", "d"), ("tree", "d"), ("du", "d"), ("glob", "**"):
-            place.knarr(*words)
-        has(place.refused("mkdir", "d/a"), "exists")
+            site.knarr(*words)
+        has(site.refused("mkdir", "d/a"), "exists")
         disk.answer()
-        same((writer.wait(SOON_SECONDS), place.stop()), (0, 0))
+        same((writer.wait(SOON_SECONDS), site.stop()), (0, 0))
 
 
 stories = [

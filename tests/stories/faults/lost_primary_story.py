@@ -58,17 +58,17 @@ class Table:
 
 
 class Restic:
-    def __init__(self, place, s3, seed):
-        self.place, self.random, self.prunes = place, random.Random(seed), 0
-        os.mkdir(place.path("files"))
+    def __init__(self, site, s3, seed):
+        self.site, self.random, self.prunes = site, random.Random(seed), 0
+        os.mkdir(site.path("files"))
         self.run(s3, "init")
         self.use_cheap_key(s3)
 
     def run(self, s3, *words):
         self.process = subprocess.Popen(
-            ["restic", "--no-cache", "--repo", "s3:%s/vault" % s3.url, *words], cwd=self.place.directory, text=True,
+            ["restic", "--no-cache", "--repo", "s3:%s/vault" % s3.url, *words], cwd=self.site.directory, text=True,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env={"PATH": os.environ["PATH"], "TMPDIR": self.place.directory, "RESTIC_PASSWORD": PASSWORD,
+            env={"PATH": os.environ["PATH"], "TMPDIR": self.site.directory, "RESTIC_PASSWORD": PASSWORD,
                  "AWS_ACCESS_KEY_ID": ALL["access_key"], "AWS_SECRET_ACCESS_KEY": ALL["secret_key"]})
         try:
             said, errors = self.process.communicate(timeout=TIMEOUT_SECONDS)
@@ -92,7 +92,7 @@ class Restic:
 
     def step(self, s3):
         for name in self.random.sample("abcd", 2):
-            with open(self.place.path("files", name), "wb") as file:
+            with open(self.site.path("files", name), "wb") as file:
                 file.write(self.random.randbytes(self.random.randrange(1000, 150_000)))
         self.run(s3, "backup", "files")
         self.run(s3, "forget", "--keep-last", "1", "--prune", "--max-unused", "0")
@@ -114,18 +114,18 @@ def work(program, url, is_lost):
             raise
 
 
-def await_whole_point(place):
+def await_whole_point(site):
     """A point after this call, while the backup lags."""
     def is_reached():
         passed_ms = (time.monotonic() - began) * 1000
-        status = place.status()
+        status = site.status()
         return status["pending"] > 0 and status.get("whole_ms", passed_ms) < passed_ms
 
     began = time.monotonic()
     until(is_reached, "a new whole point of a lagging backup")
 
 
-def lose_primary(place, s3, table, restic, delay_seconds):
+def lose_primary(site, s3, table, restic, delay_seconds):
     """Returns a version of the table that the last whole point has passed."""
     is_lost, prunes, first = threading.Event(), restic.prunes, table.manifest["version"]
     with ThreadPoolExecutor() as pool:
@@ -133,34 +133,34 @@ def lose_primary(place, s3, table, restic, delay_seconds):
         try:
             until(lambda: restic.prunes > prunes and table.manifest["version"] > first, "a prune and a commit")
             promised = table.manifest["version"]
-            await_whole_point(place)
+            await_whole_point(site)
             time.sleep(delay_seconds)
         finally:
             is_lost.set()
-            place.stop(signal.SIGKILL)
+            site.stop(signal.SIGKILL)
             until(lambda: restic.process.kill() or jobs[1].done(), "the end of restic")
             for job in jobs:
                 job.result()
-    shutil.rmtree(place.path("data"))
+    shutil.rmtree(site.path("data"))
     return promised
 
 
-def losses(place, count, seed, is_encrypted=False, rate="300K"):
+def losses(site, count, seed, is_encrypted=False, rate="300K"):
     """The clients write faster than the rate."""
     if not shutil.which("restic"):
         raise LeftOut("needs restic")
-    configure(place, top={"encryption": {"enabled": is_encrypted, "local": {"key_file": place.path("master.key")}}})
+    configure(site, top={"encryption": {"enabled": is_encrypted, "local": {"key_file": site.path("master.key")}}})
     if is_encrypted:
-        place.knarr("key", "init")
-    s3 = after(place, place.start)
+        site.knarr("key", "init")
+    s3 = after(site, site.start)
     s3.do("PUT", "/table")
-    table, restic, chance, behind = Table(seed), Restic(place, s3, seed + 1), random.Random(seed + 2), []
+    table, restic, chance, behind = Table(seed), Restic(site, s3, seed + 1), random.Random(seed + 2), []
     for _ in range(count):
-        place.knarr("sync", "limit", "b1", rate)
-        promised = lose_primary(place, s3, table, restic, chance.uniform(0, 3))
+        site.knarr("sync", "limit", "b1", rate)
+        promised = lose_primary(site, s3, table, restic, chance.uniform(0, 3))
         written = table.manifest["version"]
-        place.knarr("restore", "--whole")
-        s3 = after(place, place.start)
+        site.knarr("restore", "--whole")
+        s3 = after(site, site.start)
         table.check(s3)
         restic.check(s3)
         assert table.manifest["version"] >= promised, "version %d, but the status showed %d" % (table.manifest["version"], promised)

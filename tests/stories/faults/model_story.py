@@ -37,12 +37,12 @@ def chance_of(*parts):
 # ---- what policies say -----------------------------------------------------------------------
 
 
-def configure(place):
+def configure(site):
     """Archives are on "one" and "two", what is large on "two"; "rest" serves reads, and gets no c.tmp."""
-    place.configure(
-        [flaky("one", place.path("one"), place.say("one.control", "")),
-         flaky("two", place.path("two"), place.say("two.control", "")),
-         backup("rest", place.path("rest"),
+    site.configure(
+        [flaky("one", site.path("one"), site.steer("one.control", "")),
+         flaky("two", site.path("two"), site.steer("two.control", "")),
+         backup("rest", site.path("rest"),
                 excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}],
                 operations=[{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}])],
         agfs={"redirects": [
@@ -179,14 +179,14 @@ class Lane:
 class Clients:
     """One connection for all lanes, each with one request under way."""
 
-    def __init__(self, place, lanes):
-        self.place = place
+    def __init__(self, site, lanes):
+        self.site = site
         self.lanes = lanes
         self.again = 0  # requests that had to be repeated
         self.connect()
 
     def connect(self):
-        self.knarr = Connection(self.place.endpoint(), timeout=240)
+        self.knarr = Connection(self.site.endpoint(), timeout=240)
         self.asked = {}
 
     def ask(self, lane):
@@ -201,9 +201,9 @@ class Clients:
     def hear(self):
         """The lane whose request has ended; None: it is to be asked again."""
         while True:
-            until(lambda: self.knarr.socket.poll(1000) or self.place.servers[-1].poll() is not None,
+            until(lambda: self.knarr.socket.poll(1000) or self.site.servers[-1].poll() is not None,
                   "the server answers", 240)
-            assert self.place.servers[-1].poll() is None, "the server has ended"
+            assert self.site.servers[-1].poll() is None, "the server has ended"
             header, *body = self.knarr.socket.recv_multipart()
             tag, *fields = msgpack.unpackb(header)
             if tag != "GO" and fields[0] in self.asked:
@@ -212,7 +212,7 @@ class Clients:
         if tag == "ANSWER" and fields[1] == 1:  # a file is on a backup that fails
             assert not fields[4], "a change that is there is to be repeated: %s" % fields
             for name in ("one", "two"):
-                self.place.say(name + ".control", "")
+                self.site.steer(name + ".control", "")
             self.again += 1
             self.ask(lane)
             return None
@@ -226,11 +226,11 @@ class Clients:
         return lane
 
 
-def begin_trouble(place, chance):
+def begin_trouble(site, chance):
     trouble = chance.choice(("", "all down", "change fail retry io", "flush lose retry io", "all slow 3"))
     for name in ("one", "two"):
-        place.say(name + ".control", "")
-    place.say(chance.choice(("one", "two")) + ".control", trouble)
+        site.steer(name + ".control", "")
+    site.steer(chance.choice(("one", "two")) + ".control", trouble)
 
 
 def found_in(clients, lane):
@@ -272,12 +272,12 @@ def without_top(tree):
     return {path: entry for path, entry in tree.entries.items() if path}
 
 
-def kill(place, clients):
+def kill(site, clients):
     """What was under way is there as a whole, or not at all."""
-    place.stop(signal.SIGKILL)
+    site.stop(signal.SIGKILL)
     for name in ("one", "two"):
-        place.say(name + ".control", "")
-    place.start()
+        site.steer(name + ".control", "")
+    site.start()
     clients.connect()
     for lane in clients.lanes:
         found = found_in(clients, lane)
@@ -291,10 +291,10 @@ def kill(place, clients):
 # ---- the story ----------------------------------------------------------------------------------
 
 
-def places_are_right(place, lanes):
+def places_are_right(site, lanes):
     for name in ("one", "two"):
-        place.say(name + ".control", "")
-    place.in_sync()
+        site.steer(name + ".control", "")
+    site.in_sync()
     wanted = {where: {} for where in ("primary", "one", "two", "rest")}
     directories = set()
     for lane in lanes:
@@ -305,7 +305,7 @@ def places_are_right(place, lanes):
             for where in holders(path, content) if content is not None else ():
                 wanted[where][full] = content
     for where, files in wanted.items():
-        root = place.path("data/viking" if where == "primary" else where, "default/resources")
+        root = site.path("data/viking" if where == "primary" else where, "default/resources")
 
         def wrong():
             """{path: (what is there, what should be)}; a directory need not be where no file ever was."""
@@ -320,12 +320,12 @@ def places_are_right(place, lanes):
             raise AssertionError("%s, except at %s" % (failure, sorted(wrong().items())[:9])) from None
 
 
-def as_the_model_says(place):
+def as_the_model_says(site):
     print("seed %d" % SEED, flush=True)
-    configure(place)
-    place.start()
+    configure(site)
+    site.start()
     lanes = [Lane(number) for number in range(LANES)]
-    clients, chance = Clients(place, lanes), chance_of("trouble")
+    clients, chance = Clients(site, lanes), chance_of("trouble")
     kills = done = 0
     while done < OPERATIONS:
         next_kill = done + chance.randrange(OPERATIONS // 20)
@@ -338,12 +338,12 @@ def as_the_model_says(place):
                 continue
             done += 1
             if done % 500 == 0:
-                begin_trouble(place, chance)
+                begin_trouble(site, chance)
             lane.choose()
             clients.ask(lane)
-        kill(place, clients)
+        kill(site, clients)
         kills += 1
-    places_are_right(place, lanes)
+    places_are_right(site, lanes)
     print("%d operations, %d kills, %d repeated" % (done, kills, clients.again), flush=True)
 
 

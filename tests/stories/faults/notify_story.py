@@ -19,14 +19,14 @@ from support import LeftOut, backup, content_of, flaky, has, main, needs_no_work
 SECRET = "5bf66975-secret"
 
 
-def start(place, url, **settings):
-    place.configure(knarr={"notify_url": url, "notify_after_s": 1, **settings}, server={"port": 0})
-    return place.start()
+def start(site, url, **settings):
+    site.configure(knarr={"notify_url": url, "notify_after_s": 1, **settings}, server={"port": 0})
+    return site.start()
 
 
-def fail(place):
-    place.knarr("sync", "pause", "b1")
-    place.write("viking://resources/a", "a")
+def fail(site):
+    site.knarr("sync", "pause", "b1")
+    site.write("viking://resources/a", "a")
 
 
 def children(server):
@@ -34,79 +34,79 @@ def children(server):
 
 
 def with_receiver(story):
-    def run(place):
+    def run(site):
         with Receiver() as receiver:
-            story(place, receiver)
-        assert SECRET not in place.said()
+            story(site, receiver)
+        assert SECRET not in site.logged()
     return run
 
 
 @with_receiver
-def ntfy(place, receiver):
-    start(place, receiver.url + "/" + SECRET)
+def ntfy(site, receiver):
+    start(site, receiver.url + "/" + SECRET)
     has(receiver.next().text, "OK: 1 backup")
-    fail(place)
-    same(receiver.next().text, place.knarr("sync", "status", "--check", code=1).strip())
-    place.knarr("reload")
-    until(lambda: "verdict=not_well" in place.said(), "the notifier has the answer")
-    place.knarr("sync", "resume", "b1")
-    place.stop(signal.SIGKILL)
-    place.start()
+    fail(site)
+    same(receiver.next().text, site.knarr("sync", "status", "--check", code=1).strip())
+    site.knarr("reload")
+    until(lambda: "verdict=not_well" in site.logged(), "the notifier has the answer")
+    site.knarr("sync", "resume", "b1")
+    site.stop(signal.SIGKILL)
+    site.start()
     has(receiver.next().title, "well again")
     same([(post.path, post.priority) for post in receiver.posts], [("/" + SECRET, level) for level in ("min", "high", "default")])
 
 
 @with_receiver
-def healthchecks(place, receiver):
+def healthchecks(site, receiver):
     check = "/ping/" + SECRET
-    start(place, receiver.url + check + "/?create=1", notify_repeat_s=1)
+    start(site, receiver.url + check + "/?create=1", notify_repeat_s=1)
     same([receiver.next().path for _ in range(2)], [check + "?create=1"] * 2)
-    fail(place)
+    fail(site)
     until(lambda: "NOT WELL" in receiver.next().text, "the fault")
     has(receiver.next().text, "NOT WELL")
-    has(place.knarr("notify", "test"), "Healthchecks")
+    has(site.knarr("notify", "test"), "Healthchecks")
     same({(post.path, post.text[:3]) for post in receiver.posts},
          {(check + "?create=1", "OK:"), (check + "/fail?create=1", "NOT"), (check + "/log?create=1", "Thi")})
     receiver.answer = 200, b"OK (not found)"
-    has(place.refused("notify", "test"), "did not take")
+    has(site.refused("notify", "test"), "did not take")
 
 
 @with_receiver
-def flickers(place, receiver):
+def flickers(site, receiver):
     """A script plays the check, so the story knows each look."""
     looks = "+++++" "----" "+++++" "-+-+-+-+-" "++++-" "+++++"
     problem = {"is_problem": True, "code": "backup_down", "subject": "b1", "example": "", "remedy": "wait"}
-    os.mkdir(place.path("bin"))
+    os.mkdir(site.path("bin"))
     for name in "knarrd", "knarr-worker":
-        shutil.copy(os.path.join(place.programs, name), place.path("bin"))
-    place.say("looks", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
-                                 for n, look in enumerate(looks, 1)))
-    os.chmod(place.say("bin/knarr", "#!/bin/sh\nhead -1 looks; sed -i 1d looks"), 0o755)
-    place.programs = place.path("bin")
-    start(place, receiver.url)
+        shutil.copy(os.path.join(site.programs, name), site.path("bin"))
+    site.steer("looks", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
+                                  for n, look in enumerate(looks, 1)))
+    os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 looks; sed -i 1d looks"), 0o755)
+    site.programs = site.path("bin")
+    start(site, receiver.url)
     same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23 (wait)", "OK: 1 backup, 33 pending"])
 
 
 @with_receiver
-def bad_receiver(place, receiver):
+def bad_receiver(site, receiver):
     receiver.answer = 503, b""
-    start(place, receiver.url + "/" + SECRET)
+    start(site, receiver.url + "/" + SECRET)
     same(receiver.next(), receiver.next())
-    has(place.said(), "notify_failed", "503")
+    has(site.logged(), "notify_failed", "503")
     receiver.answers.clear()
     receiver.next()
-    place.write("viking://resources/a", "a", "--wait")
-    place.knarr("reload")
-    same(place.stop(), 0)
-    assert "Timeout" not in place.said()
+    site.write("viking://resources/a", "a", "--wait")
+    site.knarr("reload")
+    same(site.stop(), 0)
+    assert "Timeout" not in site.logged()
 
 
 @with_receiver
-def secret(place, receiver):
-    server = start(place, receiver.url + "/first", http=True)
+def secret(site, receiver):
+    server = start(site, receiver.url + "/first", http=True)
     receiver.next()
-    place.write_conf(content_of(place.conf).decode().replace("/first", "/" + SECRET))
-    has(place.knarr("reload"), "notify_url", "(another)")
+    site.write_conf(content_of(site.conf).decode().replace("/first", "/" + SECRET))
+    has(site.knarr("reload"), "notify_url", "(another)")
     same(receiver.next().path, "/" + SECRET)
     until(lambda: len(children(server)) == 2, "one gateway and one notifier")
     for child in children(server):
@@ -117,10 +117,10 @@ def secret(place, receiver):
             excerpt = content_of("/proc/%s/fd/0" % child)
             assert b"notify_after_s" in excerpt and SECRET.encode() not in excerpt
     receiver.next()
-    has(place.said(), "notifier_ended")
+    has(site.logged(), "notifier_ended")
 
 
-def real_ntfy(place):
+def real_ntfy(site):
     def messages():
         try:
             return [json.loads(line) for line in urllib.request.urlopen(url + "/json?poll=1")]
@@ -131,11 +131,11 @@ def real_ntfy(place):
         raise LeftOut("needs the server ntfy, from conda-forge")
     address = "127.0.0.1:%d" % free_ports(1)[0]
     url = "http://%s/topic" % address
-    place.clients.append(subprocess.Popen(["ntfy", "serve", "--listen-http", address, "--visitor-request-limit-burst", "100000"],
-                                          stderr=subprocess.DEVNULL))
+    site.clients.append(subprocess.Popen(["ntfy", "serve", "--listen-http", address, "--visitor-request-limit-burst", "100000"],
+                                         stderr=subprocess.DEVNULL))
     until(lambda: messages() == [], "ntfy answers")
-    for count, step in enumerate((lambda: start(place, url), lambda: fail(place), lambda: place.knarr("sync", "resume", "b1"),
-                                  lambda: place.knarr("notify", "test")), 1):
+    for count, step in enumerate((lambda: start(site, url), lambda: fail(site), lambda: site.knarr("sync", "resume", "b1"),
+                                  lambda: site.knarr("notify", "test")), 1):
         step()
         until(lambda: len(messages()) == count, "message %d" % count)
     same([(message["title"].split(": ")[1], message.get("priority", 3)) for message in messages()],
@@ -145,73 +145,73 @@ def real_ntfy(place):
 # ---- a disk that travels ------------------------------------------------------------------------
 
 
-def becomes(place, state):
-    until(lambda: place.status()["state"] == state, state)
-    return place.status()["reason"]
+def becomes(site, state):
+    until(lambda: site.status()["state"] == state, state)
+    return site.status()["reason"]
 
 
 def travels(pauses):
-    def story(place):
+    def story(site):
         needs_no_worker("turns the clock")
         if not clock_story.LIBRARIES:
             raise LeftOut("needs libfaketime")
         port = free_ports(1)[0]
-        place.configure([backup("b1", place.path("usb/knarr"), away_days=7)], server={"port": port},
-                        knarr={"http": True, "scan_interval_s": 0})
-        os.mkdir(place.path("usb"))
-        clock_story.start(place, "-30d")
-        place.write("viking://resources/a", "a")
-        becomes(place, "idle")
-        clock_story.turn(place, "+0")
+        site.configure([backup("b1", site.path("usb/knarr"), away_days=7)], server={"port": port},
+                       knarr={"http": True, "scan_interval_s": 0})
+        os.mkdir(site.path("usb"))
+        clock_story.start(site, "-30d")
+        site.write("viking://resources/a", "a")
+        becomes(site, "idle")
+        clock_story.turn(site, "+0")
         if pauses:
-            place.knarr("sync", "pause", "b1")
-        os.rename(place.path("usb"), place.path("bag"))
-        place.write("viking://resources/b", "b")
-        since = re.match(r"away since ([^,]*)", becomes(place, "away"))[1]
+            site.knarr("sync", "pause", "b1")
+        os.rename(site.path("usb"), site.path("bag"))
+        site.write("viking://resources/b", "b")
+        since = re.match(r"away since ([^,]*)", becomes(site, "away"))[1]
         assert abs(time.mktime(time.strptime(since, "%Y-%m-%d %H:%M")) - time.time()) < 7200, since
-        same(place.stop(), 0)
-        clock_story.start(place, "+6d")
-        becomes(place, "away")
-        has(place.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
+        same(site.stop(), 0)
+        clock_story.start(site, "+6d")
+        becomes(site, "away")
+        has(site.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
             'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
-        clock_story.turn(place, "+8d")
-        has(place.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
-        os.rename(place.path("bag"), place.path("usb"))
-        place.knarr("sync", "resume", "b1")
-        becomes(place, "idle")
+        clock_story.turn(site, "+8d")
+        has(site.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
+        os.rename(site.path("bag"), site.path("usb"))
+        site.knarr("sync", "resume", "b1")
+        becomes(site, "idle")
     return story
 
 
-def worker_travels(place):
+def worker_travels(site):
     needs_no_worker("has its own worker")
-    place.configure([{**item, "away_days": 7} for item in place.workers.take([backup("b1", place.path("b1"))])])
-    place.start()
-    becomes(place, "idle")
-    place.workers.stop()
-    becomes(place, "away")
-    place.knarr("sync", "status", "--check")
+    site.configure([{**item, "away_days": 7} for item in site.workers.take([backup("b1", site.path("b1"))])])
+    site.start()
+    becomes(site, "idle")
+    site.workers.stop()
+    becomes(site, "away")
+    site.knarr("sync", "status", "--check")
 
 
-def never_complete(place):
-    place.configure([])
-    place.start()
-    place.write("viking://resources/a", "a")
-    place.configure([backup("b1", place.path("b1"), away_days=7, history=False)])
-    place.knarr("reload")
-    becomes(place, "idle")
-    place.knarr("sync", "pause", "b1")
-    has(becomes(place, "down"), "away_days do not count, because the backup lacks older files")
+def never_complete(site):
+    site.configure([])
+    site.start()
+    site.write("viking://resources/a", "a")
+    site.configure([backup("b1", site.path("b1"), away_days=7, history=False)])
+    site.knarr("reload")
+    becomes(site, "idle")
+    site.knarr("sync", "pause", "b1")
+    has(becomes(site, "down"), "away_days do not count, because the backup lacks older files")
 
 
-def broken(place):
-    place.configure([{**flaky("b1", place.path("b1"), place.say("control", "")), "away_days": 7}])
-    place.start()
-    becomes(place, "idle")
-    place.say("control", "all down")
-    place.write("viking://resources/a", "a")
-    becomes(place, "down")
-    place.knarr("sync", "status", "--check", code=1)
+def broken(site):
+    site.configure([{**flaky("b1", site.path("b1"), site.steer("control", "")), "away_days": 7}])
+    site.start()
+    becomes(site, "idle")
+    site.steer("control", "all down")
+    site.write("viking://resources/a", "a")
+    becomes(site, "down")
+    site.knarr("sync", "status", "--check", code=1)
 
 
 if __name__ == "__main__":

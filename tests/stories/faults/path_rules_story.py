@@ -24,195 +24,195 @@ REDIRECTS = rule("at-a", "above/at-a", target=["a"]), rule("at-b", target=["b"])
 WANTED = {"twice": "primary a b", "once": "primary a", "at-a": "a", "at-b": "b", "at-both": "a b"}
 
 
-def configure(place, excludes=EXCLUDES, redirects=REDIRECTS, checkpoint_ms=50):
-    place.configure([backup("a", place.path("a")), backup("b", place.path("b"), excludes=excludes)],
-                    knarr={"checkpoint_interval_ms": checkpoint_ms}, agfs={"redirects": redirects})
+def configure(site, excludes=EXCLUDES, redirects=REDIRECTS, checkpoint_ms=50):
+    site.configure([backup("a", site.path("a")), backup("b", site.path("b"), excludes=excludes)],
+                   knarr={"checkpoint_interval_ms": checkpoint_ms}, agfs={"redirects": redirects})
 
 
-def on(place, name, *path):
-    return place.path(PLACES[name], "default/resources", *path)
+def on(site, name, *path):
+    return site.path(PLACES[name], "default/resources", *path)
 
 
-def lies_on(place, folder, wanted):
-    until(lambda: all(content_if_there(on(place, name, folder, file)) == content if name in wanted.split()
-                      else not os.path.exists(on(place, name, folder, file)) for name in PLACES for file, content in FILES.items()),
+def lies_on(site, folder, wanted):
+    until(lambda: all(content_if_there(on(site, name, folder, file)) == content if name in wanted.split()
+                      else not os.path.exists(on(site, name, folder, file)) for name in PLACES for file, content in FILES.items()),
           "%s is on '%s'" % (folder, wanted))
 
 
-def settles(place, folder, wanted):
+def settles(site, folder, wanted):
     keepers = [] if "primary" in wanted else wanted.split()
-    until(lambda: all(len(glob.glob(place.path(name, ".knarr-kept/*"))) == len(FILES) * (name in keepers) for name in "ab"),
+    until(lambda: all(len(glob.glob(site.path(name, ".knarr-kept/*"))) == len(FILES) * (name in keepers) for name in "ab"),
           "only %s keep %s" % (keepers, folder))
-    lies_on(place, folder, wanted)
-    is_readable(place, folder)
+    lies_on(site, folder, wanted)
+    is_readable(site, folder)
 
 
-def is_readable(place, folder):
+def is_readable(site, folder):
     for file, content in FILES.items():
-        same(place.knarr("get", "%s%s/%s" % (ROOT, folder, file), "-").encode(), content)
+        same(site.knarr("get", "%s%s/%s" % (ROOT, folder, file), "-").encode(), content)
 
 
-def begin(place, folder, wanted=None, **more):
-    configure(place, **more)
-    place.start()
+def begin(site, folder, wanted=None, **more):
+    configure(site, **more)
+    site.start()
     for file, content in FILES.items():
-        place.knarr("put", "-", "%s%s/%s" % (ROOT, folder, file), stdin=content)
-    settles(place, folder, wanted or WANTED[folder])
+        site.knarr("put", "-", "%s%s/%s" % (ROOT, folder, file), stdin=content)
+    settles(site, folder, wanted or WANTED[folder])
 
 
-def move(place, old, new):
-    place.knarr("mv", ROOT + old, ROOT + new)
+def move(site, old, new):
+    site.knarr("mv", ROOT + old, ROOT + new)
 
 
-def lose_primary(place):
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data"))
-    place.knarr("restore")
+def lose_primary(site):
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    site.knarr("restore")
 
 
 def tour(*names):
-    def story(place):
+    def story(site):
         way = "twice once at-b at-a at-both at-b twice at-a once twice".split()
-        begin(place, way[0])
+        begin(site, way[0])
         for old, new in zip(way, way[1:]):
             for name in names:
-                move(place, old + name, new + name)
-            is_readable(place, new)
-            settles(place, new, WANTED[new])
-            lies_on(place, old, "")
-        place.in_sync()
-        place.knarr("verify", "--content")
-        place.knarr("sync", "status", "--check")
+                move(site, old + name, new + name)
+            is_readable(site, new)
+            settles(site, new, WANTED[new])
+            lies_on(site, old, "")
+        site.in_sync()
+        site.knarr("verify", "--content")
+        site.knarr("sync", "status", "--check")
     return story
 
 
-def parent(place):
-    begin(place, "other/at-a", "primary a b")
-    move(place, "other", "above")
-    settles(place, "above/at-a", "a")
-    move(place, "above", "other")
-    settles(place, "other/at-a", "primary a b")
+def parent(site):
+    begin(site, "other/at-a", "primary a b")
+    move(site, "other", "above")
+    settles(site, "above/at-a", "a")
+    move(site, "above", "other")
+    settles(site, "other/at-a", "primary a b")
 
 
-def crash(place):
-    begin(place, "at-a", checkpoint_ms=600000)
-    place.knarr("sync", "pause", "b")
-    move(place, "at-a", "at-b")
-    place.stop(signal.SIGKILL)
-    configure(place)
-    place.start()
-    is_readable(place, "at-b")
-    move(place, "at-b", "twice")
-    lies_on(place, "twice", "primary a")
-    place.knarr("sync", "resume", "b")
-    settles(place, "twice", "primary a b")
+def crash(site):
+    begin(site, "at-a", checkpoint_ms=600000)
+    site.knarr("sync", "pause", "b")
+    move(site, "at-a", "at-b")
+    site.stop(signal.SIGKILL)
+    configure(site)
+    site.start()
+    is_readable(site, "at-b")
+    move(site, "at-b", "twice")
+    lies_on(site, "twice", "primary a")
+    site.knarr("sync", "resume", "b")
+    settles(site, "twice", "primary a b")
 
 
-def new_target_lags(place):
-    begin(place, "at-a")
-    place.knarr("sync", "pause", "b")
-    move(place, "at-a", "at-b")
-    place.knarr("sync", "wait", "--on", "a")
-    lose_primary(place)
-    place.start()
-    lies_on(place, "at-b", "b")
-    is_readable(place, "at-b")
+def new_target_lags(site):
+    begin(site, "at-a")
+    site.knarr("sync", "pause", "b")
+    move(site, "at-a", "at-b")
+    site.knarr("sync", "wait", "--on", "a")
+    lose_primary(site)
+    site.start()
+    lies_on(site, "at-b", "b")
+    is_readable(site, "at-b")
 
 
-def only_taker_is_paused(place):
-    begin(place, "at-b")
-    place.knarr("sync", "pause", "a")
-    place.write(ROOT + "twice/x", "x")
-    until(lambda: place.run("status", "--check").returncode == 0, "b has all files")
-    move(place, "at-b", "once")
-    has(place.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
-    place.knarr("sync", "resume", "a")
-    settles(place, "once", WANTED["once"])
-    until(lambda: place.run("status", "--check").returncode == 0, "all is well")
+def only_taker_is_paused(site):
+    begin(site, "at-b")
+    site.knarr("sync", "pause", "a")
+    site.write(ROOT + "twice/x", "x")
+    until(lambda: site.run("status", "--check").returncode == 0, "b has all files")
+    move(site, "at-b", "once")
+    has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
+    site.knarr("sync", "resume", "a")
+    settles(site, "once", WANTED["once"])
+    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
-def damaged(place):
-    begin(place, "twice", "primary a b")
-    place.knarr("sync", "pause", "a")
+def damaged(site):
+    begin(site, "twice", "primary a b")
+    site.knarr("sync", "pause", "a")
     for file, content in FILES.items():
-        os.remove(on(place, "a", "twice", file))
-        before = os.stat(on(place, "primary", "twice", file))
-        with open(on(place, "primary", "twice", file), "r+b") as rotten:
+        os.remove(on(site, "a", "twice", file))
+        before = os.stat(on(site, "primary", "twice", file))
+        with open(on(site, "primary", "twice", file), "r+b") as rotten:
             rotten.write(content.upper())
         os.utime(rotten.name, ns=(before.st_atime_ns, before.st_mtime_ns))
-    move(place, "twice", "once")
-    lies_on(place, "once", "primary")
-    place.knarr("sync", "resume", "a")
-    lies_on(place, "once", "primary a")
+    move(site, "twice", "once")
+    lies_on(site, "once", "primary")
+    site.knarr("sync", "resume", "a")
+    lies_on(site, "once", "primary a")
 
 
-def unconfirmed(place):
+def unconfirmed(site):
     needs_no_worker("moves the backup's directory")
-    begin(place, "at-a")
-    place.in_sync()
-    lose_primary(place)
-    os.rename(place.path("a"), place.path("away"))
-    place.start()
-    has(place.run("mv", ROOT + "at-a", ROOT + "at-b").stderr.decode(), "no backup has confirmed")
-    os.rename(place.path("away"), place.path("a"))
-    until(lambda: place.run("mv", ROOT + "at-a", ROOT + "at-b").returncode == 0, "the rename")
-    lies_on(place, "at-b", "b")
-    is_readable(place, "at-b")
+    begin(site, "at-a")
+    site.in_sync()
+    lose_primary(site)
+    os.rename(site.path("a"), site.path("away"))
+    site.start()
+    has(site.run("mv", ROOT + "at-a", ROOT + "at-b").stderr.decode(), "no backup has confirmed")
+    os.rename(site.path("away"), site.path("a"))
+    until(lambda: site.run("mv", ROOT + "at-a", ROOT + "at-b").returncode == 0, "the rename")
+    lies_on(site, "at-b", "b")
+    is_readable(site, "at-b")
 
 
-def explained(place):
+def explained(site):
     def getters(uri, *more):
-        return "".join(fate["name"] for fate in json.loads(place.knarr(*more, "explain", uri, "--json"))["backups"] if fate["gets"])
+        return "".join(fate["name"] for fate in json.loads(site.knarr(*more, "explain", uri, "--json"))["backups"] if fate["gets"])
 
-    begin(place, "once")
-    has(place.knarr("explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
-    has(place.knarr("explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
+    begin(site, "once")
+    has(site.knarr("explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
+    has(site.knarr("explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
     same([getters(ROOT + name) for name in ("", "once/x", "once-more/x", "Once/x", "x/once/x", "theirs/x", "at-b")],
          ["ab", "a", "ab", "ab", "ab", "ab", "b"])
     same((getters("s3://scratch/x"), getters(ROOT + "theirs/x", "--account", "other")), ("a", "a"))
-    place.in_sync()
-    same(place.stop(), 0)
-    has(place.knarr("export"), "Remove each FilePathPolicy")
+    site.in_sync()
+    same(site.stop(), 0)
+    has(site.knarr("export"), "Remove each FilePathPolicy")
 
 
-def lifted(place):
-    configure(place, excludes=[], redirects=[])
-    place.start()
-    for folder, apply in ("reloaded", lambda: place.knarr("reload")), ("restarted", lambda: (place.stop(signal.SIGKILL), place.start())):
-        configure(place, excludes=[rule(folder)], redirects=[])
-        place.knarr("reload")
-        place.write(ROOT + folder + "/file", "x")
-        place.in_sync()
-        same(content_if_there(on(place, "b", folder, "file")), None)
-        configure(place, excludes=[rule("reloaded/file")] if folder == "restarted" else [], redirects=[])
+def lifted(site):
+    configure(site, excludes=[], redirects=[])
+    site.start()
+    for folder, apply in ("reloaded", lambda: site.knarr("reload")), ("restarted", lambda: (site.stop(signal.SIGKILL), site.start())):
+        configure(site, excludes=[rule(folder)], redirects=[])
+        site.knarr("reload")
+        site.write(ROOT + folder + "/file", "x")
+        site.in_sync()
+        same(content_if_there(on(site, "b", folder, "file")), None)
+        configure(site, excludes=[rule("reloaded/file")] if folder == "restarted" else [], redirects=[])
         apply()
-        until(lambda: place.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "all is well")
-        same(content_if_there(on(place, "b", folder, "file")), b"x")
-    same(content_if_there(on(place, "b", "reloaded/file")), b"x")  # only plan --apply takes a copy away
+        until(lambda: site.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "all is well")
+        same(content_if_there(on(site, "b", folder, "file")), b"x")
+    same(content_if_there(on(site, "b", "reloaded/file")), b"x")  # only plan --apply takes a copy away
 
 
-def planned(place):
-    begin(place, "twice")
+def planned(site):
+    begin(site, "twice")
     for rules, wanted in ({"excludes": [rule("twice")]}, "primary a"), ({"redirects": [rule("twice", target=["b"])]}, "b"):
-        shutil.copy(place.conf, place.path("old.conf"))
-        configure(place, **rules)
-        has(place.knarr("--config", "old.conf", "plan", place.conf, name="knarrd"), "drop 2 files")
-        has(place.knarr("reload"), "FilePathPolicy 'viking://resources/twice'")
-        place.knarr("plan", "--apply", "--wait")
-        settles(place, "twice", wanted)
+        shutil.copy(site.conf, site.path("old.conf"))
+        configure(site, **rules)
+        has(site.knarr("--config", "old.conf", "plan", site.conf, name="knarrd"), "drop 2 files")
+        has(site.knarr("reload"), "FilePathPolicy 'viking://resources/twice'")
+        site.knarr("plan", "--apply", "--wait")
+        settles(site, "twice", wanted)
 
 
-def contradictions(place):
+def contradictions(site):
     size, extension = {"type": "FileOverSizePolicy", "max_size_mb": 1}, {"type": "FileExtensionPolicy", "extensions": ["zip"]}
-    configure(place)
-    place.start()
+    configure(site)
+    site.start()
     for other in rule("d"), rule("d/e"), size, extension:
         for exclude, redirect in (rule("d"), other), (other, rule("d")):
-            configure(place, [exclude], [{**redirect, "target": ["b"]}])
-            done = place.run("reload")
+            configure(site, [exclude], [{**redirect, "target": ["b"]}])
+            done = site.run("reload")
             has((done.stdout + done.stderr).decode(), "would be redirected to 'b', which excludes it")
-    configure(place, [rule("d")], [rule("d", target=["a"]), {**size, "target": ["b"]}])
-    place.knarr("reload")
+    configure(site, [rule("d")], [rule("d", target=["a"]), {**size, "target": ["b"]}])
+    site.knarr("reload")
 
 
 if __name__ == "__main__":

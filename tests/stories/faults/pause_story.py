@@ -19,100 +19,100 @@ def pause(process, seconds):
     process.send_signal(signal.SIGCONT)
 
 
-def answers(place):
-    history = place.path("history")
+def answers(site):
+    history = site.path("history")
     return content_of(history).count(b"\ne ") if os.path.exists(history) else 0
 
 
-def go_on(place):
-    before = answers(place)
-    until(lambda: answers(place) > before + 50, "answers")
+def go_on(site):
+    before = answers(site)
+    until(lambda: answers(site) > before + 50, "answers")
 
 
-def short_pauses(place):
+def short_pauses(site):
     """From a moment to a second, so many in a row; clients wait, and none is told anything wrong."""
-    place.configure(sync_type="sync", write_ack_count=1)
-    server = place.start()
+    site.configure(sync_type="sync", write_ack_count=1)
+    server = site.start()
     chance = random.Random(1)
-    clients = place.workload("--acks", "1")
+    clients = site.workload("--acks", "1")
     for _ in range(PAUSES_UNDER_LOAD):
         pause(server, min(1, chance.expovariate(1 / 0.05)))
         time.sleep(chance.uniform(0, 0.05))
-    place.judge(clients)
+    site.check_history(clients)
 
 
-def beyond_patience(place):
+def beyond_patience(site):
     """Clients give up waiting; what they asked for may happen, once, and they find the server again."""
-    place.configure()
-    server = place.start()
-    clients = place.workload("--timeout", "300")
+    site.configure()
+    server = site.start()
+    clients = site.workload("--timeout", "300")
     for _ in range(3):
-        go_on(place)
+        go_on(site)
         pause(server, 1.5)
-    go_on(place)
-    place.judge(clients)
+    go_on(site)
+    site.check_history(clients)
 
 
-def late_acks(place):
+def late_acks(site):
     """A pause across the deadline of a wait: it is told what is so when the server is awake again."""
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)], sync_type="sync",
-                    write_ack_timeout_ms=800)
-    server = place.start()
-    place.say("control", "change slow 400")
-    client = place.begin("write", "viking://resources/a", "--content", "a", "--json")
-    until(lambda: os.path.exists(place.path("data/viking/default/resources/a")), "it is written")
+    control = site.steer("control", "")
+    site.configure([flaky("b1", site.path("b1"), control)], sync_type="sync",
+                   write_ack_timeout_ms=800)
+    server = site.start()
+    site.steer("control", "change slow 400")
+    client = site.start_client("write", "viking://resources/a", "--content", "a", "--json")
+    until(lambda: os.path.exists(site.path("data/viking/default/resources/a")), "it is written")
     pause(server, 1.5)
     out, _ = client.communicate(timeout=TIMEOUT_SECONDS)
     answer = json.loads(out)
     same(client.returncode, 0 if answer["acked"] == 1 else 1)
     if answer["acked"] == 1:
-        same(tree(place.path("b1/default/resources")), {b"a": b"a"})
-    place.say("control", "")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a": b"a"})
+        same(tree(site.path("b1/default/resources")), {b"a": b"a"})
+    site.steer("control", "")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), {b"a": b"a"})
 
 
-def paused_client(place):
+def paused_client(site):
     """In the middle of an upload, and of a download."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     body = os.urandom(64 << 20)
-    client = place.begin("put", "-", "viking://resources/big")
+    client = site.start_client("put", "-", "viking://resources/big")
     client.stdin.write(body[:5 << 20])
     client.stdin.flush()
-    stage = place.path("data/viking/.knarr-stage")
+    stage = site.path("data/viking/.knarr-stage")
     until(lambda: os.path.isdir(stage) and os.listdir(stage), "the upload has begun")
     client.send_signal(signal.SIGSTOP)
-    place.write("viking://resources/small", "served meanwhile")
+    site.write("viking://resources/small", "served meanwhile")
     time.sleep(1)
     client.send_signal(signal.SIGCONT)
     client.communicate(body[5 << 20:], timeout=TIMEOUT_SECONDS)
     same(client.returncode, 0)
-    client = place.begin("get", "viking://resources/big", place.path("copy"))
+    client = site.start_client("get", "viking://resources/big", site.path("copy"))
     time.sleep(0.05)
     pause(client, 1)
     same(client.wait(TIMEOUT_SECONDS), 0)
-    assert content_of(place.path("copy")) == body
+    assert content_of(site.path("copy")) == body
 
 
-def keeps_its_workspace(place):
+def keeps_its_workspace(site):
     """Who is stopped still owns the workspace; nobody takes it over, so nobody needs to be fenced."""
-    place.configure()
-    server = place.start()
-    place.write("viking://resources/a", "before", "--wait")
+    site.configure()
+    server = site.start()
+    site.write("viking://resources/a", "before", "--wait")
     server.send_signal(signal.SIGSTOP)
-    second = place.spawn()
+    second = site.spawn()
     same(second.wait(TIMEOUT_SECONDS), 1)
-    has(place.said(), "another process (pid %d) is using" % server.pid)
-    place.servers.remove(second)
+    has(site.logged(), "another process (pid %d) is using" % server.pid)
+    site.servers.remove(second)
     second.stdout.close()
     server.send_signal(signal.SIGCONT)
-    place.write("viking://resources/a", "after", "--wait")
+    site.write("viking://resources/a", "after", "--wait")
     server.send_signal(signal.SIGSTOP)
-    place.stop(signal.SIGKILL)
-    place.start()
-    same(place.knarr("read", "viking://resources/a"), "after")
+    site.stop(signal.SIGKILL)
+    site.start()
+    same(site.knarr("read", "viking://resources/a"), "after")
 
 
 stories = [

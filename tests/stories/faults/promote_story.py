@@ -11,7 +11,7 @@ import subprocess
 import paths  # noqa: F401
 from encryption_story import SECRET, configure, finds_nothing
 from services import free_ports
-from support import Place, backup, content_of, end_gently, has, main, needs_root, replace, same, tree, until
+from support import Site, backup, content_of, terminate_or_kill, has, main, needs_root, replace, same, tree, until
 
 EU = {"name": "eu", "backend": "remote"}
 
@@ -25,13 +25,13 @@ def worker(old):
     try:
         yield conf
     finally:
-        end_gently(process)
+        terminate_or_kill(process)
 
 
 def other_machine(old):
     """With a copy of ov.conf."""
     os.mkdir(old.path("new"))
-    new = Place(old.programs, old.path("new"))
+    new = Site(old.programs, old.path("new"))
     new.write_conf('// "remote" is far\n' + content_of(old.conf).decode().replace(old.path("data"), "$HOME/data"))
     return contextlib.closing(new)
 
@@ -48,7 +48,7 @@ def promote(new, *words):
 
 def is_replaced(old):
     """The new server marks all its backups, and the old server may meet any of them first."""
-    until(lambda: "server_replaced" in old.said(), "the old server meets the backup")
+    until(lambda: "server_replaced" in old.logged(), "the old server meets the backup")
     for words in ("write", "late", "--content", "x"), ("rm", "a"), ("mv", "a", "b"), ("mkdir", "d"):
         refusal = old.refused(*words)
         name = "nas" if "'nas'" in refusal else "eu"
@@ -177,7 +177,7 @@ def as_root(old):
     os.chmod(old.conf, 0o640)
     promote(old, "eu", conf)
     same(os.stat(old.conf).st_mode & 0o777, 0o640)
-    old.nobody()
+    old.run_as_nobody()
     old.start()
     old.write("a", " and new", "--append", "--wait")
     same(content_of(old.path("eu/default/resources/a")), b"old and new")

@@ -19,313 +19,313 @@ from support import backup, content_of, has, main, replace, same, until
 REFUSE = "put fail retry io path=/resources/late"
 
 
-def is_whole(place):
-    until(lambda: place.status().get("whole_ms") == 0, "the whole point is the present state")
+def is_whole(site):
+    until(lambda: site.status().get("whole_ms") == 0, "the whole point is the present state")
 
 
-def whole_files(place):
-    pause(place)
-    files = {path.removeprefix(INSIDE): content for path, content in manifest.whole_of(place.path("b1")).items()}
-    place.knarr("sync", "resume", "b1")
+def whole_files(site):
+    pause(site)
+    files = {path.removeprefix(INSIDE): content for path, content in manifest.whole_of(site.path("b1")).items()}
+    site.knarr("sync", "resume", "b1")
     return files
 
 
-def priors(place):
-    return glob.glob(place.path("b1/.knarr-prior/*"))
+def priors(site):
+    return glob.glob(site.path("b1/.knarr-prior/*"))
 
 
-def lagging(place):
+def lagging(site):
     """Each change overtakes the file that fails."""
-    place.configure([steered(place)])
-    place.start()
-    old = {name: put(place, name, os.urandom(LARGE)) for name in ("replaced", "removed", "renamed", "rotated", "d/below")}
-    is_whole(place)
-    has(place.knarr("sync", "status"), "WHOLE POINT", " 0.0 s ago ")
-    place.say("control", REFUSE)
-    put(place, "late", b"late")
+    site.configure([steered(site)])
+    site.start()
+    old = {name: put(site, name, os.urandom(LARGE)) for name in ("replaced", "removed", "renamed", "rotated", "d/below")}
+    is_whole(site)
+    has(site.knarr("sync", "status"), "WHOLE POINT", " 0.0 s ago ")
+    site.steer("control", REFUSE)
+    put(site, "late", b"late")
     for change in (("write", "replaced", "--content", "1"), ("write", "replaced", "--content", "2"), ("rm", "removed"),
                    ("mv", "renamed", "new"), ("write", "new", "--content", "3"), ("rm", "-r", "d"), ("write", "d", "--content", "4"),
                    ("write", "rotated", "--append", "--content", "5"), ("mv", "rotated", "rotated.1")):
-        place.knarr(*change, "--wait")
-    assert place.status()["whole_ms"] > 0
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.write(ROOT + "replaced", "6", "--wait")
-    assert whole_files(place) == old
-    place.say("control", "")
-    place.knarr("sync", "retry")
-    place.knarr("sync", "wait")
-    same(place.status()["whole_ms"], 0)
-    until(lambda: not priors(place), "the priors go")
-    assert whole_files(place) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
+        site.knarr(*change, "--wait")
+    assert site.status()["whole_ms"] > 0
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.write(ROOT + "replaced", "6", "--wait")
+    assert whole_files(site) == old
+    site.steer("control", "")
+    site.knarr("sync", "retry")
+    site.knarr("sync", "wait")
+    same(site.status()["whole_ms"], 0)
+    until(lambda: not priors(site), "the priors go")
+    assert whole_files(site) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
 
 
-def appended(place):
-    place.configure()
-    place.start()
-    put(place, "log", os.urandom(2 * MIB), "--wait")
-    inode = os.stat(on(place, "b1", "log")).st_ino
-    place.write(ROOT + "log", "more", "--append", "--wait")
-    same(os.stat(on(place, "b1", "log")).st_ino, inode)
-    is_whole(place)
-    place.knarr("rm", "log")
-    place.in_sync()
-    assert not os.path.exists(place.path("b1/.knarr-prior"))
+def appended(site):
+    site.configure()
+    site.start()
+    put(site, "log", os.urandom(2 * MIB), "--wait")
+    inode = os.stat(on(site, "b1", "log")).st_ino
+    site.write(ROOT + "log", "more", "--append", "--wait")
+    same(os.stat(on(site, "b1", "log")).st_ino, inode)
+    is_whole(site)
+    site.knarr("rm", "log")
+    site.in_sync()
+    assert not os.path.exists(site.path("b1/.knarr-prior"))
 
 
-def refused_removal(place):
-    place.configure([steered(place)])
-    place.start()
-    put(place, "a", b"1", "--wait")
-    place.say("control", "remove fail refused permission_denied path=/resources/a")
-    place.knarr("rm", "a")
-    put(place, "b", b"2")
-    until(lambda: place.status()["dead"] == 1, "the removal fails")
-    is_whole(place)
-    same((whole_files(place), content_of(on(place, "b1", "a"))), ({"b": b"2"}, b"1"))
+def refused_removal(site):
+    site.configure([steered(site)])
+    site.start()
+    put(site, "a", b"1", "--wait")
+    site.steer("control", "remove fail refused permission_denied path=/resources/a")
+    site.knarr("rm", "a")
+    put(site, "b", b"2")
+    until(lambda: site.status()["dead"] == 1, "the removal fails")
+    is_whole(site)
+    same((whole_files(site), content_of(on(site, "b1", "a"))), ({"b": b"2"}, b"1"))
 
 
-def overwritten(place):
+def overwritten(site):
     """Each version is replaced long before the backup has fetched the version."""
-    place.configure()
-    place.start()
-    is_whole(place)
-    place.knarr("sync", "limit", "b1", "4M")
+    site.configure()
+    site.start()
+    is_whole(site)
+    site.knarr("sync", "limit", "b1", "4M")
     versions, ages = itertools.count(1), [0]
 
     def has_advanced():
         content = b"%08d" % next(versions) * (MIB // 4)
         for name in "ab":
-            put(place, name, content)
-        ages.append(place.status()["whole_ms"])
+            put(site, name, content)
+        ages.append(site.status()["whole_ms"])
         return ages[-1] < ages[-2] > 2000
 
     until(has_advanced, "a newer whole point comes")
-    files = whole_files(place)
+    files = whole_files(site)
     assert int(files["a"][:8]) - int(files["b"][:8]) in (0, 1)
-    until(lambda: not glob.glob(place.path("data/viking/.knarr-stage/*-*")), "the pins go")
+    until(lambda: not glob.glob(site.path("data/viking/.knarr-stage/*-*")), "the pins go")
 
 
-def full(place):
+def full(site):
     """The late file fits only without the prior."""
-    with Mounted(place, "small", 12 * MIB):
-        place.configure([backup("b1", place.path("small/b1"))])
-        place.start()
-        put(place, "old", os.urandom(7 * MIB))
-        is_whole(place)
-        put(place, "huge", os.urandom(13 * MIB))
-        until(lambda: place.status()["quarantined"] == 1, "the file does not fit")
-        assert place.status()["whole_ms"] > 0
-        place.knarr("rm", "old", "--wait")
-        put(place, "late", os.urandom(7 * MIB), "--wait")
-        assert "whole_ms" not in place.status()
-        has(place.knarr("sync", "status"), "no room for a whole point")
-        place.knarr("rm", "huge")
-        is_whole(place)
-        assert "no room" not in place.knarr("sync", "status")
+    with Mounted(site, "small", 12 * MIB):
+        site.configure([backup("b1", site.path("small/b1"))])
+        site.start()
+        put(site, "old", os.urandom(7 * MIB))
+        is_whole(site)
+        put(site, "huge", os.urandom(13 * MIB))
+        until(lambda: site.status()["quarantined"] == 1, "the file does not fit")
+        assert site.status()["whole_ms"] > 0
+        site.knarr("rm", "old", "--wait")
+        put(site, "late", os.urandom(7 * MIB), "--wait")
+        assert "whole_ms" not in site.status()
+        has(site.knarr("sync", "status"), "no room for a whole point")
+        site.knarr("rm", "huge")
+        is_whole(site)
+        assert "no room" not in site.knarr("sync", "status")
 
 
-def full_for_a_while(place):
-    with Mounted(place, "small", 12 * MIB):
-        place.configure([backup("b1", place.path("small/b1"))])
-        place.start()
-        put(place, "a", b"")
-        put(place, "b", b"old")
-        is_whole(place)
-        subprocess.run(["cp", "--sparse=never", "/dev/zero", place.path("small/fill")], capture_output=True)
-        place.knarr("rm", "a", "--wait")
-        os.remove(place.path("small/fill"))
-        is_whole(place)
-        os.makedirs(on(place, "small/b1", "late/in the way"))
-        put(place, "late", b"late")
-        put(place, "b", b"new", "--wait")
-        same(place.stop(), 0)
-        lose_and_restore(place)
-        same(content_of(on(place, "data/viking", "b")), b"old")
+def full_for_a_while(site):
+    with Mounted(site, "small", 12 * MIB):
+        site.configure([backup("b1", site.path("small/b1"))])
+        site.start()
+        put(site, "a", b"")
+        put(site, "b", b"old")
+        is_whole(site)
+        subprocess.run(["cp", "--sparse=never", "/dev/zero", site.path("small/fill")], capture_output=True)
+        site.knarr("rm", "a", "--wait")
+        os.remove(site.path("small/fill"))
+        is_whole(site)
+        os.makedirs(on(site, "small/b1", "late/in the way"))
+        put(site, "late", b"late")
+        put(site, "b", b"new", "--wait")
+        same(site.stop(), 0)
+        lose_and_restore(site)
+        same(content_of(on(site, "data/viking", "b")), b"old")
 
 
-def taken_over(place):
+def taken_over(site):
     """A file from before the first start has no seq, and encryption changes its hash."""
-    items = [steered(place)]
-    os.makedirs(on(place, "data/viking", ""))
-    replace(on(place, "data/viking", "a"), "old")
-    place.configure(items)
-    place.start()
-    is_whole(place)
-    place.say("control", REFUSE)
-    put(place, "late", b"late")
-    same(place.stop(), 0)
-    encryption_story.begin(place, *items, knarr={"legacy_plaintext": "allow"})
-    place.knarr("plan", "--apply")
-    until(lambda: content_of(on(place, "b1", "a")) != b"old", "the copy is encrypted")
-    same(place.stop(), 0)
-    has(lose_and_restore(place), "has 1 file, 3 B", "a whole point")
+    items = [steered(site)]
+    os.makedirs(on(site, "data/viking", ""))
+    replace(on(site, "data/viking", "a"), "old")
+    site.configure(items)
+    site.start()
+    is_whole(site)
+    site.steer("control", REFUSE)
+    put(site, "late", b"late")
+    same(site.stop(), 0)
+    encryption_story.begin(site, *items, knarr={"legacy_plaintext": "allow"})
+    site.knarr("plan", "--apply")
+    until(lambda: content_of(on(site, "b1", "a")) != b"old", "the copy is encrypted")
+    same(site.stop(), 0)
+    has(lose_and_restore(site), "has 1 file, 3 B", "a whole point")
 
 
-def lost_segment(place):
-    place.configure()
-    place.start()
+def lost_segment(site):
+    site.configure()
+    site.start()
     for name in "abcdef":
-        put(place, name, b"1")
-        place.knarr("sync", "wait")
-    same(place.stop(), 0)
-    place.start()
-    place.in_sync()
-    os.remove(sorted(glob.glob(place.path("b1/.knarr-manifest/0*")))[-6])
-    place.knarr("verify")
-    has(place.knarr("drill"), "6 files", "a whole point")
+        put(site, name, b"1")
+        site.knarr("sync", "wait")
+    same(site.stop(), 0)
+    site.start()
+    site.in_sync()
+    os.remove(sorted(glob.glob(site.path("b1/.knarr-manifest/0*")))[-6])
+    site.knarr("verify")
+    has(site.knarr("drill"), "6 files", "a whole point")
 
 
-def without_history(place):
-    place.configure([backup("b0", place.path("b0"))])
-    place.start()
-    put(place, "old", b"1")
-    same(place.stop(), 0)
-    place.configure([backup("b1", place.path("b1"), history=False)])
-    place.start()
+def without_history(site):
+    site.configure([backup("b0", site.path("b0"))])
+    site.start()
+    put(site, "old", b"1")
+    same(site.stop(), 0)
+    site.configure([backup("b1", site.path("b1"), history=False)])
+    site.start()
     for _ in range(2):
-        put(place, "new", os.urandom(LARGE), "--wait")
-    until(lambda: not priors(place), "the prior goes")
-    assert "whole_ms" not in place.status()
+        put(site, "new", os.urandom(LARGE), "--wait")
+    until(lambda: not priors(site), "the prior goes")
+    assert "whole_ms" not in site.status()
 
 
-def acknowledged(place):
+def acknowledged(site):
     """The last changes are only in the intake log, and have left no prior."""
-    place.configure(sync_type="sync")
-    place.start()
+    site.configure(sync_type="sync")
+    site.start()
     for name in "ab":
-        put(place, name, b"old")
-    is_whole(place)
-    put(place, "a", b"new")
-    place.knarr("rm", "b")
-    is_whole(place)
-    place.workers.stop(signal.SIGKILL)  # a worker that outlives the server empties its log
-    place.stop(signal.SIGKILL)
-    shutil.rmtree(place.path("data"))
-    place.knarr("restore", "--whole")
-    same((os.listdir(on(place, "data/viking", "")), content_of(on(place, "data/viking", "a"))), (["a"], b"new"))
+        put(site, name, b"old")
+    is_whole(site)
+    put(site, "a", b"new")
+    site.knarr("rm", "b")
+    is_whole(site)
+    site.workers.stop(signal.SIGKILL)  # a worker that outlives the server empties its log
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    site.knarr("restore", "--whole")
+    same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
-def lose_and_restore(place, *more, **how):
-    shutil.rmtree(place.path("data"))
-    return place.knarr("restore", "--whole", *more, **how)
+def lose_and_restore(site, *more, **how):
+    shutil.rmtree(site.path("data"))
+    return site.knarr("restore", "--whole", *more, **how)
 
 
-def leftover_directory(place):
-    place.configure()
-    place.start()
-    put(place, "a", b"file")
-    is_whole(place)
-    os.makedirs(on(place, "b1", "late/in the way"))
-    put(place, "late", b"late")
-    place.knarr("rm", "a")
-    place.knarr("mkdir", "a/empty", "--wait")
-    put(place, "a/b/c", b"newer", "--wait")
-    same(place.stop(), 0)
-    lose_and_restore(place)
-    place.start()
-    place.knarr("sync", "wait", "--timeout", "30")
-    same(content_of(on(place, "b1", "a")), b"file")
-    aside = place.path("b1/.knarr-aside/*/default/resources/a/b/c")
+def leftover_directory(site):
+    site.configure()
+    site.start()
+    put(site, "a", b"file")
+    is_whole(site)
+    os.makedirs(on(site, "b1", "late/in the way"))
+    put(site, "late", b"late")
+    site.knarr("rm", "a")
+    site.knarr("mkdir", "a/empty", "--wait")
+    put(site, "a/b/c", b"newer", "--wait")
+    same(site.stop(), 0)
+    lose_and_restore(site)
+    site.start()
+    site.knarr("sync", "wait", "--timeout", "30")
+    same(content_of(on(site, "b1", "a")), b"file")
+    aside = site.path("b1/.knarr-aside/*/default/resources/a/b/c")
     same([content_of(path) for path in glob.glob(aside)], [b"newer"])
-    place.knarr("verify", "--content")
-    place.knarr("prune", "b1", "--yes")
+    site.knarr("verify", "--content")
+    site.knarr("prune", "b1", "--yes")
     until(lambda: not glob.glob(aside), "prune removes the leftover")
-    has(place.knarr("drill"), "1 file", "a whole point")
+    has(site.knarr("drill"), "1 file", "a whole point")
 
 
-def rotated_logs(place):
+def rotated_logs(site):
     """A log has many prior rows, and only the last row has a file. Its hash sorts behind the other hashes."""
-    place.configure()
-    place.start()
-    old = {name: put(place, name, os.urandom(2 * MIB)) for name in "ab"}
-    is_whole(place)
-    os.makedirs(on(place, "b1", "late/in the way"))
-    put(place, "late", b"late")
-    place.knarr("mv", "b", "c", "--wait")
+    site.configure()
+    site.start()
+    old = {name: put(site, name, os.urandom(2 * MIB)) for name in "ab"}
+    is_whole(site)
+    os.makedirs(on(site, "b1", "late/in the way"))
+    put(site, "late", b"late")
+    site.knarr("mv", "b", "c", "--wait")
     for name, head in zip("ac", old.values()):
         last = next(str(n) for n in itertools.count() if hashlib.sha256(head + b"x" * 70 + b"%d" % n).digest()[0] > 250)
         for tail in *"x" * 70, last:
-            place.write(ROOT + name, tail, "--append", "--wait")
-        place.knarr("rm", name, "--wait")
-    same(place.stop(), 0)
-    lose_and_restore(place)
-    assert {name: content_of(on(place, "data/viking", name)) for name in old} == old
+            site.write(ROOT + name, tail, "--append", "--wait")
+        site.knarr("rm", name, "--wait")
+    same(site.stop(), 0)
+    lose_and_restore(site)
+    assert {name: content_of(on(site, "data/viking", name)) for name in old} == old
 
 
-def slow_target(place):
-    place.configure([backup(name, place.path(name)) for name in ("b1", "b2")],
-                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
-    place.start()
+def slow_target(site):
+    site.configure([backup(name, site.path(name)) for name in ("b1", "b2")],
+                   agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
+    site.start()
     for name in "data.zip", "index":
-        put(place, name, b"old " + name.encode())
-    place.knarr("sync", "wait")
-    pause(place)
+        put(site, name, b"old " + name.encode())
+    site.knarr("sync", "wait")
+    pause(site)
     for name in "data.zip", "index":
-        put(place, name, b"new " + name.encode())
-    until(lambda: place.status("b2").get("whole_ms") == 0, "b2 has the newer point")
-    same(place.stop(), 0)
-    has(lose_and_restore(place, code=1), "missing (1)")
-    lose_and_restore(place, "b1")
-    place.start()
-    same(place.knarr("cat", "data.zip", "index"), "old data.zipold index")
+        put(site, name, b"new " + name.encode())
+    until(lambda: site.status("b2").get("whole_ms") == 0, "b2 has the newer point")
+    same(site.stop(), 0)
+    has(lose_and_restore(site, code=1), "missing (1)")
+    lose_and_restore(site, "b1")
+    site.start()
+    same(site.knarr("cat", "data.zip", "index"), "old data.zipold index")
 
 
-def plain_priors(place):
+def plain_priors(site):
     def shows(digest):
-        pause(place)
-        segments = b"".join(map(content_of, glob.glob(place.path("b1/.knarr-manifest/*"))))
-        place.knarr("sync", "resume", "b1")
+        pause(site)
+        segments = b"".join(map(content_of, glob.glob(site.path("b1/.knarr-manifest/*"))))
+        site.knarr("sync", "resume", "b1")
         return digest in segments or digest.hex().encode() in segments
 
-    items = [steered(place)]
-    place.configure(items)
-    place.start()
-    digest = hashlib.sha256(put(place, "a", b"secret")).digest()
-    is_whole(place)
-    place.say("control", REFUSE)
-    put(place, "late", b"late")
-    place.knarr("rm", "a", "--wait")
+    items = [steered(site)]
+    site.configure(items)
+    site.start()
+    digest = hashlib.sha256(put(site, "a", b"secret")).digest()
+    is_whole(site)
+    site.steer("control", REFUSE)
+    put(site, "late", b"late")
+    site.knarr("rm", "a", "--wait")
     assert shows(digest)
-    same(place.stop(), 0)
-    encryption_story.begin(place, *items, knarr={"legacy_plaintext": "allow"})
-    until(lambda: not os.path.exists(place.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
-    place.say("control", "")
-    place.knarr("sync", "retry")
-    until(lambda: not priors(place) and not shows(digest), "the hash goes with the prior")
+    same(site.stop(), 0)
+    encryption_story.begin(site, *items, knarr={"legacy_plaintext": "allow"})
+    until(lambda: not os.path.exists(site.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
+    site.steer("control", "")
+    site.knarr("sync", "retry")
+    until(lambda: not priors(site) and not shows(digest), "the hash goes with the prior")
 
 
-def cut_history(place, seq):
+def cut_history(site, seq):
     """Keep the changes up to seq, and the requests without an answer."""
-    lines = [line.split() for line in content_of(place.path("history")).decode().split("\n")[:-1]]
+    lines = [line.split() for line in content_of(site.path("history")).decode().split("\n")[:-1]]
     dropped = {words[2] for words in lines if words[0] == "e" and not 0 < int(words[4]) <= seq}
-    with open(place.path("history"), "w") as file:
+    with open(site.path("history"), "w") as file:
         file.writelines(" ".join(words) + "\n" for words in lines if words[2] not in dropped)
 
 
-def restored(place, is_encrypted=False):
+def restored(site, is_encrypted=False):
     """Clients rename, append and remove, while one file holds the whole point back."""
     def await_changes(count):
-        applied = place.status()["applied"]
-        until(lambda: place.status()["applied"] > applied + count, "the backup goes on")
+        applied = site.status()["applied"]
+        until(lambda: site.status()["applied"] > applied + count, "the backup goes on")
 
-    encryption_story.configure(place, steered(place), on=is_encrypted)
-    place.start()
-    clients = place.workload("--threads", "4", "--large", "30", "--rest", "5")
+    encryption_story.configure(site, steered(site), on=is_encrypted)
+    site.start()
+    clients = site.workload("--threads", "4", "--large", "30", "--rest", "5")
     await_changes(200)
-    until(lambda: manifest.head_of(place.path("b1"))["whole_seq"] > 100, "a whole point has files")
-    place.say("control", REFUSE)
-    put(place, "late", b"late")
+    until(lambda: manifest.head_of(site.path("b1"))["whole_seq"] > 100, "a whole point has files")
+    site.steer("control", REFUSE)
+    put(site, "late", b"late")
     await_changes(200)
     clients.kill()
     clients.wait()
-    place.stop(signal.SIGKILL)
-    shutil.rmtree(place.path("data"))
-    assert priors(place)
-    cut_history(place, manifest.head_of(place.path("b1"))["whole_seq"])
-    place.knarr("restore", "--whole")
-    checked = subprocess.run([os.path.join(place.programs, "history_check"), place.path("history"), place.path("data/viking")],
-                             capture_output=True, text=True, env={"KNARR_SNAPSHOT_KEY": place.path("keys/master.key")})
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    assert priors(site)
+    cut_history(site, manifest.head_of(site.path("b1"))["whole_seq"])
+    site.knarr("restore", "--whole")
+    checked = subprocess.run([os.path.join(site.programs, "history_check"), site.path("history"), site.path("data/viking")],
+                             capture_output=True, text=True, env={"KNARR_SNAPSHOT_KEY": site.path("keys/master.key")})
     same(checked.returncode, 0, checked.stdout)
 
 
@@ -346,5 +346,5 @@ if __name__ == "__main__":
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
         ("a prior from before the encryption leaves no plain hash", plain_priors),
         ("restore --whole gives the state that the history has at that change", restored),
-        ("restore --whole does so with encryption", lambda place: restored(place, True)),
+        ("restore --whole does so with encryption", lambda site: restored(site, True)),
     ])

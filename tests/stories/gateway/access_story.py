@@ -21,45 +21,45 @@ FILE = "/webdav/resources/a"
 OWN = ("--account", "knarr.gateway")
 
 
-def settle(place, s3_api=None, root=ROOT, **more):
-    configure(place, s3_api, knarr={"http": True}, server={"port": 0, "root_api_key": root}, **more)
+def settle(site, s3_api=None, root=ROOT, **more):
+    configure(site, s3_api, knarr={"http": True}, server={"port": 0, "root_api_key": root}, **more)
 
 
-def both_after(place, act):
-    told = len(http_support.addresses(place))
-    s3 = after(place, act)
-    place.url = until(lambda: http_support.addresses(place)[told:], "the gateway is ready")[-1]
+def both_after(site, act):
+    told = len(http_support.addresses(site))
+    s3 = after(site, act)
+    site.url = until(lambda: http_support.addresses(site)[told:], "the gateway is ready")[-1]
     return s3
 
 
-def serve(place, s3_api=None, **more):
-    settle(place, s3_api, **more)
-    s3 = both_after(place, place.start)
+def serve(site, s3_api=None, **more):
+    settle(site, s3_api, **more)
+    s3 = both_after(site, site.start)
     s3.do("PUT", "/photos")
     s3.do("PUT", "/photos/a", b"private")
-    place.write("a", "private")
+    site.write("a", "private")
     return s3
 
 
-def http_key(place, *words):
-    return place.knarr("access", "add", *words).strip()
+def http_key(site, *words):
+    return site.knarr("access", "add", *words).strip()
 
 
-def derived_key(place, *words):
-    return place.knarr("key", *words, name="knarr-gateway").strip()
+def derived_key(site, *words):
+    return site.knarr("key", *words, name="knarr-gateway").strip()
 
 
-def s3_key(place, s3, name, *words):
-    said = dict(line.split("=") for line in place.knarr("access", "add", name, "--bucket", "photos", *words).split())
+def s3_key(site, s3, name, *words):
+    said = dict(line.split("=") for line in site.knarr("access", "add", name, "--bucket", "photos", *words).split())
     return Client(s3.url, {"access_key": said["AWS_ACCESS_KEY_ID"], "secret_key": said["AWS_SECRET_ACCESS_KEY"]})
 
 
-def status(place, key, path=FILE, method="GET", **more):
-    return ask(place, method, path, headers={"X-API-Key": key}, **more).status
+def status(site, key, path=FILE, method="GET", **more):
+    return ask(site, method, path, headers={"X-API-Key": key}, **more).status
 
 
-def listed(place):
-    return {line.split()[0]: line.split()[1:] for line in place.knarr("access", "list").splitlines()[1:]}
+def listed(site):
+    return {line.split()[0]: line.split()[1:] for line in site.knarr("access", "list").splitlines()[1:]}
 
 
 def hold(url, method, target, headers, body=b""):
@@ -78,115 +78,115 @@ def hold(url, method, target, headers, body=b""):
     return finish
 
 
-def hold_all(place, key, s3):
+def hold_all(site, key, s3):
     large = bytes(3 << 20)
-    return [*(hold(place.url, method, path, {"X-API-Key": key}, body) for method, path, body in (
+    return [*(hold(site.url, method, path, {"X-API-Key": key}, body) for method, path, body in (
                 ("GET", FILE, b""), ("GET", FILE, b"x"), ("PUT", FILE, b"late"), ("GET", "/metrics", b"x"))),
             *(hold(s3.url, method, *s3.prepare(method, "/photos/a", body), body) for method, body in (
                 ("GET", b""), ("PUT", b"late"), ("PUT", large)))]
 
 
-def keys_for_http(place):
-    serve(place)
-    ann, phone, boss = http_key(place, "ann"), http_key(place, "phone", "--user", "ann"), http_key(place, "boss", "--admin")
-    place.write("viking://user/ann/n", "of ann")
-    same([status(place, key, "/api/v1/content/read?uri=viking://user/ann/n") for key in (ann, phone, boss)], [200, 200, 403])
-    same([status(place, key, "/api/v1/pack/backup", "POST") for key in (ann, boss)], [403, 200])
-    same(status(place, ann.rsplit(".", 1)[0] + "." + boss.rsplit(".", 1)[1]), 401)
-    same(listed(place)["phone"], ["http", "user", "default", "never", "active", "ann"])
-    has(place.refused("access", "add", "ann"), "exists")
-    connection = http_support.connect(place)
-    same(status(place, ann, connection=connection), 200)
-    place.knarr("access", "revoke", "ann")
-    same([status(place, key, connection=connection) for key in (ann, phone)], [401, 200])
-    same([status(place, key) for key in (http_key(place, "ann"), ann)], [200, 401])
+def keys_for_http(site):
+    serve(site)
+    ann, phone, boss = http_key(site, "ann"), http_key(site, "phone", "--user", "ann"), http_key(site, "boss", "--admin")
+    site.write("viking://user/ann/n", "of ann")
+    same([status(site, key, "/api/v1/content/read?uri=viking://user/ann/n") for key in (ann, phone, boss)], [200, 200, 403])
+    same([status(site, key, "/api/v1/pack/backup", "POST") for key in (ann, boss)], [403, 200])
+    same(status(site, ann.rsplit(".", 1)[0] + "." + boss.rsplit(".", 1)[1]), 401)
+    same(listed(site)["phone"], ["http", "user", "default", "never", "active", "ann"])
+    has(site.refused("access", "add", "ann"), "exists")
+    connection = http_support.connect(site)
+    same(status(site, ann, connection=connection), 200)
+    site.knarr("access", "revoke", "ann")
+    same([status(site, key, connection=connection) for key in (ann, phone)], [401, 200])
+    same([status(site, key) for key in (http_key(site, "ann"), ann)], [200, 401])
 
 
-def all_keys_of_a_user(place):
+def all_keys_of_a_user(site):
     registered = "ZGVmYXVsdA.YW5u.eA"
-    os.makedirs(place.path("data/viking/default/_system"))
-    replace(place.path("data/viking/default/_system/users.json"), json.dumps({"users": {"ann": {"key": registered}}}))
-    serve(place)
-    keys = [derived_key(place, "ann"), derived_key(place, "ann", "--admin"), registered,
-            http_key(place, "phone", "--user", "ann"), derived_key(place, "bob")]
-    same([status(place, key) for key in keys], [200] * 5)
-    has(place.refused("access", "revoke", "ann"), "knarr access revoke --user ann")
-    place.knarr("access", "revoke", "--user", "ann")
-    same([status(place, key) for key in keys], [401] * 4 + [200])
-    same(listed(place)["-"][-2:], ["revoked", "default/ann"])
-    same([status(place, key) for key in (http_key(place, "ann"), keys[0])], [200, 401])
+    os.makedirs(site.path("data/viking/default/_system"))
+    replace(site.path("data/viking/default/_system/users.json"), json.dumps({"users": {"ann": {"key": registered}}}))
+    serve(site)
+    keys = [derived_key(site, "ann"), derived_key(site, "ann", "--admin"), registered,
+            http_key(site, "phone", "--user", "ann"), derived_key(site, "bob")]
+    same([status(site, key) for key in keys], [200] * 5)
+    has(site.refused("access", "revoke", "ann"), "knarr access revoke --user ann")
+    site.knarr("access", "revoke", "--user", "ann")
+    same([status(site, key) for key in keys], [401] * 4 + [200])
+    same(listed(site)["-"][-2:], ["revoked", "default/ann"])
+    same([status(site, key) for key in (http_key(site, "ann"), keys[0])], [200, 401])
 
 
-def keys_for_s3(place):
-    s3 = serve(place, {"public_url": "http://knarr.example"})
-    reader, writer = s3_key(place, s3, "reader", "--read-only"), s3_key(place, s3, "writer", "--bucket", "more")
+def keys_for_s3(site):
+    s3 = serve(site, {"public_url": "http://knarr.example"})
+    reader, writer = s3_key(site, s3, "reader", "--read-only"), s3_key(site, s3, "writer", "--bucket", "more")
     writer.do("PUT", "/more")
     writer.ask("PUT", "/other").fails(403, "AccessDenied")
     reader.ask("PUT", "/photos/b").fails(403, "AccessDenied")
     same(reader.do("GET", "/").texts("Buckets/Bucket/Name"), ["photos"])
     Client(s3.url, {**reader.key, "access_key": "writer"}).ask("GET", "/").fails(403, "SignatureDoesNotMatch")
-    shared = place.knarr("share", "s3://photos/a", "--access-key", "reader").strip().removeprefix("http://knarr.example")
+    shared = site.knarr("share", "s3://photos/a", "--access-key", "reader").strip().removeprefix("http://knarr.example")
     link = reader.link("GET", "/photos/a")
 
     def statuses():
         return [reader.ask("GET", "/photos/a").status, s3.send("GET", link).status,
                 s3.send("GET", shared, headers={"Host": "knarr.example"}).status]
     same(statuses(), [200] * 3)
-    place.knarr("access", "revoke", "reader")
+    site.knarr("access", "revoke", "reader")
     same(statuses(), [403] * 3)
-    has(place.refused("share", "s3://photos/a", "--access-key", "reader"), "knarr access add")
-    s3_key(place, s3, "reader", "--read-only").do("GET", "/photos/a")
+    has(site.refused("share", "s3://photos/a", "--access-key", "reader"), "knarr access add")
+    s3_key(site, s3, "reader", "--read-only").do("GET", "/photos/a")
     same(statuses(), [403] * 3)
-    settle(place, {"keys": [{**ALL, "read_only": True}]})
-    Client(both_after(place, lambda: place.knarr("reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
-    same(listed(place)["writer"][-2:], ["no-parent", "photos,more"])
+    settle(site, {"keys": [{**ALL, "read_only": True}]})
+    Client(both_after(site, lambda: site.knarr("reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    same(listed(site)["writer"][-2:], ["no-parent", "photos,more"])
 
 
-def a_key_ends(place):
-    s3 = serve(place)
-    lasting = http_key(place, "bob", "--until", "2150-01-02")
-    key, client = http_key(place, "ann", "--for", "2s"), s3_key(place, s3, "app", "--for", "2s")
+def a_key_ends(site):
+    s3 = serve(site)
+    lasting = http_key(site, "bob", "--until", "2150-01-02")
+    key, client = http_key(site, "ann", "--for", "2s"), s3_key(site, s3, "app", "--for", "2s")
     until(lambda: client.ask("GET", "/photos/a").status == 403, "the key ends")
-    same([status(place, key), status(place, lasting)], [401, 200])
-    same((listed(place)["ann"][4], listed(place)["bob"][3:5]), ("ended", ["2150-01-02T00:00", "active"]))
+    same([status(site, key), status(site, lasting)], [401, 200])
+    same((listed(site)["ann"][4], listed(site)["bob"][3:5]), ("ended", ["2150-01-02T00:00", "active"]))
 
 
-def requests_under_way(place):
-    s3 = serve(place)
+def requests_under_way(site):
+    s3 = serve(site)
     size = 48 << 20
     s3.do("PUT", "/photos/large", bytes(size))
-    key, client = http_key(place, "ann"), s3_key(place, s3, "app")
-    innocent = hold(place.url, "PUT", FILE + "2", {"X-API-Key": http_key(place, "bob")}, b"of bob")
-    held = hold_all(place, key, client)
+    key, client = http_key(site, "ann"), s3_key(site, s3, "app")
+    innocent = hold(site.url, "PUT", FILE + "2", {"X-API-Key": http_key(site, "bob")}, b"of bob")
+    held = hold_all(site, key, client)
     client.connection.request("GET", client.link("GET", "/photos/large"))
     download = client.connection.getresponse()
     same(download.status, 200)
-    both_after(place, lambda: place.knarr("reload"))  # the requests stay with the old gateways
+    both_after(site, lambda: site.knarr("reload"))  # the requests stay with the old gateways
     for name in "ann", "app":
-        place.knarr("access", "revoke", name)
+        site.knarr("access", "revoke", name)
     same([finish()[9:12] for finish in held + [innocent]], [b"401"] * 4 + [b"403"] * 3 + [b"201"])
     assert len(download.fp.read(size)) < size
-    same([place.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
+    same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
 
 
-def a_reload_takes_keys_away(place):
-    replace(place.path("secret"), ALL["secret_key"])
-    from_file = {"keys": [{"access_key": "all", "secret_key_file": place.path("secret"), "buckets": ["*"]}]}
-    s3, key = serve(place, from_file), derived_key(place, "ann")
-    held = hold_all(place, key, s3)
-    held += hold_all(place, key, both_after(place, lambda: place.knarr("reload")))
-    replace(place.path("secret"), "another secret")
-    settle(place, from_file, root="new" + ROOT)
-    place.knarr("reload")
+def a_reload_takes_keys_away(site):
+    replace(site.path("secret"), ALL["secret_key"])
+    from_file = {"keys": [{"access_key": "all", "secret_key_file": site.path("secret"), "buckets": ["*"]}]}
+    s3, key = serve(site, from_file), derived_key(site, "ann")
+    held = hold_all(site, key, s3)
+    held += hold_all(site, key, both_after(site, lambda: site.knarr("reload")))
+    replace(site.path("secret"), "another secret")
+    settle(site, from_file, root="new" + ROOT)
+    site.knarr("reload")
     same({finish()[9:12] for finish in held} - {b"", b"401", b"403"}, set())
-    same([place.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
-    same(status(place, derived_key(place, "ann")), 200)
+    same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
+    same(status(site, derived_key(site, "ann")), 200)
 
 
-def add_only(place):
+def add_only(site):
     configured = {**ALL, "access_key": "configured", "add_only": True}
-    s3 = serve(place, {"keys": [configured, ALL]})
-    adder = s3_key(place, s3, "adder", "--add-only")
+    s3 = serve(site, {"keys": [configured, ALL]})
+    adder = s3_key(site, s3, "adder", "--add-only")
     foreign = {"uploadId": s3.begin_upload("/photos/foreign")}
     removal = b"<Delete><Object><Key>a</Key></Object></Delete>"
     adder.do("PUT", "/photos/new", b"new")
@@ -210,9 +210,9 @@ def add_only(place):
     same(adder.do("GET", "/photos/a").body, b"private")
 
 
-def add_only_in_a_race(place):
-    s3 = serve(place)
-    adder = s3_key(place, s3, "adder", "--add-only")
+def add_only_in_a_race(site):
+    s3 = serve(site)
+    adder = s3_key(site, s3, "adder", "--add-only")
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for path in ("/photos/%d" % i for i in range(100)):
             list(pool.map(lambda client, path=path: client.ask("PUT", path, client.key["access_key"].encode()), (adder, s3)))
@@ -225,114 +225,114 @@ def add_only_in_a_race(place):
         same(s3.do("GET", path).body, b"first")
 
 
-def commands_at_once(place):
-    serve(place)
+def commands_at_once(site):
+    serve(site)
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        keys = list(pool.map(lambda i: http_key(place, "user%d" % i), range(8)))
-    same([status(place, key) for key in keys], [200] * 8)
+        keys = list(pool.map(lambda i: http_key(site, "user%d" % i), range(8)))
+    same([status(site, key) for key in keys], [200] * 8)
 
 
-def restart_and_restore(place):
-    replace(place.path("master.key"), os.urandom(32).hex())
-    os.chmod(place.path("master.key"), 0o600)
-    s3 = serve(place, top={"encryption": {"enabled": True, "provider": "local", "local": {"key_file": place.path("master.key")}}})
-    keys, client = [http_key(place, "ann"), http_key(place, "bob"), derived_key(place, "bob")], s3_key(place, s3, "app")
-    place.knarr("access", "revoke", "--user", "bob")
+def restart_and_restore(site):
+    replace(site.path("master.key"), os.urandom(32).hex())
+    os.chmod(site.path("master.key"), 0o600)
+    s3 = serve(site, top={"encryption": {"enabled": True, "provider": "local", "local": {"key_file": site.path("master.key")}}})
+    keys, client = [http_key(site, "ann"), http_key(site, "bob"), derived_key(site, "bob")], s3_key(site, s3, "app")
+    site.knarr("access", "revoke", "--user", "bob")
     for is_lost in False, True:
-        place.in_sync()
-        place.stop()
+        site.in_sync()
+        site.stop()
         if is_lost:
-            shutil.rmtree(place.path("data"))
-            place.knarr("restore", "b1")
-        Client(both_after(place, place.start).url, client.key).do("GET", "/photos/a")
-        same([status(place, key) for key in reversed(keys)], [401, 401, 200])
+            shutil.rmtree(site.path("data"))
+            site.knarr("restore", "b1")
+        Client(both_after(site, site.start).url, client.key).do("GET", "/photos/a")
+        same([status(site, key) for key in reversed(keys)], [401, 401, 200])
 
 
-def restore_of_a_time(place):
-    s3 = serve(place, items=[backup("b1", place.path("b1"), keep_days=7)])
-    key = http_key(place, "ann")
+def restore_of_a_time(site):
+    s3 = serve(site, items=[backup("b1", site.path("b1"), keep_days=7)])
+    key = http_key(site, "ann")
     policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}]}
     s3.do("PUT", "/photos", json.dumps(policy).encode(), query={"policy": ""})
-    place.in_sync()
+    site.in_sync()
     then = ("--at", datetime.datetime.now(datetime.timezone.utc).isoformat(), "--overwrite")
-    place.knarr("access", "revoke", "ann")
+    site.knarr("access", "revoke", "ann")
     s3.do("DELETE", "/photos", query={"policy": ""})
-    place.write("a", "scrambled")
-    place.in_sync()
+    site.write("a", "scrambled")
+    site.in_sync()
 
-    has(place.knarr("restore", *then), "restored 1 file ", "keys and bucket settings stay")
-    page = ask(place, "POST", "/api/v1/fs/restore", {"uri": "viking://resources/keys", "backup": "b1", "since_ns": "1"},
-               headers={"X-API-Key": derived_key(place, "eve", "--admin", *OWN)})
-    same((page.status, status(place, key), place.knarr("read", "a")), (403, 401, "private"))
+    has(site.knarr("restore", *then), "restored 1 file ", "keys and bucket settings stay")
+    page = ask(site, "POST", "/api/v1/fs/restore", {"uri": "viking://resources/keys", "backup": "b1", "since_ns": "1"},
+               headers={"X-API-Key": derived_key(site, "eve", "--admin", *OWN)})
+    same((page.status, status(site, key), site.knarr("read", "a")), (403, 401, "private"))
     s3.ask("GET", "/photos", query={"policy": ""}).fails(404, "NoSuchBucketPolicy")
 
     for name in "keys", "s3://settings/photos":
-        place.knarr(*OWN, "restore", name, *then)
-    until(lambda: status(place, key) == 200, "the named list is back")
+        site.knarr(*OWN, "restore", name, *then)
+    until(lambda: status(site, key) == 200, "the named list is back")
     until(lambda: s3.ask("GET", "/photos", query={"policy": ""}).status == 200, "the named policy is back")
 
 
-def a_forged_list(place):
-    s3 = serve(place)
-    key, client = http_key(place, "ann"), s3_key(place, s3, "app", "--read-only")
-    place.in_sync()
-    text = content_of(place.path("b1/knarr.gateway/resources/keys")).decode()
+def a_forged_list(site):
+    s3 = serve(site)
+    key, client = http_key(site, "ann"), s3_key(site, s3, "app", "--read-only")
+    site.in_sync()
+    text = content_of(site.path("b1/knarr.gateway/resources/keys")).decode()
     assert not any(secret in text for secret in (ROOT, ALL["secret_key"], client.key["secret_key"], key[-30:]))
     keys = json.loads(text)
-    place.write("keys", json.dumps({"ann": {**keys["ann"], "role": "admin"}, "app": {**keys["app"], "role": "read-write"},
-                                    "eve": keys["app"], "odd": {**keys["app"], "buckets": [1] * 99, "end": 2 ** 62}, "x": []}), *OWN)
-    same([status(place, http_key(place, "bob")), status(place, key)], [200, 401])
+    site.write("keys", json.dumps({"ann": {**keys["ann"], "role": "admin"}, "app": {**keys["app"], "role": "read-write"},
+                                   "eve": keys["app"], "odd": {**keys["app"], "buckets": [1] * 99, "end": 2 ** 62}, "x": []}), *OWN)
+    same([status(site, http_key(site, "bob")), status(site, key)], [200, 401])
     for name in "app", "eve", "odd", "x":
         same(Client(s3.url, {**client.key, "access_key": name}).ask("GET", "/photos/a").status, 403)
-    assert "odd" in listed(place)
-    place.write("keys", "{", *OWN)
-    until(lambda: status(place, derived_key(place, "bob")) == 503, "a damaged list admits no user")
-    has(place.refused("access", "list"), "knarr --account knarr.gateway rm keys")
-    place.knarr(*OWN, "rm", "keys")
-    same(status(place, http_key(place, "ann")), 200)
+    assert "odd" in listed(site)
+    site.write("keys", "{", *OWN)
+    until(lambda: status(site, derived_key(site, "bob")) == 503, "a damaged list admits no user")
+    has(site.refused("access", "list"), "knarr --account knarr.gateway rm keys")
+    site.knarr(*OWN, "rm", "keys")
+    same(status(site, http_key(site, "ann")), 200)
 
 
-def no_gateway_serves_the_list(place):
-    serve(place)
-    key = derived_key(place, "eve", "--admin", *OWN)
-    same([status(place, key, "/webdav/resources/keys", "PUT"), status(place, key, "/api/v1/pack/backup", "POST")], [403, 403])
-    settle(place, {"keys": [{**ALL, "account": OWN[1]}]})
-    has(place.refused("access", "list", code=2), "knarr's own")
-    place.stop()
-    http_support.serve(place)
-    same(ask(place, "PUT", "/webdav/resources/keys", headers={"X-OpenViking-Account": OWN[1]}).status, 403)
+def no_gateway_serves_the_list(site):
+    serve(site)
+    key = derived_key(site, "eve", "--admin", *OWN)
+    same([status(site, key, "/webdav/resources/keys", "PUT"), status(site, key, "/api/v1/pack/backup", "POST")], [403, 403])
+    settle(site, {"keys": [{**ALL, "account": OWN[1]}]})
+    has(site.refused("access", "list", code=2), "knarr's own")
+    site.stop()
+    http_support.serve(site)
+    same(ask(site, "PUT", "/webdav/resources/keys", headers={"X-OpenViking-Account": OWN[1]}).status, 403)
 
 
-def group_member(place):
+def group_member(site):
     needs_root()
-    serve(place)
+    serve(site)
     for path, mode in ("", 0o750), ("data", 0o710), ("data/.knarr", 0o710), ("data/.knarr/knarr.sock", 0o660):
-        os.chmod(place.path(path), mode)
+        os.chmod(site.path(path), mode)
     member = {"user": 65534, "group": 0, "extra_groups": []}
-    key = place.run("access", "add", "ann", **member).stdout.decode().strip()
-    same(status(place, key), 200)
-    same((place.run("access", "revoke", "ann", **member).returncode, status(place, key)), (0, 401))
+    key = site.run("access", "add", "ann", **member).stdout.decode().strip()
+    same(status(site, key), 200)
+    same((site.run("access", "revoke", "ann", **member).returncode, status(site, key)), (0, 401))
 
 
-def mistakes(place):
-    place.configure(knarr={"http": False})
-    has(place.refused("access", "add", "ann"), "knarr config set knarr.http true")
-    place.configure(knarr={"http": True})
-    place.knarr("config", "set", "server.auth_mode", "trusted")
-    has(place.refused("access", "add", "ann"), "knarr config set", "root_api_key")
-    serve(place, {"keys": [{**ALL, "buckets": ["photos"]}]})
-    has(place.refused("access", "add", "app", "--bucket", "*"), "no key with these rights")
-    has(place.refused("access", "revoke", "all"), "Remove the key from")
+def mistakes(site):
+    site.configure(knarr={"http": False})
+    has(site.refused("access", "add", "ann"), "knarr config set knarr.http true")
+    site.configure(knarr={"http": True})
+    site.knarr("config", "set", "server.auth_mode", "trusted")
+    has(site.refused("access", "add", "ann"), "knarr config set", "root_api_key")
+    serve(site, {"keys": [{**ALL, "buckets": ["photos"]}]})
+    has(site.refused("access", "add", "app", "--bucket", "*"), "no key with these rights")
+    has(site.refused("access", "revoke", "all"), "Remove the key from")
     for words in ("add a/b", "add a --read-only", "add a --bucket photos --admin", "add a --bucket X", "add a --until 2001-01-01",
                   "add a --for 1d --until 2150-01-01", "revoke", "revoke a --user b"):
-        place.refused("access", *words.split(), code=2)
-    same(list(listed(place)), ["all"])
+        site.refused("access", *words.split(), code=2)
+    same(list(listed(site)), ["all"])
 
 
-def weak_secrets(place):
+def weak_secrets(site):
     for secret, warnings in ("hunter2", 2), ("ab" * 20, 2), (ROOT, 0):
-        settle(place, {"keys": [{**ALL, "secret_key": secret}]}, root=secret)
-        said = place.knarr("doctor")
+        settle(site, {"keys": [{**ALL, "secret_key": secret}]}, root=secret)
+        said = site.knarr("doctor")
         same((said.count("is weak"), secret in said), (warnings, False))
 
 

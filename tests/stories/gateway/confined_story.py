@@ -12,7 +12,7 @@ import signal
 
 import paths  # noqa: F401
 from envelope import seal
-from http_support import ask, found_at, gateway_of
+from http_support import ask, await_gateway, gateway_of
 from s3_api_support import ALL, serve
 from services import free_ports
 from support import TIMEOUT_SECONDS, LeftOut, backup, content_of, has, main, replace, same, until
@@ -29,10 +29,10 @@ os.execv("bin/knarr", ["knarr", "--config", "ov.conf", *keys, "prune", "b", "--v
 """
 
 
-def encrypted(place):
-    replace(place.path("master.key"), KEY.hex())
-    os.chmod(place.path("master.key"), 0o600)
-    return {"encryption": {"enabled": True, "local": {"key_file": place.path("master.key")}}}
+def encrypted(site):
+    replace(site.path("master.key"), KEY.hex())
+    os.chmod(site.path("master.key"), 0o600)
+    return {"encryption": {"enabled": True, "local": {"key_file": site.path("master.key")}}}
 
 
 def secrets_in(pid, secrets):
@@ -45,133 +45,133 @@ def secrets_in(pid, secrets):
     return found
 
 
-def own_secrets(place):
+def own_secrets(site):
     if os.geteuid() != 0:
         raise LeftOut("only root may read a gateway's memory")
     port, closed = free_ports(2)
-    place.configure()
-    place.knarr("keygen", place.path("keys/server"))
-    place.server_environment["FAR"] = "secret-of-the-bucket"
+    site.configure()
+    site.knarr("keygen", site.path("keys/server"))
+    site.server_environment["FAR"] = "secret-of-the-bucket"
     far = {"name": "far", "backend": "s3", "s3": {"bucket": "far", "region": "r", "endpoint": "http://127.0.0.1:%d" % closed,
                                                   "access_key": "a", "secret_key": "${FAR}"}}
-    s3 = serve(place, None, {**encrypted(place), "vlm": {"api_key": "secret-of-the-model"}}, items=[far],
+    s3 = serve(site, None, {**encrypted(site), "vlm": {"api_key": "secret-of-the-model"}}, items=[far],
                server={"port": 0, "root_api_key": ROOT, "ldap": {"password": "secret-of-ldap"}},
-               knarr={"http": True, "endpoint": "tcp://*:%d" % port, "curve_dir": place.path("keys")})
+               knarr={"http": True, "endpoint": "tcp://*:%d" % port, "curve_dir": site.path("keys")})
     s3.do("PUT", "/photos")
-    found_at(place)
+    await_gateway(site)
     secrets = {"HTTP": ROOT.encode(), "S3": ALL["secret_key"].encode(), "key": KEY, "key file": KEY.hex().encode(),
-               "others": b"secret-of-", "CURVE": re.search(rb'secret-key = "(.*)"', content_of(place.path("keys/server_secret")))[1]}
-    server = place.servers[-1].pid
+               "others": b"secret-of-", "CURVE": re.search(rb'secret-key = "(.*)"', content_of(site.path("keys/server_secret")))[1]}
+    server = site.servers[-1].pid
     http, s3 = map(int, content_of("/proc/%d/task/%d/children" % (server, server)).split())
-    by_hand = place.spawn("knarr-gateway", ["--s3"])
+    by_hand = site.spawn("knarr-gateway", ["--s3"])
     by_hand.stdout.readline()
     for gateway, own in ((http, {"HTTP"}), (s3, {"S3"}), (by_hand.pid, {"S3", "CURVE"})):
         same(secrets_in(gateway, secrets), own)
-    place.stop()
+    site.stop()
 
 
 def filters_of(task):
     return int(re.search(rb"Seccomp_filters:\s*(\d+)", content_of(task + "/status"))[1])
 
 
-def all_threads(place):
+def all_threads(site):
     """A thread from before the sandbox would have neither the filter nor Landlock."""
-    if b"libtsan" in content_of(place.programs + "/knarr-gateway"):
+    if b"libtsan" in content_of(site.programs + "/knarr-gateway"):
         raise LeftOut("the sanitizer has an earlier thread")
-    serve(place, server={"port": 0}, knarr={"http": True}).do("PUT", "/photos")
-    same(ask(found_at(place), "PUT", "/webdav/resources/a", b"x").status, 201)
-    server = place.servers[-1].pid
+    serve(site, server={"port": 0}, knarr={"http": True}).do("PUT", "/photos")
+    same(ask(await_gateway(site), "PUT", "/webdav/resources/a", b"x").status, 201)
+    server = site.servers[-1].pid
     for gateway in content_of("/proc/%d/task/%d/children" % (server, server)).split():
         same(set(map(filters_of, glob.glob("/proc/%d/task/*" % int(gateway)))), {filters_of("/proc/%d" % server) + 1})
 
 
-def no_pruning(place):
+def no_pruning(site):
     """A script takes the gateway's place, with the key from its excerpt."""
-    real, place.programs = place.programs, place.path("bin")
-    os.mkdir(place.programs)
+    real, site.programs = site.programs, site.path("bin")
+    os.mkdir(site.programs)
     for name in "knarr", "knarrd":
-        shutil.copy(os.path.join(real, name), place.programs)
-    replace(place.path("bin/knarr-gateway"), BROKEN_GATEWAY)
-    os.chmod(place.path("bin/knarr-gateway"), 0o755)
-    place.configure()
-    place.knarr("keygen", place.path("keys/server"))
-    for more in {}, {"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "curve_dir": place.path("keys")}:
-        place.configure([backup("b", place.path("b"), keep_days=7)], server={"port": 0}, knarr={"http": True, **more})
-        before = len(place.said())
-        place.start()
-        until(lambda: "may not prune" in place.said()[before:], "the server refuses")
-        place.in_sync()
-        place.knarr("prune", "b", "--versions-before", "1s", "--yes")
-        place.stop()
+        shutil.copy(os.path.join(real, name), site.programs)
+    replace(site.path("bin/knarr-gateway"), BROKEN_GATEWAY)
+    os.chmod(site.path("bin/knarr-gateway"), 0o755)
+    site.configure()
+    site.knarr("keygen", site.path("keys/server"))
+    for more in {}, {"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "curve_dir": site.path("keys")}:
+        site.configure([backup("b", site.path("b"), keep_days=7)], server={"port": 0}, knarr={"http": True, **more})
+        before = len(site.logged())
+        site.start()
+        until(lambda: "may not prune" in site.logged()[before:], "the server refuses")
+        site.in_sync()
+        site.knarr("prune", "b", "--versions-before", "1s", "--yes")
+        site.stop()
 
 
-def no_survivor(place):
+def no_survivor(site):
     """The next server would take a survivor for an operator. SIGSTOP stands for an attacker who ignores signals."""
-    serve(place)
-    server = place.servers[-1].pid
+    serve(site)
+    server = site.servers[-1].pid
     gateway = os.pidfd_open(int(content_of("/proc/%d/task/%d/children" % (server, server))))
     signal.pidfd_send_signal(gateway, signal.SIGSTOP)
-    place.knarr("reload")
-    place.stop()
+    site.knarr("reload")
+    site.stop()
     if not select.select([gateway], [], [], TIMEOUT_SECONDS)[0]:
         signal.pidfd_send_signal(gateway, signal.SIGKILL)
         raise AssertionError("the gateway has outlived the server")
 
 
-def encrypted_users(place):
+def encrypted_users(site):
     key = ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in (b"team", b"carl", b"5" * 64))
-    os.makedirs(place.path("data/viking/team/_system"))
-    with open(place.path("data/viking/team/_system/users.json"), "wb") as users:
+    os.makedirs(site.path("data/viking/team/_system"))
+    with open(site.path("data/viking/team/_system/users.json"), "wb") as users:
         users.write(seal(KEY, "team/_system/users.json", json.dumps({"users": {"carl": {"key": key}}}).encode()))
-    serve(place, None, encrypted(place), server={"port": 0, "root_api_key": ROOT}, knarr={"http": True})
+    serve(site, None, encrypted(site), server={"port": 0, "root_api_key": ROOT}, knarr={"http": True})
     for shown, status in ((key, 201), (key[:-2] + "Ng", 401)):
-        same(ask(found_at(place), "PUT", "/webdav/resources/a", b"x", headers={"X-API-Key": shown}).status, status)
+        same(ask(await_gateway(site), "PUT", "/webdav/resources/a", b"x", headers={"X-API-Key": shown}).status, status)
 
 
-def encrypted_uploads(place):
+def encrypted_uploads(site):
     content = os.urandom(3 << 20)
-    serve(place, None, encrypted(place), server={"port": 0}, knarr={"http": True})
-    place.knarr("mkdir", "viking://resources/d")
-    same(ask(found_at(place), "PUT", "/webdav/resources/d/a", content).status, 201)
-    package = ask(place, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
+    serve(site, None, encrypted(site), server={"port": 0}, knarr={"http": True})
+    site.knarr("mkdir", "viking://resources/d")
+    same(ask(await_gateway(site), "PUT", "/webdav/resources/d/a", content).status, 201)
+    package = ask(site, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
     form = b'--cut\r\nContent-Disposition: form-data; name="file"; filename="d.ovpack"\r\n\r\n%s\r\n--cut--\r\n' % package
-    kept = ask(place, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
+    kept = ask(site, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
     if os.geteuid() == 0:
-        files = [fd for fd in glob.glob("/proc/%d/fd/*" % gateway_of(place)) if "/.knarr/gateway/" in os.path.realpath(fd)]
+        files = [fd for fd in glob.glob("/proc/%d/fd/*" % gateway_of(site)) if "/.knarr/gateway/" in os.path.realpath(fd)]
         assert files and not any(package[1 << 20:][:32] in content_of(fd) for fd in files)
-    ask(place, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
-    assert ask(place, "GET", "/webdav/resources/e/d/a").body == content
+    ask(site, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
+    assert ask(site, "GET", "/webdav/resources/e/d/a").body == content
 
 
-def old_kernel(place):
+def old_kernel(site):
     """strace answers the questions for Landlock's version as Debian 12 does."""
-    place.before = ["strace", "-Dfo", place.path("calls"), "-e", "trace=landlock_create_ruleset,openat2,openat",
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-e", "trace=landlock_create_ruleset,openat2,openat",
                     "-e", "inject=landlock_create_ruleset:retval=2:when=1+2"]
-    place.server_environment["LSAN_OPTIONS"] = "detect_leaks=0"  # needs ptrace
-    serve(place, server={"port": 0}, knarr={"http": True})
-    place.write("viking://resources/d/a", "mine")
-    same(ask(found_at(place), "COPY", "/webdav/resources/d", headers={"Destination": "/webdav/resources/e"}).status, 201)
-    same(ask(place, "GET", "/webdav/resources/e/a").body, b"mine")
-    os.symlink("e", place.path("data/viking/default/resources/link"))
-    assert ask(place, "GET", "/webdav/resources/link/a").status >= 400
-    has(content_of(place.path("calls")).decode(), "ENOSYS", '"a", O_RDONLY|O_NONBLOCK|O_NOFOLLOW')
+    site.server_environment["LSAN_OPTIONS"] = "detect_leaks=0"  # needs ptrace
+    serve(site, server={"port": 0}, knarr={"http": True})
+    site.write("viking://resources/d/a", "mine")
+    same(ask(await_gateway(site), "COPY", "/webdav/resources/d", headers={"Destination": "/webdav/resources/e"}).status, 201)
+    same(ask(site, "GET", "/webdav/resources/e/a").body, b"mine")
+    os.symlink("e", site.path("data/viking/default/resources/link"))
+    assert ask(site, "GET", "/webdav/resources/link/a").status >= 400
+    has(content_of(site.path("calls")).decode(), "ENOSYS", '"a", O_RDONLY|O_NONBLOCK|O_NOFOLLOW')
 
 
-def closed_places(place):
+def closed_places(site):
     os.umask(0o022)
-    os.chmod(place.directory, 0o755)
+    os.chmod(site.directory, 0o755)
     for name in "empty/lost+found", "shared":
-        os.makedirs(place.path(name))
-    os.chmod(place.path("shared"), 0o775)
-    place.configure([backup(name, place.path(name)) for name in ("new", "empty", "shared")])
-    place.start()
-    place.write("viking://resources/a", "private")
-    place.in_sync()
-    same([oct(os.stat(place.path(name)).st_mode)[-3:] for name in ("data/viking", "new", "empty", "shared")], ["700"] * 3 + ["770"])
-    place.stop()
-    os.chmod(place.path("data/viking"), 0o755)  # the owner's choice stays
-    place.start()
-    has(place.run("doctor").stdout.decode(), "every user of this machine can read the files")
+        os.makedirs(site.path(name))
+    os.chmod(site.path("shared"), 0o775)
+    site.configure([backup(name, site.path(name)) for name in ("new", "empty", "shared")])
+    site.start()
+    site.write("viking://resources/a", "private")
+    site.in_sync()
+    same([oct(os.stat(site.path(name)).st_mode)[-3:] for name in ("data/viking", "new", "empty", "shared")], ["700"] * 3 + ["770"])
+    site.stop()
+    os.chmod(site.path("data/viking"), 0o755)  # the owner's choice stays
+    site.start()
+    has(site.run("doctor").stdout.decode(), "every user of this machine can read the files")
 
 
 main([("a gateway's memory has only its own secrets", own_secrets),

@@ -25,11 +25,11 @@ A = R + "/docs/a.txt"
 class CommandLine:
     """`ov` as its users have it: a home with a configuration."""
 
-    def __init__(self, place, **settings):
-        self.place = place
-        self.home = place.path("home")
+    def __init__(self, site, **settings):
+        self.site = site
+        self.home = site.path("home")
         os.makedirs(os.path.join(self.home, ".openviking"), exist_ok=True)
-        self.configure("ovcli.conf", url=place.url, timeout=60, **settings)
+        self.configure("ovcli.conf", url=site.url, timeout=60, **settings)
         self.configure("ovcli.settings.conf", language="en")
 
     def configure(self, name, **settings):
@@ -37,7 +37,7 @@ class CommandLine:
             json.dump(settings, file)
 
     def run(self, *words, code=0):
-        done = subprocess.run([PROGRAM, *words], cwd=self.place.directory, stdin=subprocess.DEVNULL, capture_output=True,
+        done = subprocess.run([PROGRAM, *words], cwd=self.site.directory, stdin=subprocess.DEVNULL, capture_output=True,
                               timeout=TIMEOUT_SECONDS, env=dict(os.environ, HOME=self.home))
         same(done.returncode, code, "%s\n%s%s" % (words, done.stdout.decode(), done.stderr.decode()))
         return (done.stdout if code == 0 else done.stderr).decode()
@@ -52,9 +52,9 @@ class CommandLine:
         has(self.run(*words, code=1), "[%s]" % code)
 
 
-def system(place):
-    serve(place)
-    ov = CommandLine(place)
+def system(site):
+    serve(site)
+    ov = CommandLine(site)
     has(ov.run("health"), "Connected (Healthy)")
     has(ov.run("version"), "Server:")
     has(ov.run("config", "validate"), "reachable")
@@ -67,33 +67,33 @@ def system(place):
     ov.refused("UNIMPLEMENTED", "admin", "list-accounts")
 
 
-def content(place):
-    serve(place)
-    ov = CommandLine(place)
+def content(site):
+    serve(site)
+    ov = CommandLine(site)
     same(ov.result("write", A, "--content", "one\ntwo\n", "--wait", "--timeout", "60")["written_bytes"], 8)
-    same(content_of(place.path("b1/default/resources/docs/a.txt")), b"one\ntwo\n")
+    same(content_of(site.path("b1/default/resources/docs/a.txt")), b"one\ntwo\n")
     ov.run("write", A, "--content", "three", "--append")
     same(ov.run("read", A), "one\ntwo\nthree\n")
     ov.run("write", R + "/new.md", "--content", "new", "--mode", "create")
     ov.refused("ALREADY_EXISTS", "write", R + "/new.md", "--content", "x", "--mode", "create")
     ov.run("write", A, "--content", "x", "--tags", "a=b")
-    with open(place.path("from"), "w") as file:
+    with open(site.path("from"), "w") as file:
         file.write("zwölf Boxkämpfer\n" * 200000)
-    ov.run("write", R + "/large.txt", "--from-file", place.path("from"))
-    same(place.knarr("read", R + "/large.txt"), "zwölf Boxkämpfer\n" * 200000)
+    ov.run("write", R + "/large.txt", "--from-file", site.path("from"))
+    same(site.knarr("read", R + "/large.txt"), "zwölf Boxkämpfer\n" * 200000)
     binary = os.urandom(5000000)
-    with open(place.path("binary"), "wb") as file:
+    with open(site.path("binary"), "wb") as file:
         file.write(binary)
-    place.knarr("put", place.path("binary"), R + "/binary")
-    ov.run("get", R + "/binary", place.path("got"))
-    same(content_of(place.path("got")) == binary, True)
+    site.knarr("put", site.path("binary"), R + "/binary")
+    ov.run("get", R + "/binary", site.path("got"))
+    same(content_of(site.path("got")) == binary, True)
     ov.refused("NOT_FOUND", "read", R + "/nothing")
     ov.refused("INVALID_ARGUMENT", "read", R + "/docs")
 
 
-def directories(place):
-    serve(place)
-    ov = CommandLine(place)
+def directories(site):
+    serve(site)
+    ov = CommandLine(site)
     ov.run("mkdir", R + "/docs/deep", "--description", "what is deep")
     same(ov.run("abstract", R + "/docs/deep"), "what is deep\n")
     has(ov.run("overview", R + "/docs"), "not ready")
@@ -111,9 +111,9 @@ def directories(place):
     same(ov.result("attrs", "get", R + "/docs/A.txt")["attrs"], {"tags": []})
 
 
-def moving(place):
-    serve(place)
-    ov = CommandLine(place)
+def moving(site):
+    serve(site)
+    ov = CommandLine(site)
     ov.run("write", A, "--content", "a")
     ov.run("mv", A, R + "/docs/b.txt")
     ov.refused("NOT_FOUND", "read", A)
@@ -126,13 +126,13 @@ def moving(place):
     same(ov.result("ls", "-r", "-s", "-a", R + "/copy"), [R + "/copy/a.txt", R + "/copy/b.txt"])
     ov.refused("INVALID_ARGUMENT", "rm", R + "/docs")
     has(ov.run("rm", "-r", R + "/docs", "--wait", "--timeout", "60"), "(3 items)")
-    same(os.path.exists(place.path("b1/default/resources/docs")), False)
+    same(os.path.exists(site.path("b1/default/resources/docs")), False)
     has(ov.run("rm", R + "/docs"), "(0 items)")
 
 
-def searching(place):
-    serve(place)
-    ov = CommandLine(place)
+def searching(site):
+    serve(site)
+    ov = CommandLine(site)
     ov.run("write", A, "--content", "first\nSecond line")
     ov.run("write", R + "/docs/sub/b.md", "--content", "second file")
     same(ov.result("glob", "**/*.md", "-u", R), {"matches": [R + "/docs/sub/b.md"], "count": 1})
@@ -142,37 +142,37 @@ def searching(place):
     same(ov.result("grep", "second", "-u", R, "-i", "-x", R + "/docs/sub", "-L", "4")["count"], 1)
 
 
-def lagging(place):
+def lagging(site):
     """`ov` reads these numbers from a table."""
-    serve(place, items=[flaky("b2", place.path("b2"), place.say("control", ""))])
-    ov = CommandLine(place)
-    place.in_sync()
+    serve(site, items=[flaky("b2", site.path("b2"), site.steer("control", ""))])
+    ov = CommandLine(site)
+    site.in_sync()
     until(lambda: re.search(r"Pending +0\n +In progress +0\n +Errors +0\n", ov.run("status")), "nothing is pending")
-    place.say("control", "all down")
-    place.write(A, "a")
+    site.steer("control", "all down")
+    site.write(A, "a")
     until(lambda: re.search(r"Pending +[1-9]", ov.run("status")), "b2 lacks something")
     until(lambda: "backup 'b2' is down" in ov.run("status", "--verbose"), "b2 is down")
     has(ov.run("status", "--verbose"), "[b2] (unhealthy)")
     has(ov.run("observer", "queue"), "TOTAL")
 
 
-def packages(place):
-    serve(place)
-    ov = CommandLine(place)
+def packages(site):
+    serve(site)
+    ov = CommandLine(site)
     ov.run("write", R + "/docs/a.md", "--content", "a")
-    ov.run("export", R + "/docs", place.path("docs.ovpack"))
-    ov.refused("CONFLICT", "import", place.path("docs.ovpack"), R)
-    same(ov.result("import", place.path("docs.ovpack"), R + "/in"), {"uri": R + "/in/docs"})
+    ov.run("export", R + "/docs", site.path("docs.ovpack"))
+    ov.refused("CONFLICT", "import", site.path("docs.ovpack"), R)
+    same(ov.result("import", site.path("docs.ovpack"), R + "/in"), {"uri": R + "/in/docs"})
     same(ov.run("read", R + "/in/docs/a.md"), "a\n")
-    ov.run("backup", place.path("all.ovpack"))
+    ov.run("backup", site.path("all.ovpack"))
     ov.run("rm", "-r", R + "/docs")
-    ov.run("restore", place.path("all.ovpack"), "--on-conflict", "overwrite")
+    ov.run("restore", site.path("all.ovpack"), "--on-conflict", "overwrite")
     same(ov.run("read", R + "/docs/a.md"), "a\n")
 
 
-def syncing(place):
-    serve(place)
-    ov = CommandLine(place)
+def syncing(site):
+    serve(site)
+    ov = CommandLine(site)
     ov.run("write", A, "--content", "a", "--wait")
     status = ov.result("system", "backend", "sync-status", R)
     same((status["path"], status["entry_count"], status["pending_target_count"]), ("/default/resources", 1, 0))
@@ -181,22 +181,22 @@ def syncing(place):
     ov.refused("NOT_FOUND", "system", "backend", "sync-status", R + "/nothing")
 
 
-def not_served(place):
+def not_served(site):
     """Each says so, and none that nothing was found."""
-    serve(place)
-    ov = CommandLine(place)
+    serve(site)
+    ov = CommandLine(site)
     for words in (("find", "x"), ("search", "x"), ("reindex", R), ("snapshot", "log"), ("acl", "get", R), ("session", "list"),
                   ("skills", "list"), ("task", "watch", "ls"), ("system", "consistency", R)):
         ov.refused("UNIMPLEMENTED", *words)
 
 
-def with_a_key(place):
-    serve(place, server={"root_api_key": "root"})
-    ov = CommandLine(place, api_key=place.knarr("key", "ann", "--admin", name="knarr-gateway").strip())
+def with_a_key(site):
+    serve(site, server={"root_api_key": "root"})
+    ov = CommandLine(site, api_key=site.knarr("key", "ann", "--admin", name="knarr-gateway").strip())
     has(ov.run("health"), "ann", "admin")
     ov.run("write", A, "--content", "a")
     ov.run("system", "backend", "sync-status", R)
-    ov = CommandLine(place, api_key="wrong")
+    ov = CommandLine(site, api_key="wrong")
     has(ov.run("read", A, code=1), "API")
 
 
@@ -254,10 +254,10 @@ client.close()
 """
 
 
-def python_sdk(place):
-    serve(place)
-    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, place.url], capture_output=True, timeout=TIMEOUT_SECONDS,
-                          env=dict(os.environ, PYTHONPATH=SDK, HOME=place.directory))
+def python_sdk(site):
+    serve(site)
+    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, site.url], capture_output=True, timeout=TIMEOUT_SECONDS,
+                          env=dict(os.environ, PYTHONPATH=SDK, HOME=site.directory))
     same(done.returncode, 0, done.stderr.decode())
 
 

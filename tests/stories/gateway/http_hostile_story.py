@@ -15,14 +15,14 @@ A = "viking://resources/a.txt"
 SMUGGLED = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
-def dial(place):
-    address = urllib.parse.urlsplit(place.url)
+def dial(site):
+    address = urllib.parse.urlsplit(site.url)
     return socket.create_connection((address.hostname, address.port), TIMEOUT_SECONDS)
 
 
-def say(place, *parts):
+def say(site, *parts):
     """All that comes until the server closes the connection, or is silent with an answer given."""
-    with dial(place) as connection:
+    with dial(site) as connection:
         with contextlib.suppress(ConnectionError):  # a refusal may come before the last byte
             connection.sendall(b"\r\n".join(parts))
         answer = b""
@@ -37,52 +37,52 @@ def post(*headers, body=b""):
     return (b"POST /api/v1/content/write HTTP/1.1", b"Host: 127.0.0.1", *headers, b"", body)
 
 
-def ambiguous(place):
+def ambiguous(site):
     """Whatever a proxy could read in another way ends the connection."""
-    serve(place)
+    serve(site)
     length = b"Content-Length: %d" % len(SMUGGLED)
     for headers in ((length, b"Content-Length: 0"), (b"Content-Length: 0", length), (length, length),
                     (length, b"Transfer-Encoding: chunked"), (b"Transfer-Encoding: gzip, chunked",),
                     (b"Transfer-Encoding: chunked", b"Transfer-Encoding: identity"), (b"Transfer-Encoding : chunked",),
                     (b"Content-Length : 5",), (b"Content-Length: +5",), (b"Content-Length: 5, 5",), (b"Content-Length: -1",),
                     (b"Content-Length: 0x10",), (b"Host: elsewhere",), (b"Bad(name): x",), (b"Content-Length:",)):
-        answer = say(place, *post(*headers, body=SMUGGLED))
+        answer = say(site, *post(*headers, body=SMUGGLED))
         same((answer[:12], b"HTTP/1.1 200" in answer), (b"HTTP/1.1 400", False), headers)
-    same(ask(place, "GET", "/health").status, 200)
+    same(ask(site, "GET", "/health").status, 200)
 
 
-def targets(place):
-    serve(place)
-    write(place, A, "a")
+def targets(site):
+    serve(site)
+    write(site, A, "a")
     for target in ("/../etc/passwd", "/webdav/%2e%2e/%2e%2e/etc/passwd", "/a%00b", "/%zz", "/health?a=%0", "health", "*"):
-        answer = say(place, b"GET %s HTTP/1.1" % target.encode(), b"Host: 127.0.0.1", b"Connection: close", b"", b"")
+        answer = say(site, b"GET %s HTTP/1.1" % target.encode(), b"Host: 127.0.0.1", b"Connection: close", b"", b"")
         same(answer[:12], b"HTTP/1.1 400", target)
     for uri in ("viking://resources/../../secret", "viking://resources/.sync_log.json", "viking://_system/x", "/etc/passwd",
                 "viking://resources/%2e%2e/x", "viking://resources//a.txt", "viking://resources/a.txt\\..\\b"):
-        status = ask(place, "GET", "/api/v1/content/download", query={"uri": uri}).status
+        status = ask(site, "GET", "/api/v1/content/download", query={"uri": uri}).status
         same(status in (400, 403, 404), True, "%s: %d" % (uri, status))
 
 
-def oversized(place):
+def oversized(site):
     """More than a server should hold for somebody."""
-    serve(place)
-    answer = say(place, b"GET /health HTTP/1.1", b"Host: 127.0.0.1", b"X: " + b"x" * 100000, b"Connection: close", b"", b"")
+    serve(site)
+    answer = say(site, b"GET /health HTTP/1.1", b"Host: 127.0.0.1", b"X: " + b"x" * 100000, b"Connection: close", b"", b"")
     same(answer[:11], b"HTTP/1.1 43", answer[:40])
-    answer = say(place, b"GET /health?" + b"x" * 100000 + b" HTTP/1.1", b"Connection: close", b"", b"")
+    answer = say(site, b"GET /health?" + b"x" * 100000 + b" HTTP/1.1", b"Connection: close", b"", b"")
     same(answer[:10], b"HTTP/1.1 4", answer[:40])
-    same(ask(place, "GET", "/health", query=[("a", "b")] * 100).status, 400)
+    same(ask(site, "GET", "/health", query=[("a", "b")] * 100).status, 400)
     deep = b"[" * 100000
-    same(ask(place, "POST", "/api/v1/content/write", deep).error(400, "INVALID_ARGUMENT")["code"], "INVALID_ARGUMENT")
-    same(ask(place, "GET", "/health").status, 200)
+    same(ask(site, "POST", "/api/v1/content/write", deep).error(400, "INVALID_ARGUMENT")["code"], "INVALID_ARGUMENT")
+    same(ask(site, "GET", "/health").status, 200)
 
 
-def slow_clients(place):
+def slow_clients(site):
     """They cost nothing: others are served at once, and no thread waits."""
-    serve(place)
-    write(place, A, "x" * 3000000)
+    serve(site)
+    write(site, A, "x" * 3000000)
     started = []
     for i in range(300):
-        connection = dial(place)
+        connection = dial(site)
         if i % 3 == 0:  # half a header
             connection.sendall(b"GET /health HT")
         elif i % 3 == 1:  # half a body
@@ -91,13 +91,13 @@ def slow_clients(place):
             connection.sendall(b"GET /api/v1/content/download?uri=%s HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" % A.encode())
         started.append(connection)
     for i in range(20):
-        same(len(read(place, A)), 3000000)
+        same(len(read(site, A)), 3000000)
     for connection in started:  # and go without a word
         connection.close()
-    same(ask(place, "GET", "/health").status, 200)
+    same(ask(site, "GET", "/health").status, 200)
 
 
-def idle(place):
+def idle(site):
     """Ten thousand connections that are not used, and one that is."""
     least = 10500
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -105,11 +105,11 @@ def idle(place):
         print("left out: %d descriptors are allowed" % hard)
         return
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, least), hard))
-    serve(place)
-    write(place, A, "a")
-    there = [dial(place) for _ in range(10000)]
-    same(read(place, A), "a")
-    with open("/proc/%d/status" % gateway_of(place)) as status:
+    serve(site)
+    write(site, A, "a")
+    there = [dial(site) for _ in range(10000)]
+    same(read(site, A), "a")
+    with open("/proc/%d/status" % gateway_of(site)) as status:
         kib = int(next(line for line in status if line.startswith("VmRSS")).split()[1])
     same(kib < 256 << 10, True, "%d KiB" % kib)
     for connection in there:
@@ -117,11 +117,11 @@ def idle(place):
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def uploads(place):
+def uploads(site):
     """What is too large for memory goes through a file without a name, and nothing is left of it."""
-    serve(place)
+    serve(site)
     content = "0123456789abcdef" * (1 << 20)
-    connection = connect(place)
+    connection = connect(site)
     connection.putrequest("POST", "/api/v1/content/write")
     connection.putheader("Transfer-Encoding", "chunked")
     connection.endheaders()
@@ -131,34 +131,34 @@ def uploads(place):
         connection.send(b"%x\r\n%s\r\n" % (len(part), part))
     connection.send(b"0\r\n\r\n")
     same(connection.getresponse().status, 200)
-    same(place.knarr("read", A) == content, True)
-    same([name for name in os.listdir(place.path("data/.knarr/gateway")) if not name.startswith("origins.db")], [])
+    same(site.knarr("read", A) == content, True)
+    same([name for name in os.listdir(site.path("data/.knarr/gateway")) if not name.startswith("origins.db")], [])
 
 
-def vanished(place):
+def vanished(site):
     """A client that waits for a backup and goes is forgotten, and its change stays."""
     def is_open():
         with open("/proc/%d/net/tcp" % gateway) as table:  # connections that the server's side has not closed
             return sum(line.split()[1].endswith(":%04X" % port) and line.split()[3] in ("01", "08") for line in table.readlines()[1:])
 
-    control = place.say("control", "change down")
-    serve(place, items=[flaky("b1", place.path("b1"), control)])
-    gateway, port = gateway_of(place), urllib.parse.urlsplit(place.url).port
-    waiting = dial(place)
+    control = site.steer("control", "change down")
+    serve(site, items=[flaky("b1", site.path("b1"), control)])
+    gateway, port = gateway_of(site), urllib.parse.urlsplit(site.url).port
+    waiting = dial(site)
     body = b'{"uri":"%s","content":"stays","wait":true}' % A.encode()
     waiting.sendall(b"\r\n".join(post(b"Content-Length: %d" % len(body), body=body)))
-    until(lambda: ask(place, "GET", "/api/v1/content/read", query={"uri": A}).status == 200, "the change")
-    answer = ask(place, "POST", "/api/v1/content/write", {"uri": A + "2", "content": "late", "wait": True, "timeout": 0.3})
+    until(lambda: ask(site, "GET", "/api/v1/content/read", query={"uri": A}).status == 200, "the change")
+    answer = ask(site, "POST", "/api/v1/content/write", {"uri": A + "2", "content": "late", "wait": True, "timeout": 0.3})
     same("safe on the primary" in answer.error(504, "DEADLINE_EXCEEDED")["message"], True, answer.body)
     until(lambda: is_open() == 1, "only the waiting client has a connection")
     waiting.close()
     until(lambda: is_open() == 0, "the gateway has noticed")
-    same((read(place, A), read(place, A + "2")), ("stays", "late"))
+    same((read(site, A), read(site, A + "2")), ("stays", "late"))
 
 
-def hidden_lines(place):
+def hidden_lines(site):
     """The library hides these defects of a head.  The answer is 400, and the connection ends."""
-    serve(place)
+    serve(site)
     put = b"PUT /webdav/resources/a HTTP/1.1\r\nHost: localhost\r\n"
     rows = [put + lines + after for after in (b"\r\n\r\n", b"\r\nAccept: */*\r\n\r\n") for lines in (
         b"Content-Length:\r\n %d" % len(SMUGGLED), b"Content-Length: 0\r\n\t1", b"Transfer-Encoding:\r\n chunked",
@@ -167,51 +167,51 @@ def hidden_lines(place):
     rows += [put.replace(b"1.1", b"1.0") + b"Connection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
              put.replace(b"Host", b" Host") + b"\r\n"]
     for head in rows:
-        answer = say(place, head + SMUGGLED)
+        answer = say(site, head + SMUGGLED)
         same((answer[9:12], answer.count(b"HTTP/1.1 ")), (b"400", 1), head)
 
 
-def chunk_lines(place):
+def chunk_lines(site):
     """A proxy may take a single LF for a part of the extension.  No request follows chunks on a connection."""
-    serve(place)
+    serve(site)
     head = b"PUT /webdav/resources/a.txt HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
     for chunks, status in ((b"2;x\nab\r\n", b"400"), (b"2\nab\r\n", b"400"), (b"1\r\na\r\n1;x=y\nb\r\n", b"400"),
                            (b"2;x=y\r\na\n\r\n1\r\nb\r\n", b"201")):
-        answer = say(place, head + chunks + b"0\r\n\r\n" + SMUGGLED)
+        answer = say(site, head + chunks + b"0\r\n\r\n" + SMUGGLED)
         same((answer[9:12], answer.count(b"HTTP/1.1 ")), (status, 1), chunks)
-    same(read(place, A), "a\nb")
-    same(say(place, head + b"0;x\n\r\n" + SMUGGLED).count(b"HTTP/1.1 "), 1)
+    same(read(site, A), "a\nb")
+    same(say(site, head + b"0;x\n\r\n" + SMUGGLED).count(b"HTTP/1.1 "), 1)
     lines = b"\n" * 3000000  # longer than all buffers
-    same(say(place, head + b"%x\r\n%s\r\n0\r\n\r\n" % (len(lines), lines))[9:12], b"204")
-    same(read(place, A) == lines.decode(), True)
+    same(say(site, head + b"%x\r\n%s\r\n0\r\n\r\n" % (len(lines), lines))[9:12], b"204")
+    same(read(site, A) == lines.decode(), True)
 
 
-def sound_heads(place):
+def sound_heads(site):
     """Unusual heads are served, in any pieces, and one after the other on a connection."""
-    serve(place)
+    serve(site)
     heads = [b"GET /health?a=%20 HTTP/1.1\r\nHost: localhost\r\n" + lines + b"\r\n" for lines in (
         b"", b"X:\r\nY: \r\n", b"X:a\r\nY: \t b \t\r\n", b"Cookie: a=b; c=\"d\"\r\n", b"X: a\r\n" * 100,
         b"X: " + b"x" * 20000 + b"\r\nY: y\r\n")]
     text = b"".join(heads) + b"\r\nGET /health HTTP/1.0\r\n\r\n"
     for piece in (len(text), 7):
-        with dial(place) as connection:
+        with dial(site) as connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for at in range(0, len(text), piece):
                 connection.sendall(text[at:at + piece])
             same(connection.makefile("rb").read().count(b" 200 OK\r\n"), len(heads) + 1, piece)
 
 
-def many_values(place):
+def many_values(site):
     """Small values take much memory.  Signs inside of a string are no values."""
-    serve(place)
-    answer = ask(place, "POST", "/api/v1/fs/mkdir", {"uri": A, "more": [{}] * 1000000})
+    serve(site)
+    answer = ask(site, "POST", "/api/v1/fs/mkdir", {"uri": A, "more": [{}] * 1000000})
     same("too many values" in answer.error(400, "INVALID_ARGUMENT")["message"], True, answer.body)
     content = '\\"' + "{},[:" * 100000
-    write(place, A, content)
-    same(read(place, A) == content, True)
+    write(site, A, content)
+    same(read(site, A) == content, True)
     operations = [{"uri": A + str(i), "content": "", "content_base64": None, "mode": "create"} for i in range(256)]
     body = {"root_uri": "viking://resources", "operations": operations[:-1] + [{"uri": A, "content": "", "mode": "create"}]}
-    ask(place, "POST", "/api/v1/content/batch-write", body).error(409, "ALREADY_EXISTS")
+    ask(site, "POST", "/api/v1/content/batch-write", body).error(409, "ALREADY_EXISTS")
 
 
 stories = [

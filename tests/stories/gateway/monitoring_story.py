@@ -16,9 +16,9 @@ MONITORING = os.path.join(HERE, "../../../docs/reference/monitoring")
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
 
 
-def metrics(place):
+def metrics(site):
     """{'name{label="value"}': number}.  Each sample must be behind its type, and there only once."""
-    answer = ask(place, "GET", "/metrics")
+    answer = ask(site, "GET", "/metrics")
     same((answer.status, answer.headers["Content-Type"]), (200, "text/plain; version=0.0.4; charset=utf-8"))
     found, known = {}, ""
     for line in answer.body.decode().splitlines():
@@ -33,38 +33,38 @@ def metrics(place):
     return found
 
 
-def metrics_with(place, fits, what):
+def metrics_with(site, fits, what):
     """The first that fit."""
     def found():
-        told = metrics(place)
+        told = metrics(site)
         return told if fits(told) else None
 
     return until(found, what)
 
 
-def one_down(place, **settings):
+def one_down(site, **settings):
     """Backup b1 is well, and b2 is down and lacks a file."""
-    control = place.say("control", "")
-    serve(place, items=[{"name": "b1", "backend": "local", "local": {"local_dir": place.path("b1")}},
-                        flaky("b2", place.path("b2"), control)], **settings)
-    place.in_sync()
-    place.say("control", "all down")
-    place.write(A, "12345")
-    until(lambda: place.status("b2")["state"] == "down", "b2 is down")
+    control = site.steer("control", "")
+    serve(site, items=[{"name": "b1", "backend": "local", "local": {"local_dir": site.path("b1")}},
+                       flaky("b2", site.path("b2"), control)], **settings)
+    site.in_sync()
+    site.steer("control", "all down")
+    site.write(A, "12345")
+    until(lambda: site.status("b2")["state"] == "down", "b2 is down")
 
 
-def versions_size(place):
-    serve(place, items=[{"name": "b1", "backend": "local", "local": {"local_dir": place.path("b1")}, "keep_days": 1}])
+def versions_size(site):
+    serve(site, items=[{"name": "b1", "backend": "local", "local": {"local_dir": site.path("b1")}, "keep_days": 1}])
     for content in "12345", "new":
-        place.write(A, content, "--wait")
-    metrics_with(place, lambda told: told.get('knarr_backup_versions_bytes{backup="b1"}') == 5, "the size of the version")
+        site.write(A, content, "--wait")
+    metrics_with(site, lambda told: told.get('knarr_backup_versions_bytes{backup="b1"}') == 5, "the size of the version")
 
 
-def lag(place):
-    one_down(place)
+def lag(site):
+    one_down(site)
     state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
     wanted = {state % "down": 1, 'knarr_backup_pending_changes{backup="b1"}': 0}
-    found = metrics_with(place, lambda told: wanted.items() <= told.items() and 'knarr_place_free_bytes{place="b1"}' in told, wanted)
+    found = metrics_with(site, lambda told: wanted.items() <= told.items() and 'knarr_place_free_bytes{place="b1"}' in told, wanted)
     same((found[state % "idle"], found['knarr_backup_lag_seconds{backup="b2"}'] > 0), (0, True))
     same((found['knarr_backup_pending_changes{backup="b1"}'], found['knarr_backup_pending_changes{backup="b2"}'] > 0,
           found['knarr_backup_pending_bytes{backup="b2"}']), (0, True, 5))
@@ -72,55 +72,55 @@ def lag(place):
           found["openviking_service_readiness"]), (True, 1))
 
 
-def requests(place):
-    serve(place)
+def requests(site):
+    serve(site)
     for path, status in (("/health", 200), ("/health", 200), ("/api/v1/fs/stat", 400), ("/nowhere", 404)):
-        same(ask(place, "GET", path).status, status)
+        same(ask(site, "GET", path).status, status)
     name = 'openviking_http_requests_total{method="%s",route="%s",status="%d"}'
     counts = {name % row: count for row, count in (
         (("GET", "/health", 200), 2), (("GET", "/api/v1/fs/stat", 400), 1), (("", "", 404), 1))}
-    found = metrics_with(place, lambda told: counts.items() <= told.items(), counts)
+    found = metrics_with(site, lambda told: counts.items() <= told.items(), counts)
     same(found['openviking_http_request_duration_seconds_bucket{method="GET",route="/health",le="+Inf"}'], 2)
 
 
-def documents(place):
+def documents(site):
     """Alerts and dashboard use metrics that are there; Prometheus itself finds nothing wrong."""
-    one_down(place)
+    one_down(site)
     for file in ("knarr.rules.yml", "grafana.json"):
         text = content_of(os.path.join(MONITORING, file)).decode()
         used = set(re.findall(r"\b(?:knarr|openviking)(?:_[a-z]+)+", text))
         same(len(used) > 5, True, used)
-        until(lambda: used <= {re.sub("{.*", "", key) for key in metrics(place)}, "%s: %s" % (file, used))
+        until(lambda: used <= {re.sub("{.*", "", key) for key in metrics(site)}, "%s: %s" % (file, used))
     if not shutil.which("promtool"):
         print("left out: promtool is not installed")
         return
-    told = ask(place, "GET", "/metrics").body
+    told = ask(site, "GET", "/metrics").body
     for words, text in ((["check", "metrics"], told), (["check", "rules", MONITORING + "/knarr.rules.yml"], b""),
                         (["test", "rules", HERE + "/../../monitoring/rules_test.yml"], b"")):
         done = subprocess.run(["promtool", *words], input=text, capture_output=True)
         same((done.returncode, done.stderr), (0, b""), " ".join(words))
 
 
-def ready(place):
+def ready(site):
     def late():
-        answer = ask(place, "GET", "/ready")
+        answer = ask(site, "GET", "/ready")
         return answer if b"'b2'" in answer.body else None
 
-    one_down(place, knarr={"ready_max_lag_s": 1})
+    one_down(site, knarr={"ready_max_lag_s": 1})
     answer = until(late, "b2 is named")
     found = answer.json()
     same((answer.status, found["status"]), (503, "not_ready"))
     has(found["checks"]["agfs"]["checks"]["multiwrite_sync"], "backup 'b2' has lacked changes for ")
-    place.say("control", "")
-    until(lambda: ask(place, "GET", "/ready").status == 200, "ready again")
+    site.steer("control", "")
+    until(lambda: ask(site, "GET", "/ready").status == 200, "ready again")
 
 
-def tables(place):
+def tables(site):
     """`ov status` reads numbers from the row TOTAL."""
-    one_down(place)
+    one_down(site)
 
     def told():
-        found = ask(place, "GET", "/api/v1/observer/system").result()
+        found = ask(site, "GET", "/api/v1/observer/system").result()
         return found if found["errors"] and "b2 is down" in found["errors"][0] else None
 
     system = until(told, "b2 is told")
@@ -130,38 +130,38 @@ def tables(place):
     rows = [[cell.strip() for cell in line.split("|")] for line in system["components"]["queue"]["status"].splitlines()]
     total = dict(zip(rows[1], next(row for row in rows if "TOTAL" in row)))
     same((int(total["Pending"]) > 0, total["In Progress"], total["Errors"]), (True, "0", "0"))
-    same(ask(place, "GET", "/api/v1/observer/queue").result()["name"], "queue")
-    ask(place, "GET", "/api/v1/observer/vikingdb").error(501, "UNIMPLEMENTED")
+    same(ask(site, "GET", "/api/v1/observer/queue").result()["name"], "queue")
+    ask(site, "GET", "/api/v1/observer/vikingdb").error(501, "UNIMPLEMENTED")
 
 
-def only_a_cache(place):
-    serve(place, items=[{"name": "cache", "backend": "memory"}])
-    until(lambda: ask(place, "GET", "/api/v1/observer/system").result()["errors"] == [
+def only_a_cache(site):
+    serve(site, items=[{"name": "cache", "backend": "memory"}])
+    until(lambda: ask(site, "GET", "/api/v1/observer/system").result()["errors"] == [
         "there is no backup: cache is only in memory (knarr backup add disk NAME DIRECTORY, or add s3, or add region)"], "the error")
-    same(metrics(place)["knarr_ok"], 0)
-    same(ask(place, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
-    has(ask(place, "GET", "/api/v1/observer/backups").result()["health"]["items"][0]["text"], "is only in memory")
-    same(ask(place, "GET", "/ready").status, 200)
+    same(metrics(site)["knarr_ok"], 0)
+    same(ask(site, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
+    has(ask(site, "GET", "/api/v1/observer/backups").result()["health"]["items"][0]["text"], "is only in memory")
+    same(ask(site, "GET", "/ready").status, 200)
 
 
-def counters(place):
+def counters(site):
     """A wait that times out is no missed quorum."""
-    control = place.say("control", "change down")
-    serve(place, items=[flaky("b1", place.path("b1"), control)], sync_type="sync", write_ack_count=1, write_ack_timeout_ms=200)
-    has(ask(place, "POST", "/api/v1/content/write", {"uri": A, "content": "12345"}).body.decode(), "quorum failed")
-    ask(place, "POST", "/api/v1/system/wait", {"timeout": 0.1}).error(504, "DEADLINE_EXCEEDED")
-    place.say("control", "")
-    found = metrics_with(place, lambda told: told.get('knarr_backup_sent_bytes_total{backup="b1"}', 0) >= 5, "b1 has the file")
+    control = site.steer("control", "change down")
+    serve(site, items=[flaky("b1", site.path("b1"), control)], sync_type="sync", write_ack_count=1, write_ack_timeout_ms=200)
+    has(ask(site, "POST", "/api/v1/content/write", {"uri": A, "content": "12345"}).body.decode(), "quorum failed")
+    ask(site, "POST", "/api/v1/system/wait", {"timeout": 0.1}).error(504, "DEADLINE_EXCEEDED")
+    site.steer("control", "")
+    found = metrics_with(site, lambda told: told.get('knarr_backup_sent_bytes_total{backup="b1"}', 0) >= 5, "b1 has the file")
     same((found["knarr_quorum_missed_total"], found['knarr_requests_total{operation="WRITE",outcome="retry"}']), (1, 1))
     same([name for name in ("knarr_clients", "knarr_journal_fsync_seconds_sum", "knarr_journal_fsync_seconds_count",
                             "knarr_journal_bytes", "knarr_journal_seq") if found[name] <= 0], [])
 
 
-def durations(place):
-    serve(place)
-    place.write(A, "a")
+def durations(site):
+    serve(site)
+    site.write(A, "a")
     name = 'knarr_request_seconds_%s{operation="WRITE"%s}'
-    found = metrics_with(place, lambda told: name % ("count", "") in told, "the write")
+    found = metrics_with(site, lambda told: name % ("count", "") in told, "the write")
     same((found[name % ("count", "")], found[name % ("bucket", ',le="+Inf"')], found[name % ("sum", "")] > 0), (1, 1, True))
     same(found["knarr_recovery_seconds"] > 0, True)
     for name in ("knarr_journal_fsync_seconds", "knarr_checkpoint_seconds"):
@@ -169,18 +169,18 @@ def durations(place):
         same((buckets, buckets[-1], buckets[-1] > 0), (sorted(buckets), found[name + "_count"], True), name)
 
 
-def uploads_and_reloads(place):
+def uploads_and_reloads(site):
     uploads, configured = "knarr_uploads_inflight", "knarr_config_reload_success_timestamp_seconds"
-    serve(place)
-    client = place.begin("put", "-", A)
+    serve(site)
+    client = site.start_client("put", "-", A)
     client.stdin.write(bytes(3000000))
     client.stdin.flush()
-    before = metrics_with(place, lambda told: told.get(uploads) == 1, "the upload")[configured]
+    before = metrics_with(site, lambda told: told.get(uploads) == 1, "the upload")[configured]
     client.communicate()
-    place.clients.remove(client)
-    place.knarr("reload")
-    until(lambda: len(addresses(place)) == 2, "another gateway")
-    same(metrics_with(place, lambda told: told.get(configured, 0) > before, "the reload")[uploads], 0)
+    site.clients.remove(client)
+    site.knarr("reload")
+    until(lambda: len(addresses(site)) == 2, "another gateway")
+    same(metrics_with(site, lambda told: told.get(configured, 0) > before, "the reload")[uploads], 0)
 
 
 stories = [

@@ -9,7 +9,7 @@ import paths  # noqa: F401
 import registries
 from http_support import ask
 from moved import Installation
-from real_openviking import last_words, listed, models, settle, when_free
+from real_openviking import log_tail, listed, models, settle, when_free
 from support import LeftOut, backup, content_of, has, main, same, until
 
 TOP = "viking://resources/"
@@ -62,7 +62,7 @@ def check(it, *words):
 
 def waits_for_the_backup(it):
     write(it, TOP + "safe+@é.md", "safe")
-    same(content_of(it.place.path("b/_knarr/default/buckets/openviking/default/resources/safe+@é.md"))[:4], b"OVE1")
+    same(content_of(it.site.path("b/_knarr/default/buckets/openviking/default/resources/safe+@é.md"))[:4], b"OVE1")
     when_free(it, "POST", "fs/mv", {"from_uri": TOP + "safe+@é.md", "to_uri": TOP + "moved.md"})
     assert "moved.md" in listed(it, TOP)
     settle(it)
@@ -112,17 +112,17 @@ def journey(it, program):
     write(it, TOP + "back.md", "back")
 
 
-def story(place):
-    program = os.environ.get("KNARR_OPENVIKING_0_5_2") or registries.openviking_server("0.5.2", place.directory)
+def story(site):
+    program = os.environ.get("KNARR_OPENVIKING_0_5_2") or registries.openviking_server("0.5.2", site.directory)
     if not program:
         raise LeftOut("PyPI does not give OpenViking 0.5.2")
-    backups = {"sync_type": "sync", "write_ack_count": 1, "write_ack_timeout_ms": 3000, "items": [backup("b", place.path("b"))]}
-    with Installation(place, {"backend": "local", "backups": backups}, **models(), server={"root_api_key": "root"},
-                      encryption={"enabled": True, "local": {"key_file": place.path("master.key")}}) as it:
+    backups = {"sync_type": "sync", "write_ack_count": 1, "write_ack_timeout_ms": 3000, "items": [backup("b", site.path("b"))]}
+    with Installation(site, {"backend": "local", "backups": backups}, **models(), server={"root_api_key": "root"},
+                      encryption={"enabled": True, "local": {"key_file": site.path("master.key")}}) as it:
         try:
             journey(it, program)
         except Exception:
-            print(last_words(it))
+            print(log_tail(it))
             raise
 
 

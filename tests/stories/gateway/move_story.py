@@ -44,11 +44,11 @@ def put(path, content, mode=0o600):
     os.chmod(path, mode)
 
 
-def installed(place):
+def installed(site):
     """Encrypted, with a plain backup and a redirected file. OpenViking ignores local_dir."""
-    items = [backup("b", place.path("b")), backup("plain", place.path("plain"), encryption={"enabled": False})]
-    it = Installation(place, {"backend": "local", "backups": {"sync_type": "async", "items": items},
-                              "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]},
+    items = [backup("b", site.path("b")), backup("plain", site.path("plain"), encryption={"enabled": False})]
+    it = Installation(site, {"backend": "local", "backups": {"sync_type": "async", "items": items},
+                             "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]},
                       encryption={"enabled": True, "local": {"key_file": "master.key"}}, vlm={"api_key": "${HOME}"})
     put(it.home + "/master.key", KEY.hex().encode())
     entries = json.dumps({"version": 1, "entries": {"book.pdf": {"targets": ["b"]}}}).encode()
@@ -60,13 +60,13 @@ def installed(place):
     put(it.home + "/openviking-server", SERVER, 0o755)
     os.mkdir(it.data + "/viking/default/hollow")
     if os.geteuid() == 0:
-        place.nobody()
+        site.run_as_nobody()
         subprocess.run(["chown", "-R", "65534:65534", it.home], check=True)
     return it
 
 
-def there_and_back(place):
-    with installed(place) as it:
+def there_and_back(site):
+    with installed(site) as it:
         old, conf = tree(it.data + "/viking"), content_of(it.conf)
         it.start(it.home + "/openviking-server")
         has(it.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
@@ -74,9 +74,9 @@ def there_and_back(place):
         same(it.settings()["vlm"], {"api_key": "${HOME}"})
         assert tree(it.data + "/viking") == old
         copies = "/_knarr/default/buckets/openviking/"
-        same(content_of(place.path("plain") + copies + "_system/accounts.json"), b"{}")
-        same(unseal(KEY, REDIRECTED, content_of(place.path("b") + copies + REDIRECTED)), b"book")
-        assert not os.path.exists(place.path("plain") + copies + REDIRECTED)
+        same(content_of(site.path("plain") + copies + "_system/accounts.json"), b"{}")
+        same(unseal(KEY, REDIRECTED, content_of(site.path("b") + copies + REDIRECTED)), b"book")
+        assert not os.path.exists(site.path("plain") + copies + REDIRECTED)
 
         it.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
         assert "Stopping" not in it.init()
@@ -90,8 +90,8 @@ def there_and_back(place):
         has(it.init(), "earlier move", "verified 6 files")
 
 
-def failed_move(place):
-    with installed(place) as it:
+def failed_move(site):
+    with installed(site) as it:
         conf = content_of(it.conf)
         it.start(it.home + "/openviking-server")
         os.rename(it.data + "/_backups", it.data + "/away")
@@ -100,7 +100,7 @@ def failed_move(place):
         put(it.data + "/viking/_system/accounts.json", b"damage")
         has(it.init(code=1), "accounts.json")
         it.kill("OpenViking")
-        os.symlink(place.path("elsewhere"), it.data + "/viking/link")
+        os.symlink(site.path("elsewhere"), it.data + "/viking/link")
         has(it.init(code=1), "link is a symbolic link")
         os.remove(it.data + "/viking/link")
         with open(it.data + "/.openviking.lock") as lock:
@@ -114,13 +114,13 @@ def failed_move(place):
         assert "half.md" not in it.knarr("ls", "s3://openviking")
 
 
-def service(place):
-    put(place.path("bin/systemctl"), SYSTEMCTL, 0o755)
-    put(place.path("bin/unit"), b'#!/bin/sh\necho $$ >pid; SYSTEMD_EXEC_PID=$$ exec ./openviking-server\n', 0o755)
-    environment = {**place.environment(), "PATH": place.path("bin") + ":/usr/bin:/bin"}
-    place.environment = lambda: environment
-    with installed(place) as it:
-        it.start(place.path("bin/unit"))
+def service(site):
+    put(site.path("bin/systemctl"), SYSTEMCTL, 0o755)
+    put(site.path("bin/unit"), b'#!/bin/sh\necho $$ >pid; SYSTEMD_EXEC_PID=$$ exec ./openviking-server\n', 0o755)
+    environment = {**site.environment(), "PATH": site.path("bin") + ":/usr/bin:/bin"}
+    site.environment = lambda: environment
+    with installed(site) as it:
+        it.start(site.path("bin/unit"))
         has(it.init(code=1), "systemctl", "necessary rights")
         put(it.home + "/allowed", b"")
         said = it.init()
@@ -129,20 +129,20 @@ def service(place):
         same(content_of(it.home + "/ready"), b"s3")
 
 
-def bucket(place):
-    s3 = Endpoint(place)
+def bucket(site):
+    s3 = Endpoint(site)
     s3.ask("PUT", "/far")
-    place.write("s3://far/old/" + REDIRECTED, "book")
+    site.write("s3://far/old/" + REDIRECTED, "book")
     store = {"bucket": "far", "prefix": "old", "endpoint": s3.url, "access_key": s3.key, "secret_key": s3.secret}
-    with Installation(place, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as it:
+    with Installation(site, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as it:
         put(it.data + "/viking/default/resources/.redirect.json", b'{"version": 1, "entries": {"book.pdf": {"targets": ["far"]}}}')
         assert "another disk" not in it.init()
         for prefix in "old/", "old/_knarr/default/buckets/openviking/":
-            has(place.knarr("read", "s3://far/" + prefix + REDIRECTED), "book")
+            has(site.knarr("read", "s3://far/" + prefix + REDIRECTED), "book")
 
 
-def lost_disk(place):
-    with installed(place) as it:
+def lost_disk(site):
+    with installed(site) as it:
         it.init()
         database = it.data + "/_system/queue/queue.db"
         with contextlib.closing(sqlite3.connect(database)) as queue, open(it.data + INDEX, "ab", 0) as log:
@@ -150,18 +150,18 @@ def lost_disk(place):
             log.write(b"never closed")
             it.await_snapshot()
         index = content_of(it.data + INDEX)
-        until(lambda: len(os.listdir(place.path("b/_knarr/default/buckets/openviking-state/pieces"))) == 4, "old pieces go")
+        until(lambda: len(os.listdir(site.path("b/_knarr/default/buckets/openviking-state/pieces"))) == 4, "old pieces go")
         it.lose_disk()
         has(it.init(code=1), "knarr restore")
         it.knarr("restore")
 
         put(it.data + INDEX, b"of an OpenViking that started too early", 0o644)
-        place.conf = it.own
-        place.start()
-        until(lambda: "openviking_state_unsaved" in place.said(), "the new workspace is not saved")
-        until(lambda: b"the workspace is new" in place.run("sync", "status", "--check").stdout, "that is a finding")
+        site.conf = it.own
+        site.start()
+        until(lambda: "openviking_state_unsaved" in site.logged(), "the new workspace is not saved")
+        until(lambda: b"the workspace is new" in site.run("sync", "status", "--check").stdout, "that is a finding")
         it.init()
-        until(lambda: place.run("sync", "status", "--check").returncode == 0, "the finding ends")
+        until(lambda: site.run("sync", "status", "--check").returncode == 0, "the finding ends")
         assert content_of(it.data + INDEX) == index
         same(list(sqlite3.connect(database).execute("SELECT * FROM jobs")), [("only in the log",)])
         same(len(glob.glob(it.data + "/vectordb.old-*")), 1)
@@ -172,8 +172,8 @@ def lost_disk(place):
         assert not os.path.exists(it.home + "/out")
 
 
-def crashed_saver(place):
-    with installed(place) as it, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
+def crashed_saver(site):
+    with installed(site) as it, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
         with contextlib.suppress(OSError):  # a real move may have the name
             other_move.bind(b"\0knarr-port-1946".ljust(108, b"\0"))
         it.init()
@@ -182,8 +182,8 @@ def crashed_saver(place):
         it.await_snapshot()
         it.knarr("sync", "status", "--check")
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(it.started["knarr"]), "knarrd"])), signal.SIGKILL)
-        place.conf = it.own
-        until(lambda: place.run("sync", "status", "--check").returncode or time.sleep(1), "the check fails")
+        site.conf = it.own
+        until(lambda: site.run("sync", "status", "--check").returncode or time.sleep(1), "the check fails")
         has(it.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
 
 

@@ -66,23 +66,23 @@ def backup(files):
 # ---- the requests -----------------------------------------------------------------------------
 
 
-def upload(place, content, **headers):
+def upload(site, content, **headers):
     body = b"".join((b'--x--y\r\nContent-Disposition: form-data; name="upload_mode"\r\n\r\nlocal\r\n',
                      b'--x--y\r\nContent-Disposition: form-data; name="file"; filename="a.ovpack"\r\n\r\n', content,
                      b"\r\n--x--y--\r\n"))
-    return ask(place, "POST", "/api/v1/resources/temp_upload", body,
+    return ask(site, "POST", "/api/v1/resources/temp_upload", body,
                headers={"Content-Type": "multipart/form-data; boundary=x--y", **headers}).result()["temp_file_id"]
 
 
-def put(place, content, parent=None, **more):
+def put(site, content, parent=None, **more):
     """import, or restore if there is no parent."""
-    body = {"temp_file_id": upload(place, content), **({"parent": parent} if parent else {}), **more}
-    return ask(place, "POST", "/api/v1/pack/" + ("import" if parent else "restore"), body)
+    body = {"temp_file_id": upload(site, content), **({"parent": parent} if parent else {}), **more}
+    return ask(site, "POST", "/api/v1/pack/" + ("import" if parent else "restore"), body)
 
 
-def get(place, uri=None):
+def get(site, uri=None):
     """export, or backup."""
-    answer = ask(place, "POST", "/api/v1/pack/" + ("export" if uri else "backup"), {"uri": uri} if uri else None)
+    answer = ask(site, "POST", "/api/v1/pack/" + ("export" if uri else "backup"), {"uri": uri} if uri else None)
     same((answer.status, answer.headers["Content-Type"]), (200, "application/zip"), answer.body[:500])
     return answer.body
 
@@ -95,31 +95,31 @@ def expected(files):
 # ---- the stories --------------------------------------------------------------------------------
 
 
-def with_vectors(place):
-    serve(place)
+def with_vectors(site):
+    serve(site)
     vectors, member = struct.pack("<4f", 1, 2, 3, 4), "proj/_ovpack/dense.f32"
     manifest = manifest_of("proj", R + "/proj", FILES)
     manifest["index"]["dense"] = {"path": "_ovpack/dense.f32", "count": 1, "dimensions": 4,
                                   "sha256": hashlib.sha256(vectors).hexdigest()}
     for wrong in package(manifest=manifest), package(manifest=manifest, extra={member: bytes(16)}), package(extra={member: vectors}):
-        has(put(place, wrong, R).error(400, "INVALID_ARGUMENT")["message"], "dense.f32")
+        has(put(site, wrong, R).error(400, "INVALID_ARGUMENT")["message"], "dense.f32")
     content = package(manifest=manifest, extra={member: vectors})
     for more in {"vector_mode": "require"}, {"vector_mode": "none"}, {"force": True}:
-        has(put(place, content, R, **more).error(400, "INVALID_ARGUMENT")["message"], *more)
-    put(place, content, R).result()
-    same(on_primary(place, "proj"), expected(FILES))
+        has(put(site, content, R, **more).error(400, "INVALID_ARGUMENT")["message"], *more)
+    put(site, content, R).result()
+    same(on_primary(site, "proj"), expected(FILES))
 
 
-def there_and_back(place):
-    serve(place)
-    same(put(place, package(), R + "/in").result(), {"uri": R + "/in/proj"})
-    same(on_primary(place, "in/proj"), expected(FILES))
-    os.mkdir(place.path("dated"))
-    changed = shutil.copy(place.path("data/viking/default/resources/in/proj/a.md"), place.path("dated"))
+def there_and_back(site):
+    serve(site)
+    same(put(site, package(), R + "/in").result(), {"uri": R + "/in/proj"})
+    same(on_primary(site, "in/proj"), expected(FILES))
+    os.mkdir(site.path("dated"))
+    changed = shutil.copy(site.path("data/viking/default/resources/in/proj/a.md"), site.path("dated"))
     os.chmod(changed, 0o600)
     os.utime(changed, (1500000000, 1500000000))
-    place.knarr("import", place.path("dated"), R + "/in/proj")
-    content = get(place, R + "/in/proj")
+    site.knarr("import", site.path("dated"), R + "/in/proj")
+    content = get(site, R + "/in/proj")
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         same(archive.testzip(), None)
         found = json.loads(archive.read("proj/_ovpack/manifest.json"))
@@ -133,69 +133,69 @@ def there_and_back(place):
     found["entries"].sort(key=order)
     wanted["entries"].sort(key=order)
     same(found, wanted)
-    same(put(place, content, R + "/other").result(), {"uri": R + "/other/proj"})
-    same(on_primary(place, "other/proj"), expected(FILES))
-    found = os.stat(place.path("data/viking/default/resources/other/proj/a.md"))
+    same(put(site, content, R + "/other").result(), {"uri": R + "/other/proj"})
+    same(on_primary(site, "other/proj"), expected(FILES))
+    found = os.stat(site.path("data/viking/default/resources/other/proj/a.md"))
     same((found.st_mode & 0o777, found.st_mtime), (0o600, 1500000000))
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), on_primary(place))
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), on_primary(site))
 
 
-def of_openviking(place):
+def of_openviking(site):
     """A package that OpenViking 0.5.2 has made, with records of its index."""
-    serve(place)
+    serve(site)
     seed = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../fuzz/corpus/pack/openviking")
-    same(put(place, content_of(seed)[1:], R).result(), {"uri": R + "/proj"})
-    found = on_primary(place, "proj")
+    same(put(site, content_of(seed)[1:], R).result(), {"uri": R + "/proj"})
+    found = on_primary(site, "proj")
     same((len(found), found[b"readme.md"], found[b"docs/a.md"]), (14, b"hello", "text with ümlaut".encode()))
 
 
-def conflicts(place):
-    serve(place)
-    place.write(R + "/proj/old", "stays")
-    put(place, package(), R).error(409, "CONFLICT")
-    same(put(place, package(), R, on_conflict="skip").result(), {"uri": R + "/proj"})
-    same(on_primary(place, "proj"), {b"old": b"stays"})
-    same(put(place, package(), R, on_conflict="overwrite").result(), {"uri": R + "/proj"})
-    same(on_primary(place, "proj"), expected(FILES))
-    same(sorted(os.listdir(place.path("data/viking/default/resources"))), ["proj"])
+def conflicts(site):
+    serve(site)
+    site.write(R + "/proj/old", "stays")
+    put(site, package(), R).error(409, "CONFLICT")
+    same(put(site, package(), R, on_conflict="skip").result(), {"uri": R + "/proj"})
+    same(on_primary(site, "proj"), {b"old": b"stays"})
+    same(put(site, package(), R, on_conflict="overwrite").result(), {"uri": R + "/proj"})
+    same(on_primary(site, "proj"), expected(FILES))
+    same(sorted(os.listdir(site.path("data/viking/default/resources"))), ["proj"])
 
 
-def whole_server(place):
+def whole_server(site):
     """A restore adds to what is there."""
-    serve(place)
+    serve(site)
     files = {"resources/a/b": b"new", "resources/c": b"file", "user/default/note.md": b"note"}
-    place.write(R + "/a", "a file in the place of a directory")
-    place.write(R + "/c/d", "the reverse")
-    place.write(R + "/kept", "kept")
-    put(place, backup(files)).error(409, "CONFLICT")
-    same(put(place, backup(files), on_conflict="overwrite").result(), {"uri": "viking://"})
+    site.write(R + "/a", "a file in the place of a directory")
+    site.write(R + "/c/d", "the reverse")
+    site.write(R + "/kept", "kept")
+    put(site, backup(files)).error(409, "CONFLICT")
+    same(put(site, backup(files), on_conflict="overwrite").result(), {"uri": "viking://"})
     restored = {b"a": None, b"a/b": b"new", b"c": b"file", b"kept": b"kept"}
-    same(on_primary(place), restored)
-    same(tree(place.path("data/viking/default/user")), {b"default": None, b"default/note.md": b"note"})
-    content = get(place)
-    place.knarr("rm", "-r", R + "/a")
-    put(place, content, on_conflict="overwrite").result()
-    same(on_primary(place), restored)
+    same(on_primary(site), restored)
+    same(tree(site.path("data/viking/default/user")), {b"default": None, b"default/note.md": b"note"})
+    content = get(site)
+    site.knarr("rm", "-r", R + "/a")
+    put(site, content, on_conflict="overwrite").result()
+    same(on_primary(site), restored)
 
 
-def places(place):
+def places(site):
     """Where a package may go."""
-    serve(place)
+    serve(site)
     project = package()
     for content, parent in ((project, "viking://"), (project, "viking://user/default"),
                             (package("resources", R), R + "/a"), (backup({"resources/a": b""}), R), (project, None),
                             (package("x", "viking://user/ann/x"), "viking://user/ann/deeper"),
                             (package("x", "viking://agent/x"), "viking://agent")):
-        put(place, content, parent).error(400, "INVALID_ARGUMENT")
-    put(place, project, R, vector_mode="require").error(400, "INVALID_ARGUMENT")
-    same(put(place, package("x", "viking://user/ann/x"), "viking://user/bob").result()["uri"], "viking://user/bob/x")
-    same(put(place, package("resources", R), "viking://", on_conflict="overwrite").result()["uri"], R)
-    same(on_primary(place), expected(FILES))
+        put(site, content, parent).error(400, "INVALID_ARGUMENT")
+    put(site, project, R, vector_mode="require").error(400, "INVALID_ARGUMENT")
+    same(put(site, package("x", "viking://user/ann/x"), "viking://user/bob").result()["uri"], "viking://user/bob/x")
+    same(put(site, package("resources", R), "viking://", on_conflict="overwrite").result()["uri"], R)
+    same(on_primary(site), expected(FILES))
     body = {"temp_file_id": "0" * 32, "parent": R}
-    ask(place, "POST", "/api/v1/pack/import", body).error(403, "PERMISSION_DENIED")
-    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/a.md"}).error(400, "INVALID_ARGUMENT")
-    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/none"}).error(404, "NOT_FOUND")
+    ask(site, "POST", "/api/v1/pack/import", body).error(403, "PERMISSION_DENIED")
+    ask(site, "POST", "/api/v1/pack/export", {"uri": R + "/a.md"}).error(400, "INVALID_ARGUMENT")
+    ask(site, "POST", "/api/v1/pack/export", {"uri": R + "/none"}).error(404, "NOT_FOUND")
 
 
 def overlapping():
@@ -228,10 +228,10 @@ def overlapping():
     return out + central + b"PK\5\6" + struct.pack("<HHHHLLH", 0, 0, count, count, len(central), len(out), 0)
 
 
-def hostile(place):
+def hostile(site):
     """Everything is checked before anything is changed."""
-    serve(place)
-    place.write(R + "/proj/old", "stays")
+    serve(site)
+    site.write(R + "/proj/old", "stays")
     good = package()
     small = {"a": b"a"}
     size = manifest_of("proj", R + "/proj", small)
@@ -249,74 +249,74 @@ def hostile(place):
             (package(manifest={**manifest_of("proj", R + "/proj", FILES), "format_version": 2}), "version 2"),
             (package(manifest=[{}] * 100000), "too many values"), (package(manifest=["x" * 3000000]), "too long"),
             (overlapping(), "overlap")):
-        error = put(place, content, R, on_conflict="overwrite").error(400, "INVALID_ARGUMENT")
+        error = put(site, content, R, on_conflict="overwrite").error(400, "INVALID_ARGUMENT")
         has(error["message"], reason)
-        same(on_primary(place), {b"proj": None, b"proj/old": b"stays"}, reason)
-    error = put(place, package(files={"a": b"", "{calendar:never}": b""}), R, on_conflict="overwrite").error(400, "INVALID_URI")
+        same(on_primary(site), {b"proj": None, b"proj/old": b"stays"}, reason)
+    error = put(site, package(files={"a": b"", "{calendar:never}": b""}), R, on_conflict="overwrite").error(400, "INVALID_URI")
     has(error["message"], "{calendar:never}")
-    same(on_primary(place), {b"proj": None, b"proj/old": b"stays"})
-    same(content_of(place.path("b1/default/resources/proj/old")), b"stays")
+    same(on_primary(site), {b"proj": None, b"proj/old": b"stays"})
+    same(content_of(site.path("b1/default/resources/proj/old")), b"stays")
 
 
-def many_entries(place):
+def many_entries(site):
     """The limits of a manifest grow with the archive.  The wrong scope ends the import after all checks."""
-    serve(place)
+    serve(site)
     files = {"%s %d" % ("文" * 60, i): b"" for i in range(5000)}
     manifest = manifest_of("proj", R + "/proj", files)
     for entry in manifest["entries"]:
         entry.update(mode=0o700, mtime_ns=1 << 60)
-    has(put(place, package(files=files, manifest=manifest), "viking://user/ann").error(400, "INVALID_ARGUMENT")["message"], "cannot become")
+    has(put(site, package(files=files, manifest=manifest), "viking://user/ann").error(400, "INVALID_ARGUMENT")["message"], "cannot become")
 
 
-def unwritable_names(place):
+def unwritable_names(site):
     """Such files are older than the server.  Only the file directly below user could not be restored."""
     for path in ("resources/d/C# notes", "resources/d/what?/a", "resources/d/a%20b", "resources/d/%23/%5C", "user/b.txt"):
-        os.makedirs(os.path.dirname(place.path("data/viking/default", path)), exist_ok=True)
-        with open(place.path("data/viking/default", path), "w") as file:
+        os.makedirs(os.path.dirname(site.path("data/viking/default", path)), exist_ok=True)
+        with open(site.path("data/viking/default", path), "w") as file:
             file.write(path)
-    os.mkdir(place.path("data/viking/default/resources/d/empty #1"))
-    before = on_primary(place)
-    serve(place)
-    has(ask(place, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], "user/b.txt", "Rename")
-    place.knarr("rm", "viking://user/b.txt")
-    everything, directory = get(place), get(place, R + "/d")
+    os.mkdir(site.path("data/viking/default/resources/d/empty #1"))
+    before = on_primary(site)
+    serve(site)
+    has(ask(site, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], "user/b.txt", "Rename")
+    site.knarr("rm", "viking://user/b.txt")
+    everything, directory = get(site), get(site, R + "/d")
     for content, parent in ((everything, None), (directory, R)):
-        place.knarr("rm", "-r", R + "/d")
-        put(place, content, parent, on_conflict="overwrite").result()
-        same(on_primary(place), before)
-    put(place, get(place, R + "/d/what?"), R).result()
-    put(place, package(files={"C# notes": b"no time"}), R).result()
-    same((on_primary(place, "what?"), on_primary(place, "proj")), ({b"a": b"resources/d/what?/a"}, {b"C# notes": b"no time"}))
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), on_primary(place))
-    ask(place, "POST", "/api/v1/content/write", {"uri": R + "/new?", "content": ""}).error(400, "INVALID_URI")
+        site.knarr("rm", "-r", R + "/d")
+        put(site, content, parent, on_conflict="overwrite").result()
+        same(on_primary(site), before)
+    put(site, get(site, R + "/d/what?"), R).result()
+    put(site, package(files={"C# notes": b"no time"}), R).result()
+    same((on_primary(site, "what?"), on_primary(site, "proj")), ({b"a": b"resources/d/what?/a"}, {b"C# notes": b"no time"}))
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), on_primary(site))
+    ask(site, "POST", "/api/v1/content/write", {"uri": R + "/new?", "content": ""}).error(400, "INVALID_URI")
 
 
-def modes(place):
-    serve(place)
+def modes(site):
+    serve(site)
     manifest = manifest_of("proj", R + "/proj", {"d/f": b"f"})
     for entry in manifest["entries"]:
         entry["mode"] = 0o044
-    put(place, package(files={"d/f": b"f"}, manifest=manifest), R).result()
-    same([os.stat(place.path("data/viking/default/resources/proj", path)).st_mode & 0o777 for path in ("d", "d/f")], [0o744, 0o444])
+    put(site, package(files={"d/f": b"f"}, manifest=manifest), R).result()
+    same([os.stat(site.path("data/viking/default/resources/proj", path)).st_mode & 0o777 for path in ("d", "d/f")], [0o744, 0o444])
 
 
-def bombs(place):
-    serve(place)
+def bombs(site):
+    serve(site)
     zeros = bytes(12 << 20)
     manifest = manifest_of("proj", R + "/proj", {"a": b""})
     manifest["index"]["records"]["sha256"] = hashlib.sha256(zeros).hexdigest()
     for content, parent in ((package(files={"a": zeros}), R), (package(files={str(i): bytes(1 << 20) for i in range(12)}), R),
                             (package(files={"a": b""}, manifest=manifest, extra={"proj/_ovpack/index_records.jsonl": zeros}), R),
                             (backup({"resources/a": zeros}), None)):
-        has(put(place, content, parent).error(400, "INVALID_ARGUMENT")["message"], "server.package_max_ratio is 250")
-    same(on_primary(place), {})
-    place.stop()
-    serve(place, server={"package_max_ratio": 2000})
-    put(place, package(files={"a": zeros}), R).result()
-    place.stop()
-    serve(place)
-    put(place, get(place, R + "/proj"), R + "/own export").result()
+        has(put(site, content, parent).error(400, "INVALID_ARGUMENT")["message"], "server.package_max_ratio is 250")
+    same(on_primary(site), {})
+    site.stop()
+    serve(site, server={"package_max_ratio": 2000})
+    put(site, package(files={"a": zeros}), R).result()
+    site.stop()
+    serve(site)
+    put(site, get(site, R + "/proj"), R + "/own export").result()
 
 
 stories = [

@@ -18,7 +18,7 @@ except ImportError:
 import paths  # noqa: F401
 from buckets_story import with_s3
 from health_support import verdict
-from http_support import addresses, ask, found_at, serve
+from http_support import addresses, ask, await_gateway, serve
 from monitoring_story import metrics
 from support import backup, content_of, flaky, has, main, same, tree, until
 
@@ -28,14 +28,14 @@ ACT = "dialog [value=act]"
 
 
 @contextlib.contextmanager
-def browser(place, host="127.0.0.1"):
+def browser(site, host="127.0.0.1"):
     """A tab with the page.  In the end nothing came from elsewhere, and the browser complained of nothing."""
     options = webdriver.ChromeOptions()
-    url = place.url.replace("127.0.0.1", host)
+    url = site.url.replace("127.0.0.1", host)
     for word in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                 "--host-resolver-rules=MAP elsewhere.example 127.0.0.1", "--user-data-dir=" + place.path("browser")):
+                 "--host-resolver-rules=MAP elsewhere.example 127.0.0.1", "--user-data-dir=" + site.path("browser")):
         options.add_argument(word)
-    options.add_experimental_option("prefs", {"download.default_directory": place.path("downloads")})
+    options.add_experimental_option("prefs", {"download.default_directory": site.path("downloads")})
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     tab = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
     try:
@@ -70,12 +70,12 @@ def names(tab):
     has([role for role, name in found], "heading", *(("dialog", "alert") if text(tab, "dialog") else ("main", "status")))
 
 
-def agrees(place, tab, word):
+def agrees(site, tab, word):
     """The page has the verdict of the command.  Returns the colour."""
     shows(tab, "#check", word)
-    same(place.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
+    same(site.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
     script = "return [...document.querySelectorAll('#hand li')].map(item => item.dataset.code)"
-    until(lambda: tab.execute_script(script) == [item["code"] for item in verdict(place)["items"]], "the page has the command's list")
+    until(lambda: tab.execute_script(script) == [item["code"] for item in verdict(site)["items"]], "the page has the command's list")
     return tab.find_element(By.CLASS_NAME, "verdict").value_of_css_property("background-color")
 
 
@@ -88,44 +88,44 @@ def lists(tab, *wanted):
     until(lambda: tuple(tab.execute_script(script)) == wanted, str(wanted))
 
 
-def operates(place):
-    serve(place, items=[backup(name, place.path(name)) for name in ("usb", "nas")])
-    place.write("viking://resources/" + EVIL, "12345", "--wait")
-    with browser(place) as tab:
+def operates(site):
+    serve(site, items=[backup(name, site.path(name)) for name in ("usb", "nas")])
+    site.write("viking://resources/" + EVIL, "12345", "--wait")
+    with browser(site) as tab:
         shows(tab, "h1", "Everything is everywhere")
-        shows(tab, "#primary", place.path("data/viking"), "Files\n1\n", "5 B", "Free space", "not yet")
-        colours = {agrees(place, tab, "OK")}
+        shows(tab, "#primary", site.path("data/viking"), "Files\n1\n", "5 B", "Free space", "not yet")
+        colours = {agrees(site, tab, "OK")}
         tab.find_element(By.NAME, "usb").send_keys(" ")
         shows(tab, "h1", "usb is paused")
-        colours.add(agrees(place, tab, "OK"))
+        colours.add(agrees(site, tab, "OK"))
         press(tab, " ")  # the button has kept the focus
         shows(tab, "h1", "Everything is everywhere")
-        os.remove(place.path("nas/default/resources", EVIL))
+        os.remove(site.path("nas/default/resources", EVIL))
         for css in ("#scan", "[value=full]", ACT):
             click(tab, css)
         shows(tab, "#hand", "nas:", "missing: viking://resources/" + EVIL)
         shows(tab, "#backup-rows", "just now")
-        same(len(colours | {agrees(place, tab, "NOT WELL")}), 3)
+        same(len(colours | {agrees(site, tab, "NOT WELL")}), 3)
         tab.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {"width": 360, "height": 700, "deviceScaleFactor": 1, "mobile": False})
         same(*tab.execute_script("return [document.documentElement.scrollWidth, document.documentElement.clientWidth]"))
 
 
-def away(place):
-    serve(place, items=[backup("usb", place.path("usb"), away_days=3)])
-    place.in_sync()
-    with browser(place) as tab:
+def away(site):
+    serve(site, items=[backup("usb", site.path("usb"), away_days=3)])
+    site.in_sync()
+    with browser(site) as tab:
         click(tab, "[value=pause]")
         shows(tab, "h1", "usb is away")
-        agrees(place, tab, "OK")
+        agrees(site, tab, "OK")
         click(tab, "[value=resume]")
         shows(tab, "h1", "Everything is everywhere")
 
 
-def arranges(place):
-    serve(place)
-    place.write("viking://resources/a", "1")
-    place.write("viking://resources/b", "22")
-    with browser(place) as tab:
+def arranges(site):
+    serve(site)
+    site.write("viking://resources/a", "1")
+    site.write("viking://resources/b", "22")
+    with browser(site) as tab:
         lists(tab, "a", "b")
         click(tab, "#new-folder")
         press(tab, "what? #1\n")
@@ -143,24 +143,24 @@ def arranges(place):
             click(tab, "[aria-label='%s: b']" % word)
             shows(tab, "dialog[open]", answer)
             click(tab, "[open] [value=cancel]")
-        place.write("viking://resources/deep/[ä]*.txt", "333")
+        site.write("viking://resources/deep/[ä]*.txt", "333")
         tab.find_element(By.ID, "sought").send_keys("[ä]*\n")
         lists(tab, "b[Ä]*", "[ä]*.txt")
         for css in ("#all", "#remove", ACT):
             click(tab, css)
         shows(tab, "#files-note", "0 names")
-        same(sorted(os.listdir(place.path("data/viking/default/resources"))), ["b", "deep", "what? #1"])
+        same(sorted(os.listdir(site.path("data/viking/default/resources"))), ["b", "deep", "what? #1"])
 
 
-def restores(place):
+def restores(site):
     uri = "viking://resources/" + EVIL
-    serve(place, server={"root_api_key": "a root key"}, items=[backup("usb", place.path("usb"), keep_days=7)])
+    serve(site, server={"root_api_key": "a root key"}, items=[backup("usb", site.path("usb"), keep_days=7)])
     for content in ("old", "newer"):
-        place.write(uri, content, "--wait")
-    place.knarr("rm", uri, "--wait")
-    with browser(place) as tab:
+        site.write(uri, content, "--wait")
+    site.knarr("rm", uri, "--wait")
+    with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")
-        press(tab, place.knarr("key", "ann", name="knarr-gateway"))
+        press(tab, site.knarr("key", "ann", name="knarr-gateway"))
         shows(tab, "#backups", "7 days")
         same((text(tab, "#scan"), text(tab, "#backup-rows button")), ("", ""))
         click(tab, "#deleted")
@@ -171,108 +171,108 @@ def restores(place):
             click(tab, "dialog " + choice)
             click(tab, ACT)
             shows(tab, "#file-rows", size)
-            place.in_sync()
+            site.in_sync()
         click(tab, "[aria-label^=Share]")
         click(tab, ACT)
         shows(tab, "dialog", "The link ends", "only on this machine")
-        same(ask(place, "GET", tab.switch_to.active_element.get_attribute("value")).body, b"old")
+        same(ask(site, "GET", tab.switch_to.active_element.get_attribute("value")).body, b"old")
 
 
-def down(place):
-    control = place.say("control", "")
-    serve(place, items=[backup("usb", place.path("usb")), flaky("nas", place.path("nas"), control)])
-    place.write("viking://resources/a.txt", "a")
-    place.in_sync()
-    with browser(place) as tab:
+def down(site):
+    control = site.steer("control", "")
+    serve(site, items=[backup("usb", site.path("usb")), flaky("nas", site.path("nas"), control)])
+    site.write("viking://resources/a.txt", "a")
+    site.in_sync()
+    with browser(site) as tab:
         shows(tab, "h1", "Everything is everywhere")
-        place.say("control", "put fail refused invalid_path path=10:30")
-        place.write("viking://resources/report 10:30", "a")
+        site.steer("control", "put fail refused invalid_path path=10:30")
+        site.write("viking://resources/report 10:30", "a")
         shows(tab, "h1", "nas is stalled")
         shows(tab, "#hand", "viking://resources/report 10:30: ", "knarr sync retry")
-        place.say("control", "")
+        site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
-        place.say("control", "all down")
-        place.write("viking://resources/b.txt", "12345")
+        site.steer("control", "all down")
+        site.write("viking://resources/b.txt", "12345")
         shows(tab, "h1", "nas is down")
         shows(tab, "#detail", "was told to fail")
         shows(tab, "#hand", "nas is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
         has(text(tab, "#hour-begin"), "min ago")
-        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "idle", "iB", place.path("usb"), "now")
+        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "idle", "iB", site.path("usb"), "now")
         names(tab)
-        place.say("control", "")
+        site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
         assert "Problem:" not in text(tab, "#hand")
 
 
-def no_comfort(place):
-    control = place.say("control", "")
+def no_comfort(site):
+    control = site.steer("control", "")
     cache = {"name": "cache", "backend": "memory"}
-    items = [flaky(name, place.path(name), control) for name in ("usb", "nas")]
-    serve(place, items=items + [cache])
-    with browser(place) as tab:
+    items = [flaky(name, site.path(name), control) for name in ("usb", "nas")]
+    serve(site, items=items + [cache])
+    with browser(site) as tab:
         shows(tab, "#detail", "Both backups have every change")
-        place.knarr("sync", "pause", "usb")
+        site.knarr("sync", "pause", "usb")
         shows(tab, "h1", "usb is paused")
-        place.knarr("sync", "resume", "usb")
-        place.say("control", "all down")
-        place.write("viking://resources/a.txt", "a")
+        site.knarr("sync", "resume", "usb")
+        site.steer("control", "all down")
+        site.write("viking://resources/a.txt", "a")
         shows(tab, "h1", "2 problems")
         shows(tab, "#hand", "usb is down", "nas is down")
 
 
-def with_rules(place):
-    serve(place, items=[backup("usb", place.path("usb"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["txt"]}])])
-    with browser(place) as tab:
+def with_rules(site):
+    serve(site, items=[backup("usb", site.path("usb"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["txt"]}])])
+    with browser(site) as tab:
         shows(tab, "#detail", "The backup has every change, except for files that rules exclude or redirect")
 
 
-def files(place):
+def files(site):
     """Names are text, whatever they look like."""
-    os.makedirs(place.path("downloads"))
-    with open(place.path(EVIL), "wb") as file:
+    os.makedirs(site.path("downloads"))
+    with open(site.path(EVIL), "wb") as file:
         file.write(os.urandom(3000000))
-    serve(place)
-    with browser(place) as tab:
+    serve(site)
+    with browser(site) as tab:
         shows(tab, "#files-note", "This folder is empty")
-        tab.find_element(By.ID, "upload-files").send_keys(place.path(EVIL))
+        tab.find_element(By.ID, "upload-files").send_keys(site.path(EVIL))
         shows(tab, "#file-rows", EVIL, "2.9 MiB")
-        same(place.on_primary(), [EVIL])
+        same(site.on_primary(), [EVIL])
         names(tab)
         click(tab, "#file-rows a")
-        until(lambda: content_of(place.path(EVIL)) in tree(place.path("downloads")).values(), "the download")
+        until(lambda: content_of(site.path(EVIL)) in tree(site.path("downloads")).values(), "the download")
         click(tab, "[aria-label^=Delete]")
         shows(tab, "dialog", "Delete " + EVIL)
         click(tab, ACT)
         shows(tab, "#files-note", "This folder is empty")
-        same(place.on_primary(), [])
+        same(site.on_primary(), [])
         until(lambda: tab.title == "Everything is everywhere · knarr", "the title has the next status")
 
 
-def buckets(place):
-    serve(place)
-    with_s3(place, public_url="https://s3.example.com", buckets={"docs": "viking://resources"})
-    same(place.stop(), 0)
-    told = len(addresses(place))
-    place.start()
-    until(lambda: len(addresses(place)) > told, "the gateway is ready")
-    found_at(place)
-    place.write("s3://pics/a.jpg", "a")
-    with browser(place) as tab:
+def buckets(site):
+    serve(site)
+    with_s3(site, public_url="https://s3.example.com", buckets={"docs": "viking://resources"})
+    same(site.stop(), 0)
+    told = len(addresses(site))
+    site.start()
+    until(lambda: len(addresses(site)) > told, "the gateway is ready")
+    await_gateway(site)
+    site.write("s3://pics/a.jpg", "a")
+    with browser(site) as tab:
         shows(tab, "#buckets", "https://s3.example.com", "stands for viking://resources", "s3://pics")
         click(tab, "#bucket-rows tr:nth-child(2) a")
         shows(tab, "#files", "Buckets", "pics", "a.jpg")
         names(tab)
 
 
-def key(place):
-    serve(place, server={"root_api_key": "a root key"})
-    mine = place.knarr("key", "ann", name="knarr-gateway").strip()
-    place.write("viking://resources/a.txt", "a")
-    with browser(place) as tab:
+def key(site):
+    serve(site, server={"root_api_key": "a root key"})
+    mine = site.knarr("key", "ann", name="knarr-gateway").strip()
+    site.write("viking://resources/a.txt", "a")
+    with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")
         same((text(tab, "#backups"), text(tab, "#files")), ("", ""))
         for word, answer in (("wrong", "This key does not fit"), (mine, "Everything is everywhere")):
@@ -284,42 +284,42 @@ def key(place):
         shows(tab, "h1", "This server needs a key")
 
 
-def refused(place):
+def refused(site):
     """A key would not help, so the page says what does."""
-    serve(place)
-    with browser(place, host="elsewhere.example") as tab:
+    serve(site)
+    with browser(site, host="elsewhere.example") as tab:
         shows(tab, "h1", "This server is not open to you")
         shows(tab, "#detail", "elsewhere.example")
         same((text(tab, "#key"), text(tab, "#files")), ("", ""))
 
 
-def hangs(place):
-    serve(place)
-    with browser(place) as tab:
+def hangs(site):
+    serve(site)
+    with browser(site) as tab:
         shows(tab, "h1", "Everything is everywhere")
-        place.servers[-1].send_signal(signal.SIGSTOP)
+        site.servers[-1].send_signal(signal.SIGSTOP)
         try:
             shows(tab, "h1", "The server does not answer")
-            told = metrics(place)
+            told = metrics(site)
             same((told["openviking_service_readiness"], [name for name in told if name.startswith("knarr_backup")]), (0, []))
         finally:
-            place.servers[-1].send_signal(signal.SIGCONT)
+            site.servers[-1].send_signal(signal.SIGCONT)
         shows(tab, "h1", "Everything is everywhere")
 
 
-def replaces(place):
-    with open(place.path("a.txt"), "w") as file:
+def replaces(site):
+    with open(site.path("a.txt"), "w") as file:
         file.write("the new text")
-    serve(place)
-    place.write("viking://resources/a.txt", "old")
-    with browser(place) as tab:
+    serve(site)
+    site.write("viking://resources/a.txt", "old")
+    with browser(site) as tab:
         shows(tab, "#file-rows", "a.txt")
         for choice, word, content in (("cancel", "a.txt is unchanged", "old"), ("act", "a.txt is uploaded", "the new text")):
-            tab.find_element(By.ID, "upload-files").send_keys(place.path("a.txt"))
+            tab.find_element(By.ID, "upload-files").send_keys(site.path("a.txt"))
             shows(tab, "dialog", "Replace a.txt?")
             click(tab, "dialog [value=%s]" % choice)
             until(lambda: not tab.find_elements(By.CSS_SELECTOR, "#transfers li"), word)
-            same(place.knarr("read", "viking://resources/a.txt"), content)
+            same(site.knarr("read", "viking://resources/a.txt"), content)
 
 
 stories = [

@@ -79,7 +79,7 @@ def rows_of(file, pattern):
     return re.findall(pattern, content_of(os.path.join(SOURCES, file)).decode(), re.MULTILINE)
 
 
-def survive(place, count, rows, send, prepare):
+def survive(site, count, rows, send, prepare):
     dice = Dice(SEED)
     for number in range(count):
         if number % 200 == 0:
@@ -89,8 +89,8 @@ def survive(place, count, rows, send, prepare):
             send(dice, *row)
         except (OSError, http.client.HTTPException) as error:
             raise AssertionError("seed %d, request %d, %s: %r" % (SEED, number, row, error))
-    same(place.stop(), 0)
-    same(re.findall(r".*(?:Sanitizer|runtime error|http_ended|s3_ended).*", place.said()), [])
+    same(site.stop(), 0)
+    same(re.findall(r".*(?:Sanitizer|runtime error|http_ended|s3_ended).*", site.logged()), [])
 
 
 # ---- OpenViking's API and WebDAV ---------------------------------------------------------------
@@ -147,10 +147,10 @@ def parameters(dice, handler, upload):
     return dice.value(sound, dice.choice((0, 0.15, 0.4)))
 
 
-def http_requests(place):
+def http_requests(site):
     def prepare():
         for uri in (R + "/a", R + "/d/a", R + "/d/.abstract.md", "viking://user/ann/a", "s3://photos/a"):
-            place.run("write", uri, "--content", "ab\n")
+            site.run("write", uri, "--content", "ab\n")
 
     def send(dice, method, pattern, handler):
         headers = {"X-API-Key": dice.choice(keys), **header_values(dice.some(HEADERS, 2))}
@@ -159,12 +159,12 @@ def http_requests(place):
         rest, query, body = dice.uri(), None, None
 
         def upload():
-            answer = ask(place, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "pack_restore"), headers=form_headers)
+            answer = ask(site, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "pack_restore"), headers=form_headers)
             return answer.result()["temp_file_id"] if answer.status == 200 else ""
 
         if pattern.startswith("/webdav"):
             rest, body = rest.replace("viking://", ""), dice.text(DAV.get(method, b""), 0.4)
-            target = dice.choice(("", place.url)) + "/webdav/" + dice.uri().replace("viking://", "")
+            target = dice.choice(("", site.url)) + "/webdav/" + dice.uri().replace("viking://", "")
             headers.update(header_values({"Destination": dice.text(target)}))
         elif handler == "pack_upload":
             body = dice.text(form(dice, False), 0.5)
@@ -174,18 +174,18 @@ def http_requests(place):
         else:
             found = parameters(dice, handler, upload)
             query = {name: encoded(str(value)) for name, value in found.items()} if isinstance(found, dict) else None
-        ask(place, method, pattern.replace("*", urllib.parse.quote(encoded(dice.text(rest)))), body, query, headers)
+        ask(site, method, pattern.replace("*", urllib.parse.quote(encoded(dice.text(rest)))), body, query, headers)
 
-    serve(place, server={"root_api_key": ROOT})
-    keys = [place.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
+    serve(site, server={"root_api_key": ROOT})
+    keys = [site.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
     keys = [keys[0], *[keys[1]] * 8, ROOT]
     rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
     with_work = [row for row in rows if re.match("content|fs|search|pack|webdav", row[2])]
     prepare()
     for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
         for short in shortened(sound_parameters(Dice(SEED), handler, lambda: "absent")):
-            ask(place, method, path, headers={"X-API-Key": keys[1]}, **{"body" if method == "POST" else "query": short})
-    survive(place, REQUESTS, rows + 3 * with_work, send, prepare)
+            ask(site, method, path, headers={"X-API-Key": keys[1]}, **{"body" if method == "POST" else "query": short})
+    survive(site, REQUESTS, rows + 3 * with_work, send, prepare)
 
 
 # ---- S3 ----------------------------------------------------------------------------------------
@@ -210,7 +210,7 @@ def in_chunks(dice, content):
     return dice.text(b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:6Le+Qw==\r\n\r\n" % (len(content), content), 0.5), headers
 
 
-def s3_requests(place):
+def s3_requests(site):
     def prepare():
         uploads.clear()
         for path in ("/photos", "/photos/a", "/photos/d/a", "/mapped/a", "/mapped/d/a"):
@@ -242,8 +242,8 @@ def s3_requests(place):
             uploads.clear()
         s3.connection.close()
 
-    s3, uploads = s3_api_support.serve(place, {"buckets": {"mapped": R}}), []
-    survive(place, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
+    s3, uploads = s3_api_support.serve(site, {"buckets": {"mapped": R}}), []
+    survive(site, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
 
 
 stories = [

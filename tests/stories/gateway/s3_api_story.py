@@ -14,7 +14,7 @@ import urllib.parse
 import zlib
 
 import paths  # noqa: F401
-from http_support import download, found_at
+from http_support import download, await_gateway
 from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
 from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
 
@@ -22,15 +22,15 @@ MIB = 1 << 20
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
 
 
-def with_bucket(place, *arguments, **more):
-    s3 = serve(place, *arguments, **more)
+def with_bucket(site, *arguments, **more):
+    s3 = serve(site, *arguments, **more)
     s3.do("PUT", "/photos")
     return s3
 
 
-def objects_are_plain_files(place):
-    place.nobody() if os.geteuid() == 0 else None
-    s3 = with_bucket(place)
+def objects_are_plain_files(site):
+    site.run_as_nobody() if os.geteuid() == 0 else None
+    s3 = with_bucket(site)
     headers = {"Content-Type": "image/x-mine", "Cache-Control": "no-cache", "x-amz-meta-mtime": "17.5", "x-amz-meta-none": ""}
     large = os.urandom(3 * MIB + 1)
     for key, content in (("2024/a b+c#.jpg", b"small"), ("large", large), ("empty", b"")):
@@ -40,31 +40,31 @@ def objects_are_plain_files(place):
             same({name: reply.headers[name] for name in headers}, headers)
             same((reply.headers["ETag"], int(reply.headers["Content-Length"])), (md5(content), len(content)))
         same(s3.do("GET", "/photos/" + key).body, content)
-    place.in_sync()
+    site.in_sync()
     for copy in ("data/viking", "b1"):
-        same(tree(place.path(copy, "default/buckets/photos")),
+        same(tree(site.path(copy, "default/buckets/photos")),
              {b"2024": None, b"2024/a b+c#.jpg": b"small", b"large": large, b"empty": b""})
-    place.write("s3://photos/notes.txt", "from the command line")
+    site.write("s3://photos/notes.txt", "from the command line")
     reply = s3.do("GET", "/photos/notes.txt")
     same((reply.headers["Content-Type"], reply.headers["ETag"][-3:]), ("text/plain", '-0"'))
     same(s3.do("GET", "/photos", query={"prefix": "n"}).text("Contents/ETag"), reply.headers["ETag"])
-    place.write("s3://photos/%=notes.txt", "hidden by the first name")
+    site.write("s3://photos/%=notes.txt", "hidden by the first name")
     s3.ask("DELETE", "/photos").fails(409, "BucketNotEmpty")
     body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%s</Key></Object>" % key for key in (
         b"2024/a b+c#.jpg", b"large", b"empty", b"notes.txt", b"never"))
     same(len(s3.do("POST", "/photos", body, md5_header(body), {"delete": ""}).texts("Deleted/Key")), 5)
-    same(tree(place.path("data/viking/default/buckets/photos")), {})
-    place.knarr("mkdir", "s3://photos/empty/directories")
+    same(tree(site.path("data/viking/default/buckets/photos")), {})
+    site.knarr("mkdir", "s3://photos/empty/directories")
     same(s3.pages("photos", delimiter="/"), [])
     s3.do("DELETE", "/photos")
     s3.ask("PUT", "/photos/a", b"x").fails(404, "NoSuchBucket")
     same(s3.do("GET", "/").texts("Buckets/Bucket/Name"), [])
 
 
-def reads_have_ranges_and_conditions(place):
+def reads_have_ranges_and_conditions(site):
     """The second configuration has no plain files, so the content comes from the server."""
     for top in ({}, ENCRYPTED):
-        s3 = with_bucket(place, None, top)
+        s3 = with_bucket(site, None, top)
         for content in (b"0123456789", os.urandom(3 * MIB)):
             etag, size = s3.do("PUT", "/photos/a", content).headers["ETag"], len(content)
             for wanted, first, last in (("2-4", 2, 4), ("7-", 7, size - 1), ("-3", size - 3, size - 1)):
@@ -79,13 +79,13 @@ def reads_have_ranges_and_conditions(place):
         same(s3.do("GET", "/photos/a", query={"response-content-type": "a/b"}).headers["Content-Type"], "a/b")
         s3.ask("GET", "/photos/a/b").fails(404, "NoSuchKey")
         s3.ask("GET", "/other/a").fails(404, "NoSuchBucket")
-        place.stop()
-        subprocess.run(["rm", "-r", place.path("data"), place.path("b1")], check=True)
+        site.stop()
+        subprocess.run(["rm", "-r", site.path("data"), site.path("b1")], check=True)
 
 
-def cached_objects_follow_every_change(place):
-    s3 = with_bucket(place, top={"server": {"port": 0}}, knarr={"http": True})
-    found_at(place)
+def cached_objects_follow_every_change(site):
+    s3 = with_bucket(site, top={"server": {"port": 0}}, knarr={"http": True})
+    await_gateway(site)
     keys = ("same", "replaced", "described", "removed", "moved/a", "touched")
 
     def read(key, headers=None):
@@ -95,7 +95,7 @@ def cached_objects_follow_every_change(place):
 
     def get(key, **headers):
         """The HTTP API has the same cache."""
-        replies = [download(place, "s3://photos/" + key, **headers) for _ in range(8)]
+        replies = [download(site, "s3://photos/" + key, **headers) for _ in range(8)]
         return {reply.body if reply.status < 300 else reply.status for reply in replies}
 
     for key in keys:
@@ -107,8 +107,8 @@ def cached_objects_follow_every_change(place):
     s3.do("PUT", "/photos/described", headers={
         "x-amz-copy-source": "photos/described", "x-amz-metadata-directive": "REPLACE", "Content-Type": "b/b"})
     s3.do("DELETE", "/photos/removed")
-    place.knarr("mv", "s3://photos/moved", "s3://photos/elsewhere")
-    os.setxattr(place.path("data/viking/default/buckets/photos/touched"), "user.knarr", b"content-type: b/b\n")
+    site.knarr("mv", "s3://photos/moved", "s3://photos/elsewhere")
+    os.setxattr(site.path("data/viking/default/buckets/photos/touched"), "user.knarr", b"content-type: b/b\n")
     same(read("same", {"Range": "bytes=1-3"}), {(206, "a/a", b"irs")})
     same(read("replaced"), {(200, "a/a", b"other")})
     for key in ("described", "touched"):
@@ -127,10 +127,10 @@ def expected_listing(keys, prefix, delimiter, start):
     return sorted((entry for entry in found if entry.encode() > start.encode()), key=str.encode)
 
 
-def a_bucket_is_a_dictionary(place):
+def a_bucket_is_a_dictionary(site):
     parts = ["a", "a", "b", "a-b", "a.b", "a0", "", ".", "..", "%", "%=a", "%%25", "%23", "!", " ", ".path.ovlock",
              ".KNARR", "é", "\\", "C:", "{calendar:ym}", "\x01"]
-    s3, chance, model = with_bucket(place, knarr={"durability": "process"}), random.Random(1), {}
+    s3, chance, model = with_bucket(site, knarr={"durability": "process"}), random.Random(1), {}
 
     def some_key():
         return "/".join(chance.choice(parts) for _ in range(chance.randint(1, 3))) or "a"
@@ -153,17 +153,17 @@ def a_bucket_is_a_dictionary(place):
                           **{"marker" if version == 1 else "start_after": start}),
                  expected_listing(model, prefix, delimiter, start), (prefix, delimiter, start))
     same(s3.pages("photos", max_keys=1), sorted(model, key=str.encode))
-    place.in_sync()
-    same(tree(place.path("b1/default/buckets")), tree(place.path("data/viking/default/buckets")))
+    site.in_sync()
+    same(tree(site.path("b1/default/buckets")), tree(site.path("data/viking/default/buckets")))
     for key in model:
         same(s3.do("GET", "/photos/" + key).body, model[key], key)
         s3.do("DELETE", "/photos/" + key)
-    same(tree(place.path("data/viking/default/buckets/photos")), {})
+    same(tree(site.path("data/viking/default/buckets/photos")), {})
 
 
-def pages_end_anywhere_in_a_tree(place):
+def pages_end_anywhere_in_a_tree(site):
     """With this much metadata, the server's pages also end at their limit of bytes."""
-    s3 = with_bucket(place, knarr={"durability": "process"})
+    s3 = with_bucket(site, knarr={"durability": "process"})
     names = ["!", "a", "a-b", "a0", "b", "c", "d"]
     keys = sorted("%s/%s/%s" % (a, b, c) for a in names for b in names for c in names)
     for key in keys:
@@ -172,49 +172,49 @@ def pages_end_anywhere_in_a_tree(place):
         same(s3.pages("photos", max_keys=most), keys, most)
 
 
-def backups_follow_through_faults(place):
+def backups_follow_through_faults(site):
     """Few names, so that files and directories often take each other's place."""
-    control, chance, model = place.say("control", ""), random.Random(1), {}
-    s3 = with_bucket(place, items=[backup("b1", place.path("b1")), flaky("b2", place.path("b2"), control)])
+    control, chance, model = site.steer("control", ""), random.Random(1), {}
+    s3 = with_bucket(site, items=[backup("b1", site.path("b1")), flaky("b2", site.path("b2"), control)])
     for step in range(300):
         luck = chance.random()
         key = chance.choice(sorted(model)) if model and chance.random() < 0.6 else "/".join(chance.choices("abc", k=chance.randint(1, 3)))
         if step % 100 == 60:
-            place.stop(signal.SIGKILL)
-            s3 = after(place, place.start)
+            site.stop(signal.SIGKILL)
+            s3 = after(site, site.start)
         elif luck < 0.04:
-            place.say("control", chance.choice(["", "put fail retry io"]))
+            site.steer("control", chance.choice(["", "put fail retry io"]))
         elif luck < 0.5:
             s3.do("DELETE", "/photos/" + key)
             model.pop(key, None)
         else:
             model[key] = s3.do("PUT", "/photos/" + key, chance.randbytes(chance.choice([0, 10, 100000]))).headers["ETag"]
-    place.say("control", "")
-    place.knarr("sync", "retry")
-    place.in_sync()
+    site.steer("control", "")
+    site.knarr("sync", "retry")
+    site.in_sync()
     same({key: md5(s3.do("GET", "/photos/" + key).body) for key in s3.pages("photos")}, model)
     for name in ("b1", "b2"):
-        for path, content in tree(place.path("data/viking/default/buckets")).items():
-            copy = place.path(name, "default/buckets", os.fsdecode(path))
+        for path, content in tree(site.path("data/viking/default/buckets")).items():
+            copy = site.path(name, "default/buckets", os.fsdecode(path))
             if content is not None:
                 same(content_of(copy) == content, True, copy)
                 has(os.getxattr(copy, "user.knarr").decode(), md5(content).strip('"'))
 
 
-def a_removed_key_stays_away(place):
-    s3 = with_bucket(place)
+def a_removed_key_stays_away(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos/a", b"stepped aside")
     s3.do("PUT", "/photos/a/b")
     s3.do("DELETE", "/photos/a/b")
-    place.write("s3://photos/a", "new")
+    site.write("s3://photos/a", "new")
     same((s3.pages("photos"), s3.do("GET", "/photos/a").body), (["a"], b"new"))
     s3.do("DELETE", "/photos/a")
     s3.ask("GET", "/photos/a").fails(404, "NoSuchKey")
 
 
-def listings_are_current(place):
+def listings_are_current(site):
     """With a prefix or a marker, even the first page begins in the middle of a directory."""
-    s3 = with_bucket(place)
+    s3 = with_bucket(site)
 
     def listed(**query):
         return s3.do("GET", "/photos", query={"list-type": 2, "max-keys": 2, **query}).texts("Contents/Key")
@@ -229,10 +229,10 @@ def listings_are_current(place):
         same(listed(**{"start-after": "jobs/a", "prefix": "jobs/", "delimiter": "/"}), ["jobs/y1", "jobs/y2"])
 
 
-def one_of_many_writers_wins(place):
+def one_of_many_writers_wins(site):
     """Two gateways, as during a reload: only the server can decide."""
-    s3 = with_bucket(place)
-    second = place.spawn("knarr-gateway", ["--s3"]).stdout.readline().split()[-1].decode()
+    s3 = with_bucket(site)
+    second = site.spawn("knarr-gateway", ["--s3"]).stdout.readline().split()[-1].decode()
     clients = [Client(url) for url in (s3.url, second) * 4]
 
     def create(client):
@@ -260,20 +260,20 @@ def one_of_many_writers_wins(place):
     s3.ask("PUT", "/photos/lock", b"", {"If-Match": "*"}).fails(404, "NoSuchKey")
 
 
-def an_upload_survives_a_crash(place):
-    s3 = with_bucket(place, None, ENCRYPTED)
+def an_upload_survives_a_crash(site):
+    s3 = with_bucket(site, None, ENCRYPTED)
     s3.do("PUT", "/photos/film", b"the old object")
     upload = s3.begin_upload("/photos/film", {"x-amz-meta-title": "confidential title"})
     contents = {1: b"confidential content " * (MIB // 4), 2: b"not listed", 7: b"the end"}
     etags = {number: s3.do("PUT", "/photos/film", content, query={"uploadId": upload, "partNumber": number}).headers["ETag"]
              for number, content in contents.items()}
-    place.in_sync()
-    same([name for name in files_in(place.path("b1")) if upload in name], [])
-    for here, _, names in os.walk(place.path("data")):
+    site.in_sync()
+    same([name for name in files_in(site.path("b1")) if upload in name], [])
+    for here, _, names in os.walk(site.path("data")):
         for path in filter(os.path.isfile, (os.path.join(here, name) for name in names)):
             assert b"confidential" not in content_of(path), path
-    place.stop(signal.SIGKILL)
-    s3 = after(place, place.start)
+    site.stop(signal.SIGKILL)
+    s3 = after(site, site.start)
     same(s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/UploadId"), [upload])
     same(s3.do("GET", "/photos/film", query={"uploadId": upload}).texts("Part/ETag"), list(etags.values()))
     same((s3.pages("photos"), s3.do("GET", "/photos/film").body), (["film"], b"the old object"))
@@ -294,7 +294,7 @@ def an_upload_survives_a_crash(place):
     s3.begin_upload("/photos/forgotten")
     s3.do("DELETE", "/photos/film")
     s3.do("DELETE", "/photos")
-    same(files_in(place.path("data/viking/default/buckets")), [])
+    same(files_in(site.path("data/viking/default/buckets")), [])
 
 
 def begin_request(s3, method, path, body, headers=None, query=None):
@@ -308,11 +308,11 @@ def begin_request(s3, method, path, body, headers=None, query=None):
     return connection, connection.readline()
 
 
-def large_bodies_pass_through(place):
-    s3, content = with_bucket(place), os.urandom(4 * MIB)
+def large_bodies_pass_through(site):
+    s3, content = with_bucket(site), os.urandom(4 * MIB)
 
     def stages():
-        return [name for _, _, names in os.walk(place.path("data/viking/.knarr-stage")) for name in names]
+        return [name for _, _, names in os.walk(site.path("data/viking/.knarr-stage")) for name in names]
 
     def begin(path, headers=None):
         known = set(stages())
@@ -343,8 +343,8 @@ def large_bodies_pass_through(place):
     same((s3.pages("photos"), s3.do("GET", "/photos/c").body), (["a", "a/b", "c", "d/e"], b"faster"))
 
 
-def old_parts_do_not_stay(place):
-    s3 = with_bucket(place)
+def old_parts_do_not_stay(site):
+    s3 = with_bucket(site)
     upload = s3.begin_upload("/photos/a")
     query = {"uploadId": upload, "partNumber": 1}
     slow, line = begin_request(s3, "PUT", "/photos/a", b"first", query=query)
@@ -354,13 +354,13 @@ def old_parts_do_not_stay(place):
     slow.flush()
     has((slow.readline() + slow.readline()).decode(), "200 OK")
     same(s3.do("GET", "/photos/a", query={"uploadId": upload}).texts("Part/ETag"), [md5(b"second")])
-    place.write("s3://.uploads/photos_%032x/upload" % 1, "begun in 1970")
-    s3 = after(place, lambda: place.knarr("reload"))
+    site.write("s3://.uploads/photos_%032x/upload" % 1, "begun in 1970")
+    s3 = after(site, lambda: site.knarr("reload"))
     until(lambda: s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/Key") == ["a"], "the old upload is removed")
 
 
-def a_link_for_a_part_writes_no_object(place):
-    s3 = with_bucket(place)
+def a_link_for_a_part_writes_no_object(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos/a", b"old")
     target = "/photos/a?partNumber=1&uploadId=" + s3.begin_upload("/photos/a")
     end = int(time.time()) + 3600
@@ -371,8 +371,8 @@ def a_link_for_a_part_writes_no_object(place):
     same(s3.do("GET", "/photos/a").body, b"old")
 
 
-def copies_keep_or_replace_metadata(place):
-    s3 = with_bucket(place)
+def copies_keep_or_replace_metadata(site):
+    s3 = with_bucket(site)
     content = os.urandom(6 * MIB)
     s3.do("PUT", "/photos/é+", content, {"x-amz-meta-a": "1"})
     s3.do("PUT", "/other")
@@ -380,10 +380,10 @@ def copies_keep_or_replace_metadata(place):
     same(s3.do("PUT", "/other/b", headers=source).text("ETag"), md5(content))
     same(s3.do("HEAD", "/other/b").headers["x-amz-meta-a"], "1")
     s3.ask("PUT", "/other/b", headers={**source, "x-amz-copy-source-if-match": '"x"'}).fails(412, "PreconditionFailed")
-    itself, path = {"x-amz-copy-source": "other/b"}, place.path("data/viking/default/buckets/other/b")
+    itself, path = {"x-amz-copy-source": "other/b"}, site.path("data/viking/default/buckets/other/b")
     s3.ask("PUT", "/other/b", headers=itself).fails(400, "InvalidRequest")
-    place.stop()  # until a checkpoint, the journal has a hard link to the file
-    s3 = after(place, place.start)
+    site.stop()  # until a checkpoint, the journal has a hard link to the file
+    s3 = after(site, site.start)
     inode = os.stat(path).st_ino
     s3.do("PUT", "/other/b", headers={**itself, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-b": "2"})
     headers = s3.do("HEAD", "/other/b").headers
@@ -396,15 +396,15 @@ def copies_keep_or_replace_metadata(place):
     same(s3.do("GET", "/other/c").body, content[5:105])
 
 
-def receipts_name_the_copies(place):
-    control = place.say("control", "")
-    s3 = with_bucket(place, items=[backup("b1", place.path("b1")), flaky("b2", place.path("b2"), control)])
+def receipts_name_the_copies(site):
+    control = site.steer("control", "")
+    s3 = with_bucket(site, items=[backup("b1", site.path("b1")), flaky("b2", site.path("b2"), control)])
     reply = s3.do("PUT", "/photos/a", b"twice", {"x-knarr-acks": "2"})
     same(reply.headers["x-knarr-copies"], "b1=acked, b2=acked")
     for name in ("b1", "b2"):
-        same(content_of(place.path(name, "default/buckets/photos/a")), b"twice")
+        same(content_of(site.path(name, "default/buckets/photos/a")), b"twice")
     same(s3.do("GET", "/photos/a", headers={"x-knarr-min-seq": reply.headers["x-knarr-seq"]}).headers["x-knarr-source"], "primary")
-    place.knarr("sync", "pause", "b2")
+    site.knarr("sync", "pause", "b2")
     has(s3.do("PUT", "/photos/b", b"", {"x-knarr-acks": "1"}).headers["x-knarr-copies"], "b1=acked, b2=p")
     has(s3.do("DELETE", "/photos/b").headers["x-knarr-copies"], "b2=p")
     late = s3.ask("PUT", "/photos/c", b"late", {"x-knarr-acks": "all", "x-knarr-timeout-ms": "50"})
@@ -416,14 +416,14 @@ def receipts_name_the_copies(place):
     same((b" 100 " in waiting[0][1], b" 503 " in waiting[-1][1]), (True, True), "the number of waits is limited")
 
 
-def a_batch_waits_once(place):
-    s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], knarr={"durability": "process"})
+def a_batch_waits_once(site):
+    s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))], knarr={"durability": "process"})
     keys = range(1000)
     timeout_ms = 17 * TIMEOUT_SECONDS  # a wait for each key would take too long, even in 16 lanes
     for key in keys:
         s3.do("PUT", "/photos/%d" % key)
-    place.in_sync()
-    place.say("control", "all down")
+    site.in_sync()
+    site.steer("control", "all down")
     body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%d</Key></Object>" % key for key in keys)
     began = time.monotonic()
     reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": str(timeout_ms)}, {"delete": ""})
@@ -431,7 +431,7 @@ def a_batch_waits_once(place):
     same((reply.texts("Error/Code"), s3.pages("photos")), (["ServiceUnavailable"] * len(keys), []))
 
 
-def batches_answer_for_each_key(place):
+def batches_answer_for_each_key(site):
     """Five batches at once want more lanes than the gateway has."""
     def remove(keys):
         body = "<Delete>%s</Delete>" % "".join(
@@ -441,31 +441,31 @@ def batches_answer_for_each_key(place):
         same(reply.texts("Error/Key"), [key for key in keys if key in kept])
         return reply
 
-    s3 = with_bucket(place, knarr={"durability": "process"})
+    s3 = with_bucket(site, knarr={"durability": "process"})
     keys = ["%d/%d/%d" % (n % 3, n % 7, n) if n % 41 else str(n) for n in range(3, 640)]
     kept = [key for key in keys if "/" not in key]
     for key in keys:
         s3.do("PUT", "/photos/" + key)
     with concurrent.futures.ThreadPoolExecutor(5) as pool:
         list(pool.map(remove, (keys[first::5] for first in range(5))))
-    same(sorted(os.listdir(place.path("data/viking/default/buckets/photos"))), sorted(kept))
-    place.knarr("sync", "pause", "b1")
+    same(sorted(os.listdir(site.path("data/viking/default/buckets/photos"))), sorted(kept))
+    site.knarr("sync", "pause", "b1")
     seq = int(s3.do("PUT", "/photos/last").headers["x-knarr-seq"])
     receipt = remove(kept + ["last"]).headers
     same(int(receipt["x-knarr-seq"]), seq + 1)
     has(receipt["x-knarr-copies"], "b1=p")
 
 
-def damage_is_never_joined(place):
+def damage_is_never_joined(site):
     def damage(path):
-        path = place.path("data/viking/default/buckets", path)
+        path = site.path("data/viking/default/buckets", path)
         before = os.stat(path)
         with open(path, "r+b") as file:
             file.seek(2 * MIB)
             file.write(b"rotten bytes")
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
-    s3, content = with_bucket(place), os.urandom(3 * MIB)
+    s3, content = with_bucket(site), os.urandom(3 * MIB)
     s3.do("PUT", "/photos/a", content, {"x-knarr-acks": "1"})
     damage("photos/a")
     upload = s3.begin_upload("/photos/b")
@@ -476,28 +476,28 @@ def damage_is_never_joined(place):
     same(s3.pages("photos"), ["a"])
 
 
-def a_long_operation_is_not_silent(place):
-    s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))])
+def a_long_operation_is_not_silent(site):
+    s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))])
     s3.do("PUT", "/photos/a", b"content", {"x-knarr-acks": "1"})
-    place.say("control", "put down")
+    site.steer("control", "put down")
     target, headers = s3.prepare("PUT", "/photos/b", headers={
         "x-amz-copy-source": "photos/a", "x-knarr-acks": "1", "x-knarr-timeout-ms": TIMEOUT_SECONDS * 1000})
     s3.connection.request("PUT", target, b"", headers)
     response = s3.connection.getresponse()
     same((response.status, response.readline()[:5]), (200, b"<?xml"))
-    place.say("control", "")
+    site.steer("control", "")
     has(response.read().decode(), "<CopyObjectResult", md5(b"content").strip('"'))
 
 
-def keys_have_their_rights(place):
-    with open(place.path("secret"), "w") as file:
+def keys_have_their_rights(site):
+    with open(site.path("secret"), "w") as file:
         file.write("from a file\n")
-    place.server_environment = {"THE_SECRET": "from the environment"}
-    keys = [ALL, {"access_key": "reader", "secret_key_file": place.path("secret"), "buckets": ["photos"], "read_only": True},
+    site.server_environment = {"THE_SECRET": "from the environment"}
+    keys = [ALL, {"access_key": "reader", "secret_key_file": site.path("secret"), "buckets": ["photos"], "read_only": True},
             {"access_key": "one", "secret_key": "${THE_SECRET}", "buckets": ["mine"]},
             {"access_key": "unset", "secret_key": "${NOT_SET}", "buckets": ["*"]},
             {"access_key": "guest", "secret_key": "of the guest", "account": "guest", "buckets": ["*"]}]
-    s3 = with_bucket(place, {"keys": keys, "domains": ["s3.example.com"]})
+    s3 = with_bucket(site, {"keys": keys, "domains": ["s3.example.com"]})
     reader, one, unset, guest, wrong = (Client(s3.url, {"access_key": name, "secret_key": secret}) for name, secret in (
         ("reader", "from a file"), ("one", "from the environment"), ("unset", "${NOT_SET}"), ("guest", "of the guest"), ("all", "?")))
     Client(s3.url, host="photos.s3.example.com:9000").do("PUT", "/a", b"private")
@@ -519,32 +519,32 @@ def keys_have_their_rights(place):
     s3.send("PUT", link.replace("/b?", "/c?"), b"").fails(403, "SignatureDoesNotMatch")
     same(s3.send("PUT", link, b"text").status, 200)
     same(s3.do("HEAD", "/photos/b").headers["x-amz-meta-from"], "the link")
-    configure(place, {"keys": keys[1:]})
-    after(place, lambda: place.knarr("reload")).ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    configure(site, {"keys": keys[1:]})
+    after(site, lambda: site.knarr("reload")).ask("GET", "/").fails(403, "InvalidAccessKeyId")
     for secret in ("from a file", "from the environment", ALL["secret_key"]):
-        assert secret not in place.said()
+        assert secret not in site.logged()
 
 
-def a_reload_ends_old_connections(place):
+def a_reload_ends_old_connections(site):
     """A request under way keeps the old gateway alive."""
-    s3 = with_bucket(place)
+    s3 = with_bucket(site)
     slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
     s3.key = {**ALL, "access_key": "new"}
-    configure(place, {"keys": [ALL, s3.key]})
-    after(place, lambda: place.knarr("reload"))
+    configure(site, {"keys": [ALL, s3.key]})
+    after(site, lambda: site.knarr("reload"))
     until(lambda: s3.ask("GET", "/photos").status == 200, "the new key is accepted")
     slow.write(b"slow")
     slow.flush()
     has((slow.readline() + slow.readline()).decode(), "200 OK")
 
 
-def a_bucket_stands_for_a_directory(place):
-    s3 = serve(place, {"buckets": {"docs": "viking://resources"}})
+def a_bucket_stands_for_a_directory(site):
+    s3 = serve(site, {"buckets": {"docs": "viking://resources"}})
     same((s3.do("GET", "/").texts("Buckets/Bucket/Name"), s3.pages("docs")), (["docs"], []))
-    place.write("viking://resources/a/C%23.md", "from OpenViking")
+    site.write("viking://resources/a/C%23.md", "from OpenViking")
     s3.do("PUT", "/docs/a-b/100%20.txt", b"from S3")
     s3.do("PUT", "/docs/empty/")
-    same(place.knarr("cat", "viking://resources/a-b/100%20.txt"), "from S3")
+    same(site.knarr("cat", "viking://resources/a-b/100%20.txt"), "from S3")
     same(s3.do("GET", "/docs/a/C#.md").body, b"from OpenViking")
     same(s3.pages("docs", max_keys=1), ["a-b/100%20.txt", "a/C#.md", "empty/"])
     same([s3.ask("HEAD", "/docs/" + key).status for key in ("a/", "a", "a/C#.md/", ".sync_log.json")], [200, 404, 404, 404])
@@ -558,8 +558,8 @@ def a_bucket_stands_for_a_directory(place):
     s3.ask("DELETE", "/docs").fails(403, "AccessDenied")
 
 
-def bad_requests_store_nothing(place):
-    s3 = with_bucket(place)
+def bad_requests_store_nothing(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos/a", b"old")
     content = os.urandom(2 * MIB)
     crc = base64.b64encode(zlib.crc32(content).to_bytes(4, "big"))
@@ -588,7 +588,7 @@ def bad_requests_store_nothing(place):
     s3.ask("POST", "/photos", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).fails(400, "MalformedXML")
     for path, headers, status in (("/none/a", {}, "404"), ("/photos/a", {"If-None-Match": "*"}, "412")):
         has(begin_request(s3, "PUT", path, content, headers)[1].decode(), status)
-    same(tree(place.path("data/viking/default/buckets")), {b"photos": None, b"photos/a": b"old"})
+    same(tree(site.path("data/viking/default/buckets")), {b"photos": None, b"photos/a": b"old"})
 
     target, headers = s3.prepare("PUT", "/photos/a", headers=chunked)
     same(s3.send("PUT", target, iter([chunks[:7], chunks[7:]]), headers).status, 200)  # without Content-Length
@@ -602,17 +602,17 @@ def bad_requests_store_nothing(place):
     same(s3.pages("photos"), [deep, "a"])
 
 
-def the_api_has_tls(place):
+def the_api_has_tls(site):
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
-                    "/CN=localhost", "-keyout", place.path("tls.key"), "-out", place.path("tls.crt")], check=True, capture_output=True)
-    s3 = with_bucket(place, {"tls_certificate_file": "tls.crt", "tls_key_file": "tls.key"})
+                    "/CN=localhost", "-keyout", site.path("tls.key"), "-out", site.path("tls.crt")], check=True, capture_output=True)
+    s3 = with_bucket(site, {"tls_certificate_file": "tls.crt", "tls_key_file": "tls.key"})
     content = os.urandom(3 * MIB)
     s3.do("PUT", "/photos/a", content)
     same((s3.url[:6], s3.do("GET", "/photos/a").body == content), ("https:", True))
 
 
-def unknown_operations(place):
-    s3 = with_bucket(place)
+def unknown_operations(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/empty")
     s3.do("PUT", "/photos/a", b"old", {"x-amz-tagging": "a=b"})
     upload = {"uploadId": s3.begin_upload("/photos/a")}

@@ -30,11 +30,11 @@ def put(path, content):
         out.write(content)
 
 
-def make_files(place):
+def make_files(site):
     for i, name in enumerate(NAMES):
-        put(place.path("files", name), os.urandom(i * 1000))
-    put(place.path("files/large"), os.urandom(LARGE_BYTES))
-    return place.path("files")
+        put(site.path("files", name), os.urandom(i * 1000))
+    put(site.path("files/large"), os.urandom(LARGE_BYTES))
+    return site.path("files")
 
 
 def change_files(top):
@@ -45,7 +45,7 @@ def change_files(top):
 
 def environment(s3, **more):
     """Debian's programs, and no settings of the user."""
-    return {"PATH": "/usr/bin:/bin", "HOME": s3.place.directory, "LANG": "C.UTF-8", "TZ": "UTC",
+    return {"PATH": "/usr/bin:/bin", "HOME": s3.site.directory, "LANG": "C.UTF-8", "TZ": "UTC",
             "AWS_ACCESS_KEY_ID": s3.key, "AWS_SECRET_ACCESS_KEY": s3.secret, "AWS_DEFAULT_REGION": "us-east-1",
             "AWS_EC2_METADATA_DISABLED": "true", "AWS_MAX_ATTEMPTS": "1", "PYTHONDONTWRITEBYTECODE": "1", **more}
 
@@ -53,7 +53,7 @@ def environment(s3, **more):
 def client(s3, *first, **variables):
     """A function that runs the program with more words, and returns its output."""
     def call(*words, code=0):
-        done = subprocess.run([*first, *words], cwd=s3.place.directory, env=environment(s3, **variables), text=True,
+        done = subprocess.run([*first, *words], cwd=s3.site.directory, env=environment(s3, **variables), text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECONDS)
         same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
         return done.stdout + done.stderr
@@ -71,8 +71,8 @@ def header(s3, path, name):
     return {key.lower(): value for key, value in headers.items()}[name]
 
 
-def by_rclone(place):
-    s3, top = Endpoint(place), make_files(place)
+def by_rclone(site):
+    s3, top = Endpoint(site), make_files(site)
     rclone = client(s3, "rclone", "--config", "", "--s3-provider", "Other", "--s3-env-auth", "--s3-endpoint", s3.url,
                     "--retries", "1", "--low-level-retries", "1", "--s3-upload-cutoff", "5M", "--s3-list-chunk", "4")
     rclone("copy", top, ":s3:photos/a")
@@ -82,7 +82,7 @@ def by_rclone(place):
     has(said, "%d matching files" % len(files(top)))
     same("could not be checked" in said, False, said)
     rclone("copy", ":s3:photos/a", "back", "--multi-thread-cutoff", "1M")
-    same_files(files(place.path("back")), files(top))
+    same_files(files(site.path("back")), files(top))
 
     put(top + "/sub0", os.urandom(len(files(top)["sub0"])))
     has(rclone("check", top, ":s3:photos/a", code=1), "sub0: md5 differ")
@@ -105,11 +105,11 @@ def by_rclone(place):
     same((s3.stored("moved"), rclone("-q", "lsf", ":s3:")), ({}, "photos/\n"))
 
 
-def by_s3cmd(place):
-    s3, top = Endpoint(place), make_files(place)
+def by_s3cmd(site):
+    s3, top = Endpoint(site), make_files(site)
     host = "127.0.0.1:%d" % s3.port
-    put(place.path(".s3cfg"), ("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\n"
-                               "use_https = False\nmultipart_chunk_size_mb = 5\n" % (s3.key, s3.secret, host, host)).encode())
+    put(site.path(".s3cfg"), ("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\n"
+                              "use_https = False\nmultipart_chunk_size_mb = 5\n" % (s3.key, s3.secret, host, host)).encode())
 
     def s3cmd(*words):
         said = client(s3, "s3cmd")(*words)
@@ -123,7 +123,7 @@ def by_s3cmd(place):
     said = s3cmd("sync", "--delete-removed", "files/", "s3://papers/a/")
     same(sorted(re.findall("upload: 'files/(.*?)'", said)), ["new", "sub/a"], said)
     s3cmd("sync", "s3://papers/a/", "back/")
-    same_files(files(place.path("back")), files(top))
+    same_files(files(site.path("back")), files(top))
     s3cmd("cp", "s3://papers/a/a b.txt", "s3://papers/copy.txt")
     content = content_of(top + "/a b.txt")
     has(s3cmd("info", "s3://papers/copy.txt"), hashlib.md5(content).hexdigest(), "File size: %d" % len(content))
@@ -135,8 +135,8 @@ def by_s3cmd(place):
     same(s3.ask("HEAD", "/papers")[0], 404)
 
 
-def by_aws(place):
-    s3, top = Endpoint(place), make_files(place)
+def by_aws(site):
+    s3, top = Endpoint(site), make_files(site)
     aws = client(s3, "aws", "--endpoint-url", s3.url, "s3")
     aws("mb", "s3://data")
     aws("cp", "--recursive", "files", "s3://data/a", "--metadata", "colour=red")
@@ -146,7 +146,7 @@ def by_aws(place):
     same(sorted(re.findall(r"(\w+): .*s3://data/a/(.*)", said)),
          [("delete", "plus+plus"), ("upload", "new"), ("upload", "sub/a")], said)
     aws("sync", "s3://data/a", "back")
-    same_files(files(place.path("back")), files(top))
+    same_files(files(site.path("back")), files(top))
     aws("cp", "s3://data/a/large", "s3://data/copy")
     has(header(s3, "/data/copy", "etag"), '-2"')
     same(header(s3, "/data/copy", "x-amz-meta-colour"), "red")
@@ -157,33 +157,33 @@ def by_aws(place):
 
 def with_boto3(s3, url, style, **variables):
     """The forms of bodies, and the hosts."""
-    top = make_files(s3.place)
+    top = make_files(s3.site)
     program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "s3_boto3.py")
     said = client(s3, "python3", program, KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
     same_files(s3.stored("boto"), files(top))
     return said
 
 
-def by_boto3(place):
-    s3 = Endpoint(place)
+def by_boto3(site):
+    s3 = Endpoint(site)
     has(with_boto3(s3, s3.url, "path"), "SHA-256")
 
 
-def by_newest_boto3(place):
-    newest = registries.boto3(place.directory)
+def by_newest_boto3(site):
+    newest = registries.boto3(site.directory)
     if not newest:
         raise LeftOut("needs PyPI")
-    certificate, key = place.path("cert.pem"), place.path("key.pem")
+    certificate, key = site.path("cert.pem"), site.path("key.pem")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=s3.knarr.test",
                     "-addext", "subjectAltName=DNS:s3.knarr.test,DNS:*.s3.knarr.test", "-keyout", key, "-out", certificate],
                    check=True, capture_output=True)
-    s3 = Endpoint(place, domains=["s3.knarr.test"], tls_certificate_file=certificate, tls_key_file=key)
+    s3 = Endpoint(site, domains=["s3.knarr.test"], tls_certificate_file=certificate, tls_key_file=key)
     has(with_boto3(s3, "https://s3.knarr.test:%d" % s3.port, "virtual", PYTHONPATH=newest, SSL_CERT_FILE=certificate),
         "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "boto.s3.knarr.test")
 
 
-def by_restic(place):
-    s3, top = Endpoint(place), make_files(place)
+def by_restic(site):
+    s3, top = Endpoint(site), make_files(site)
 
     def restic(*words, repository="s3:%s/vault" % s3.url):
         said = client(s3, "restic", "--no-cache", "--repo", repository, RESTIC_PASSWORD="password")(*words)
@@ -200,23 +200,23 @@ def by_restic(place):
     same(sum(map(len, s3.stored("vault").values())) < before - LARGE_BYTES // 4, True, "prune frees space")
     has(restic("check", "--read-data"), "no errors were found")
     restic("restore", "latest", "--target", "back")
-    same_files(files(place.path("back/files")), files(top))
-    same(place.stop(), 0)
-    restic("restore", "latest", "--no-lock", "--target", "rescued", repository=place.path("b1/default/buckets/vault"))
-    same_files(files(place.path("rescued/files")), files(top), "from the backup, without knarr")
+    same_files(files(site.path("back/files")), files(top))
+    same(site.stop(), 0)
+    restic("restore", "latest", "--no-lock", "--target", "rescued", repository=site.path("b1/default/buckets/vault"))
+    same_files(files(site.path("rescued/files")), files(top), "from the backup, without knarr")
 
 
-def by_s3fs(place):
+def by_s3fs(site):
     needs_root()
     if not os.path.exists("/dev/fuse"):
         raise LeftOut("needs /dev/fuse")
-    s3, top, mount = Endpoint(place), make_files(place), place.path("mount")
+    s3, top, mount = Endpoint(site), make_files(site), site.path("mount")
     same(s3.ask("PUT", "/disk")[0], 200)
     os.mkdir(mount)
     options = "url=%s,use_path_request_style,multipart_size=5,multipart_threshold=6,max_stat_cache_size=0" % s3.url
     s3fs = subprocess.Popen(["s3fs", "disk", mount, "-f", "-o", options], env=environment(s3), stdin=subprocess.DEVNULL,
-                            stdout=place.log, stderr=place.log)
-    place.clients.append(s3fs)
+                            stdout=site.log, stderr=site.log)
+    site.clients.append(s3fs)
     try:
         until(lambda: s3fs.poll() is not None or os.path.ismount(mount), "s3fs has mounted the bucket")
         same(s3fs.poll(), None, "the status of s3fs")

@@ -70,8 +70,8 @@ def post(s3, *arguments, **more):
     return s3.send("POST", "/photos", form(s3, *arguments, **more), {**FORM, **APP})
 
 
-def a_policy_opens_keys(place, top=None):
-    s3 = with_bucket(place, top=top)
+def a_policy_opens_keys(site, top=None):
+    s3 = with_bucket(site, top=top)
     large = os.urandom(2 * MIB)
     s3.do("PUT", "/photos/open/a", large)
     s3.do("PUT", "/photos/secret", b"secret")
@@ -97,8 +97,8 @@ def a_policy_opens_keys(place, top=None):
     s3.send("GET", "/photos").fails(*DENIED)
 
 
-def other_rules_are_refused(place):
-    s3 = with_bucket(place)
+def other_rules_are_refused(site):
+    s3 = with_bucket(site)
     for wrong in (b"", b"[]", b'{"Statement": [1]}', policy(Effect="Deny"), policy(Condition={}), policy(NotResource="x"),
                   policy(Principal={"AWS": "ann"}), policy(Action=["s3:GetObject", "s3:PutObject"]), policy(Action="s3:*"),
                   *map(policy, ("other/*", "photos*", "photos", "photos/*/*", "photos/a?", "photos/${aws:username}/*"))):
@@ -122,8 +122,8 @@ def other_rules_are_refused(place):
         s3.do("GET", "/photos", query={name: ""})
 
 
-def an_acl_opens_an_object(place):
-    s3 = with_bucket(place)
+def an_acl_opens_an_object(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos/a", b"text", PUBLIC)
     same(s3.send("GET", "/photos/a").body, b"text")
     s3.do("PUT", "/photos/copy", headers={"x-amz-copy-source": "/photos/a"})
@@ -140,9 +140,9 @@ def an_acl_opens_an_object(place):
     same([s3.send("GET", "/photos/" + name).status for name in ("", "a", "copy")], [200, 403, 403])
 
 
-def settings_have_one_owner(place):
+def settings_have_one_owner(site):
     section = {"keys": [ALL, key("other", account="other")], "buckets": {"docs": "viking://resources/a"}}
-    s3 = with_bucket(place, section)
+    s3 = with_bucket(site, section)
     other = Client(s3.url, key("other"))
     s3.do("PUT", "/photos", policy(), query=POLICY)
     other.do("PUT", "/photos")
@@ -152,24 +152,24 @@ def settings_have_one_owner(place):
     other.ask("PUT", "/photos/b", headers=PUBLIC).fails(409, "BucketAlreadyExists")
     other.do("DELETE", "/photos", query=POLICY)
     s3.send("GET", "/photos/a").fails(404, "NoSuchKey")
-    for remove in lambda: place.knarr("rm", "-r", "s3://photos"), lambda: s3.do("DELETE", "/photos"):
+    for remove in lambda: site.knarr("rm", "-r", "s3://photos"), lambda: s3.do("DELETE", "/photos"):
         s3.do("PUT", "/photos", policy(), query=POLICY)
         remove()
         s3.do("PUT", "/photos")
         s3.send("GET", "/photos/a").fails(*DENIED)
     for name in "a/open/x", "a/secret", "b/open/x":
-        place.write("viking://resources/" + name, name)
+        site.write("viking://resources/" + name, name)
     s3.do("PUT", "/docs", policy("docs/open/*"), query=POLICY)
     same(s3.send("GET", "/docs/open/x").body, b"a/open/x")
     for trick in "../secret", "%252e%252e/secret", "..%5csecret":
         s3.send("GET", "/docs/open/" + trick).fails(404, "NoSuchKey")
-    configure(place, {**section, "buckets": {"docs": "viking://resources/b"}})
-    after(place, lambda: place.knarr("reload")).send("GET", "/docs/open/x").fails(*DENIED)
+    configure(site, {**section, "buckets": {"docs": "viking://resources/b"}})
+    after(site, lambda: site.knarr("reload")).send("GET", "/docs/open/x").fails(*DENIED)
 
 
-def rights_hold(place):
+def rights_hold(site):
     limited = [key("reader", read_only=True), key("elsewhere", buckets=["other"]), key("adder", add_only=True)]
-    s3 = with_bucket(place, {"keys": [ALL, *limited]})
+    s3 = with_bucket(site, {"keys": [ALL, *limited]})
     same(post(s3).status, 204)
     for client in (Client(s3.url, each) for each in limited):
         for path, body, query in ("/photos", policy(), POLICY), ("/photos", RULES, CORS), ("/photos/up/a b", tag_set({}), TAGGING):
@@ -180,10 +180,10 @@ def rights_hold(place):
         for content in b"x", bytes(2 * MIB):
             post(client, content).fails(*DENIED)
         same(post(client, key="up/new").status, 204 if client.key.get("add_only") else 403)
-    said = dict(line.split("=") for line in place.knarr("access", "add", "web", "--bucket", "photos").split())
+    said = dict(line.split("=") for line in site.knarr("access", "add", "web", "--bucket", "photos").split())
     managed = Client(s3.url, key(said["AWS_ACCESS_KEY_ID"], secret_key=said["AWS_SECRET_ACCESS_KEY"]))
     same(post(managed, key="up/managed").status, 204)
-    place.knarr("access", "revoke", "web")
+    site.knarr("access", "revoke", "web")
     same([post(managed, b"x").status for _ in range(2)], [403, 403])
     same(s3.do("GET", "/photos/up/a b").body, b"text")
     end = int(time.time()) + 600
@@ -192,11 +192,11 @@ def rights_hold(place):
     same([s3.send("PUT", old_link + more, policy()).status for more in ("", "&policy", "&cors")], [200, 403, 403])
 
 
-def cors_rules_hold(place):
+def cors_rules_hold(site):
     def allowed(reply):
         return {name[15:]: value for name, value in reply.headers.items() if name.startswith("Access-Control-")}
 
-    s3 = with_bucket(place)
+    s3 = with_bucket(site)
     asked = {**APP, "Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "x-amz-acl, x-amz-date"}
     s3.send("OPTIONS", "/photos/a", headers=asked).fails(403, "AccessForbidden")
     s3.do("PUT", "/photos", RULES, query=CORS)
@@ -216,8 +216,8 @@ def cors_rules_hold(place):
     same(allowed(s3.do("GET", "/photos/a", headers=APP)), {})
 
 
-def a_form_stores_its_file(place, top=None):
-    s3 = with_bucket(place, top=top)
+def a_form_stores_its_file(site, top=None):
+    s3 = with_bucket(site, top=top)
     around = len(form(s3, b"")) - len(form(s3, b"#").split(b"#")[1])
     for size in 0, (24 << 10) - around - 5, MIB - 13, MIB - 5, MIB, 3 * MIB:  # the delimiter meets the ends of buffers
         content = (b"\0\r\n--BOUNDAR" * size)[:size]
@@ -235,8 +235,8 @@ def a_form_stores_its_file(place, top=None):
     same((reply.status, reply.headers["Location"]), (303, "http://app/?a&bucket=photos&key=up%2Fa%20b&etag=" + quote(md5(b"text"))))
 
 
-def wrong_forms_store_nothing(place):
-    s3 = with_bucket(place)
+def wrong_forms_store_nothing(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/other")
     picture = [["starts-with", "$Content-Type", "image/"]]
     for content in b"text", bytes(3 * MIB):
@@ -258,9 +258,9 @@ def wrong_forms_store_nothing(place):
     same(s3.pages("photos") + s3.pages("other"), [])
 
 
-def a_slow_form_is_no_stranger(place):
+def a_slow_form_is_no_stranger(site):
     """Both forms pause until the gateway has dismissed the forged form."""
-    s3 = with_bucket(place)
+    s3 = with_bucket(site)
     forger = Client(s3.url, key("all", secret_key="wrong"))
     body = form(s3, bytes(MIB))
     for client, start in (s3, body[:30000]), (forger, form(forger, bytes(MIB))[:30000]):
@@ -270,15 +270,15 @@ def a_slow_form_is_no_stranger(place):
     same(Reply(s3.connection.getresponse()).headers["ETag"], md5(bytes(MIB)))
 
 
-def readers_leave_room_for_keys(place):
+def readers_leave_room_for_keys(site):
     def is_served():
         readers.append(socket.create_connection((s3.connection.host, s3.connection.port)))
         readers[-1].setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         readers[-1].sendall(b"GET /photos/a HTTP/1.1\r\nHost: a\r\n\r\n")
         return readers[-1].recv(12) == b"HTTP/1.1 200"
 
-    place.before = FEW_DESCRIPTORS
-    s3, readers = with_bucket(place), []
+    site.wrapper = FEW_DESCRIPTORS
+    s3, readers = with_bucket(site), []
     s3.do("PUT", "/photos/a", bytes(16 * MIB), PUBLIC)
     same(all(is_served() for _ in range(200)), False)
     same(s3.send("HEAD", "/photos/a").status, 503)
@@ -288,8 +288,8 @@ def readers_leave_room_for_keys(place):
     until(lambda: s3.send("HEAD", "/photos/a").status == 200, "readers are served again")
 
 
-def listings_leave_room_for_keys(place):
-    s3 = with_bucket(place)
+def listings_leave_room_for_keys(site):
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos", headers=PUBLIC, query=ACL)
     for i in range(1000):
         s3.do("PUT", "/photos/%d" % i)
@@ -303,27 +303,27 @@ def listings_leave_room_for_keys(place):
         reader.close()
 
 
-def forged_parts_show_no_memory(place):
+def forged_parts_show_no_memory(site):
     """Every client of the server's socket can write attributes, and so can a backup's manifest."""
-    s3 = with_bucket(place)
+    s3 = with_bucket(site)
     s3.do("PUT", "/photos", policy(), query=POLICY)
     s3.do("PUT", "/photos/a", b"text")
     for sizes in b"1*1 1*4", b"1*9000 1*1", b"1*-1 1*2", b"1*2 1*-1":
-        os.setxattr(place.path("data/viking/default/buckets/photos/a"), "user.knarr", b"parts: %s\n" % sizes)
+        os.setxattr(site.path("data/viking/default/buckets/photos/a"), "user.knarr", b"parts: %s\n" % sizes)
         s3.send("GET", "/photos/a?partNumber=2").fails(400, "InvalidPart")
 
 
-def a_signed_form_is_no_guess(place):
-    s3 = with_bucket(place)
+def a_signed_form_is_no_guess(site):
+    s3 = with_bucket(site)
     post(s3, key="elsewhere").fails(*DENIED)
-    until(lambda: "s3_refused" in place.said(), "the refusal is in the log")
-    has(place.said(), "key=right")
+    until(lambda: "s3_refused" in site.logged(), "the refusal is in the log")
+    has(site.logged(), "key=right")
     post(Client(s3.url, key("all", secret_key="wrong")))
-    until(lambda: "key=wrong" in place.said(), "the guess is in the log")
+    until(lambda: "key=wrong" in site.logged(), "the guess is in the log")
 
 
-def tags_follow_the_object(place):
-    s3 = with_bucket(place)
+def tags_follow_the_object(site):
+    s3 = with_bucket(site)
     tags, header = {"a b": "ä&=", "none": ""}, {"x-amz-tagging": "none&a+b=%C3%A4%26%3D"}
     upload = s3.begin_upload("/photos/a", {**header, **PUBLIC})
     s3.do("PUT", "/photos/a", b"x", query={"uploadId": upload, "partNumber": 1})
@@ -340,15 +340,15 @@ def tags_follow_the_object(place):
     s3.ask("PUT", "/photos/a", b"<Tagging>", query=TAGGING).fails(400, "MalformedXML")
     s3.ask("PUT", "/photos/none", tag_set({}), query=TAGGING).fails(404, "NoSuchKey")
     same(tags_of(s3, "/photos/a"), tags)
-    place.write("s3://photos/a", "from another client")
+    site.write("s3://photos/a", "from another client")
     etag = s3.do("HEAD", "/photos/a").headers["ETag"]
     for method, expected in ("PUT", {"k": "ä" * 256}), ("DELETE", {}):
         s3.do(method, "/photos/a", tag_set(expected), query=TAGGING)
         same((tags_of(s3, "/photos/a"), s3.do("HEAD", "/photos/a").headers["ETag"]), (expected, etag))
 
 
-def all_survives_a_restore(place, top=None, source="b1", **more):
-    s3 = with_bucket(place, top=top, **more)
+def all_survives_a_restore(site, top=None, source="b1", **more):
+    s3 = with_bucket(site, top=top, **more)
     metadata = {"x-amz-meta-%02d" % number: "v" * 126 for number in range(16)}
     contents = {"/photos/small": b"x", "/photos/large": os.urandom(2 * MIB)}
     s3.do("PUT", "/photos", policy(), query=POLICY)
@@ -356,11 +356,11 @@ def all_survives_a_restore(place, top=None, source="b1", **more):
     for path, content in contents.items():
         s3.do("PUT", path, content, {**metadata, "x-amz-tagging": "k=old", "x-knarr-acks": "all"})
         s3.do("PUT", path, tag_set({"k": "v" * 200}), query=TAGGING)
-    place.in_sync()
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", source)
-    s3 = after(place, place.start)
+    site.in_sync()
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", source)
+    s3 = after(site, site.start)
     for path, content in contents.items():
         reply = s3.send("GET", path, headers=APP)
         same((md5(reply.body), reply.headers["Access-Control-Allow-Origin"]), (md5(content), "*"))
@@ -368,26 +368,26 @@ def all_survives_a_restore(place, top=None, source="b1", **more):
     return s3
 
 
-def a_primary_in_a_bucket(place):
+def a_primary_in_a_bucket(site):
     with Ceph() as service:
-        place.primary = {"backend": "s3", "s3": store(service)["s3"]}
-        a_form_stores_its_file(place)
+        site.primary = {"backend": "s3", "s3": store(service)["s3"]}
+        a_form_stores_its_file(site)
 
 
-def a_backup_in_a_bucket(place):
+def a_backup_in_a_bucket(site):
     """The service has Amazon's limit for metadata.  The names are the table in docs/reference/s3.md."""
     names = {"a b/ä&=,;:$'(x)*~!.jpg": None, "a+b@c?d#e%f": "a!2Bb!40c!3Fd!23e!25f", "tab\t": "tab!09", "hi!41": "hi!2141",
              "dir/": "dir/!25", "x//y": "x/!25/y", "%a": "!25!2525a", "x/../z": "x/!25!252E./z", ".knarr-a": "!25!252Eknarr-a",
              ".hidden": None, "a": "!25=a", "a/b": None}
     with Ceph() as service, Proxy(service) as proxy:
         refusals = [lambda ask: (400, [], b"<?xml version='1.0'?><Error><Code>MetadataTooLarge</Code></Error>")]
-        proxy.judge = lambda method, path: refusals.pop() if method == "PUT" and path.endswith("/small") and refusals else None
-        s3 = all_survives_a_restore(place, source="store", items=[store(proxy)])
-        has(place.said(), "attributes_too_large")
+        proxy.choose_fault = lambda method, path: refusals.pop() if method == "PUT" and path.endswith("/small") and refusals else None
+        s3 = all_survives_a_restore(site, source="store", items=[store(proxy)])
+        has(site.logged(), "attributes_too_large")
         s3.do("PUT", "/names")
         for name in names:
             s3.do("PUT", "/names/" + name, name.encode())
-        place.in_sync()
+        site.in_sync()
         for name, stored in names.items():
             path = "/%s/openviking/default/buckets/names/%s" % (service.bucket, quote(stored or name, "/"))
             same(service.ask("GET", path)[2], name.encode(), name)
@@ -395,20 +395,20 @@ def a_backup_in_a_bucket(place):
 
 stories = [
     ("a policy opens only its keys, and only for reading", a_policy_opens_keys),
-    ("a policy holds with encryption", lambda place: a_policy_opens_keys(place, ENCRYPTED)),
+    ("a policy holds with encryption", lambda site: a_policy_opens_keys(site, ENCRYPTED)),
     ("rules that knarr cannot enforce are refused, and a missing setting is 404", other_rules_are_refused),
     ("the ACL public-read opens one object, or the listing", an_acl_opens_an_object),
     ("settings open no other account, later bucket or other directory", settings_have_one_owner),
     ("forms, tags and settings respect the rights of a key", rights_hold),
     ("CORS rules answer preflights and requests", cors_rules_hold),
     ("a form stores its file with the signed fields", a_form_stores_its_file),
-    ("a form works with encryption", lambda place: a_form_stores_its_file(place, ENCRYPTED)),
+    ("a form works with encryption", lambda site: a_form_stores_its_file(site, ENCRYPTED)),
     ("wrong forms store nothing", wrong_forms_store_nothing),
     ("a signed form that breaks a condition bans no address", a_signed_form_is_no_guess),
     ("forged sizes of parts show no memory of the gateway", forged_parts_show_no_memory),
     ("tags follow uploads in parts and copies", tags_follow_the_object),
     ("settings, tags and 2 KB of metadata survive a restore", all_survives_a_restore),
-    ("settings, tags and metadata survive an encrypted restore", lambda place: all_survives_a_restore(place, ENCRYPTED)),
+    ("settings, tags and metadata survive an encrypted restore", lambda site: all_survives_a_restore(site, ENCRYPTED)),
 ]
 slow_stories = [
     ("only a signed form may take its time", a_slow_form_is_no_stranger),

@@ -16,7 +16,7 @@ import urllib.parse
 
 import paths  # noqa: F401
 import s3_api_support
-from http_support import ask, connect, found_at, gateway_of, serve
+from http_support import ask, connect, await_gateway, gateway_of, serve
 from support import TIMEOUT_SECONDS, content_of, main, same, until
 
 ROOT = "a root key"
@@ -25,14 +25,14 @@ FEW_DESCRIPTORS = ["prlimit", "--nofile=256"]  # a gateway then takes 128 connec
 HELLO = b"\x16\x03\x01\x3f\x00\x01\x00\x3e\xfc\x03\x03"  # of TLS: the beginning of a long greeting
 
 
-def both_doors(place, has_tls=False):
-    """A client of S3.  place.url is the address of HTTP."""
+def both_doors(site, has_tls=False):
+    """A client of S3.  site.url is the address of HTTP."""
     if has_tls:
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
-                        "/CN=localhost", "-keyout", place.path("key"), "-out", place.path("crt")], check=True, capture_output=True)
-    s3 = s3_api_support.serve(place, {"tls_certificate_file": "crt", "tls_key_file": "key"} if has_tls else None,
+                        "/CN=localhost", "-keyout", site.path("key"), "-out", site.path("crt")], check=True, capture_output=True)
+    s3 = s3_api_support.serve(site, {"tls_certificate_file": "crt", "tls_key_file": "key"} if has_tls else None,
                               server={"port": 0, "root_api_key": ROOT}, knarr={"http": True})
-    found_at(place)
+    await_gateway(site)
     return s3
 
 
@@ -42,26 +42,26 @@ def dial(url, first=b"", source="127.0.0.1"):
     return connection
 
 
-def written_bytes(place):
-    children = content_of("/proc/%d/task/%d/children" % ((place.servers[-1].pid,) * 2)).split()
+def written_bytes(site):
+    children = content_of("/proc/%d/task/%d/children" % ((site.servers[-1].pid,) * 2)).split()
     return sum(int(re.search(rb"wchar: (\d+)", content_of("/proc/%d/io" % int(child))).group(1)) for child in children)
 
 
-def no_body_is_stored(place):
-    s3 = both_doors(place)
-    piece, before = b"x" * (1 << 20), written_bytes(place)
+def no_body_is_stored(site):
+    s3 = both_doors(site)
+    piece, before = b"x" * (1 << 20), written_bytes(site)
     forged = s3_api_support.Client(s3.url, {"access_key": "all", "secret_key": "wrong"}).link("PUT", "/photos/a")
-    for url, line in ([(place.url, line) for line in ("GET /health", "GET /ready", "GET /", "GET /page/page.js", "POST /absent",
-                                                      "PUT /webdav/resources/a")] + [(s3.url, "PUT /photos/a"), (s3.url, "PUT " + forged)]):
+    for url, line in ([(site.url, line) for line in ("GET /health", "GET /ready", "GET /", "GET /page/page.js", "POST /absent",
+                                                     "PUT /webdav/resources/a")] + [(s3.url, "PUT /photos/a"), (s3.url, "PUT " + forged)]):
         for framing, body in (("Content-Length: %d" % (4 << 20), piece * 4),
                               ("Transfer-Encoding: chunked", b"100000\r\n%s\r\n" % piece * 4 + b"0\r\n\r\n")):
             with dial(url) as connection, contextlib.suppress(ConnectionError):
                 connection.sendall(("%s HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n" % (line, framing)).encode() + body)
                 connection.recv(1)
-            same(written_bytes(place) - before < len(piece), True, (line, framing))
+            same(written_bytes(site) - before < len(piece), True, (line, framing))
 
 
-def drips_end(place):
+def drips_end(site):
     """Each connection gets a byte all the time.  The clients with a key stay."""
     def drip():
         for name, connection in list(dripping.items()):
@@ -73,31 +73,31 @@ def drips_end(place):
         return not dripping
 
     def after(path, headers):
-        connection = connect(place)
-        same(ask(place, "GET", path, headers=headers, connection=connection).status, 200)
+        connection = connect(site)
+        same(ask(site, "GET", path, headers=headers, connection=connection).status, 200)
         return connection
 
-    s3 = both_doors(place, has_tls=True)
-    key = place.knarr("key", "ann", name="knarr-gateway").strip()
-    upload = dial(place.url, b"PUT /webdav/resources/a HTTP/1.1\r\nX-API-Key: %s\r\nTransfer-Encoding: chunked\r\n\r\n" % key.encode())
+    s3 = both_doors(site, has_tls=True)
+    key = site.knarr("key", "ann", name="knarr-gateway").strip()
+    upload = dial(site.url, b"PUT /webdav/resources/a HTTP/1.1\r\nX-API-Key: %s\r\nTransfer-Encoding: chunked\r\n\r\n" % key.encode())
     resting, kept = after(STATUS, {"X-API-Key": key}), [after("/health", {}), after(STATUS, {"X-API-Key": key})]
     kept[1].sock.sendall(b"GET /health HTTP/1.1\r\nX: ")
     refused = ssl._create_unverified_context().wrap_socket(dial(s3.url))
     refused.sendall(b"PUT /photos/a HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n")
-    dripping = {"line": dial(place.url, b"GET /"), "header": dial(place.url, b"GET /health HTTP/1.1\r\nX: "),
-                "body": dial(place.url, b"GET /health HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n"), "TLS": dial(s3.url, HELLO),
+    dripping = {"line": dial(site.url, b"GET /"), "header": dial(site.url, b"GET /health HTTP/1.1\r\nX: "),
+                "body": dial(site.url, b"GET /health HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n"), "TLS": dial(s3.url, HELLO),
                 "refused body": refused, "second request": kept[0].sock, "after a key": kept[1].sock}
     until(drip, "the gateways end all connections without a key", 100)  # before the buffer of a head is full
     upload.sendall(b"0\r\n\r\n")
     same(upload.recv(12), b"HTTP/1.1 201")
-    same(ask(place, "GET", STATUS, headers={"X-API-Key": key}, connection=resting).status, 200)
+    same(ask(site, "GET", STATUS, headers={"X-API-Key": key}, connection=resting).status, 200)
 
 
-def no_address_locks_out(place):
+def no_address_locks_out(site):
     """The other address sends half a request first, and the rest while the gateway is full."""
-    place.before = FEW_DESCRIPTORS
-    s3 = both_doors(place, has_tls=True)
-    for url, first in ((place.url, b"GET /he"), (s3.url, HELLO)):
+    site.wrapper = FEW_DESCRIPTORS
+    s3 = both_doors(site, has_tls=True)
+    for url, first in ((site.url, b"GET /he"), (s3.url, HELLO)):
         with contextlib.ExitStack() as held:
             slow = held.enter_context(dial(url, source="127.0.0.2"))
             crowd = [held.enter_context(dial(url, first)) for _ in range(200)]
@@ -110,14 +110,14 @@ def no_address_locks_out(place):
             same(crowd[0].recv(1), b"")
 
 
-def one_address_may_have_all(place):
+def one_address_may_have_all(site):
     """As a proxy, or as the clients of a server without keys."""
-    place.before = FEW_DESCRIPTORS
-    serve(place)
-    clients = [connect(place) for _ in range(128)]
+    site.wrapper = FEW_DESCRIPTORS
+    serve(site)
+    clients = [connect(site) for _ in range(128)]
     for _ in range(2):
         for connection in clients:
-            same(ask(place, "GET", STATUS, connection=connection).status, 200)
+            same(ask(site, "GET", STATUS, connection=connection).status, 200)
 
 
 def key_of(user, secret):
@@ -132,27 +132,27 @@ def hashed(key):
     return into.value.decode()
 
 
-def hashes_have_few_slots(place):
+def hashes_have_few_slots(site):
     def status(key, source="127.0.0.1"):
-        with contextlib.closing(http.client.HTTPConnection(place.url[7:], timeout=TIMEOUT_SECONDS, source_address=(source, 0))) as one:
-            return ask(place, "GET", STATUS, headers={"X-API-Key": key}, connection=one).status
+        with contextlib.closing(http.client.HTTPConnection(site.url[7:], timeout=TIMEOUT_SECONDS, source_address=(source, 0))) as one:
+            return ask(site, "GET", STATUS, headers={"X-API-Key": key}, connection=one).status
 
     def register(**secrets):
         with open(users, "w") as file:
             json.dump({"users": {user: {"key": hashed(key_of(user, secret))} for user, secret in secrets.items()}}, file)
 
-    users = place.path("data/viking/team/_system/users.json")
+    users = site.path("data/viking/team/_system/users.json")
     os.makedirs(os.path.dirname(users))
     register(ann="right", bob="right", carl="right")
-    serve(place, server={"root_api_key": ROOT})
+    serve(site, server={"root_api_key": ROOT})
     with concurrent.futures.ThreadPoolExecutor(40) as clients:
         same(set(clients.map(status, [key_of("ann", "right")] * 40)), {200})
-    wrong = [dial(place.url, ("GET %s HTTP/1.1\r\nX-API-Key: %s\r\n\r\n" % (STATUS, key_of("bob", str(i)))).encode()) for i in range(40)]
+    wrong = [dial(site.url, ("GET %s HTTP/1.1\r\nX-API-Key: %s\r\n\r\n" % (STATUS, key_of("bob", str(i)))).encode()) for i in range(40)]
     same((status(key_of("ann", "right")), status(key_of("ann", "wrong")), status(key_of("carl", "right"), "127.0.0.2")), (200, 401, 200))
     for connection in wrong:
         with connection:
             same(connection.recv(12)[9:] in (b"401", b"429"), True)
-    peak_kib = int(re.search(rb"VmHWM:\s*(\d+)", content_of("/proc/%d/status" % gateway_of(place))).group(1))
+    peak_kib = int(re.search(rb"VmHWM:\s*(\d+)", content_of("/proc/%d/status" % gateway_of(site))).group(1))
     same(peak_kib < 200 << 10, True, "%d KiB" % peak_kib)
     register(ann="new")
     same((status(key_of("ann", "right")), status(key_of("ann", "new"))), (401, 200))

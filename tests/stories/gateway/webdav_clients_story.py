@@ -14,9 +14,9 @@ from support import TIMEOUT_SECONDS, content_of, main, same, tree
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 
 
-def make_files(place, name):
+def make_files(site, name):
     """Bytes of any kind under names of any kind, and an empty directory."""
-    top = place.path(name)
+    top = site.path(name)
     os.makedirs(top + "/sub/sub sub")
     os.makedirs(top + "/nothing")
     for i, file in enumerate(NAMES):
@@ -30,69 +30,69 @@ def make_files(place, name):
     return top
 
 
-def run(place, *words, stdin=None, code=0):
-    done = subprocess.run(words, cwd=place.directory, env={**os.environ, "HOME": place.directory}, input=stdin,
+def run(site, *words, stdin=None, code=0):
+    done = subprocess.run(words, cwd=site.directory, env={**os.environ, "HOME": site.directory}, input=stdin,
                           capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
     return done.stdout + done.stderr
 
 
-def rclone(place, vendor):
+def rclone(site, vendor):
     def call(*words):
-        return run(place, "rclone", "--config", "", "--webdav-url", place.url + "/webdav", "--webdav-vendor", vendor,
+        return run(site, "rclone", "--config", "", "--webdav-url", site.url + "/webdav", "--webdav-vendor", vendor,
                    "--retries", "1", *words)
     return call
 
 
-def by_rclone(place):
-    serve(place)
-    call = rclone(place, "other")
-    files = make_files(place, "files")
+def by_rclone(site):
+    serve(site)
+    call = rclone(site, "other")
+    files = make_files(site, "files")
     call("copy", files, ":webdav:resources/a", "--create-empty-src-dirs")
-    same(on_primary(place, "a"), tree(files))
+    same(on_primary(site, "a"), tree(files))
     call("check", files, ":webdav:resources/a", "--download")
-    call("copy", ":webdav:resources/a", place.path("back"), "--create-empty-src-dirs")
-    same(tree(place.path("back")), tree(files))
+    call("copy", ":webdav:resources/a", site.path("back"), "--create-empty-src-dirs")
+    same(tree(site.path("back")), tree(files))
     same(call("-q", "cat", "--offset", "4", "--count", "3", ":webdav:resources/a/digits"), "456")
     call("moveto", ":webdav:resources/a", ":webdav:resources/b")
     call("copyto", ":webdav:resources/b/large", ":webdav:resources/large")
-    same(on_primary(place, "large") == {} and on_primary(place)[b"large"], tree(files)[b"large"])
+    same(on_primary(site, "large") == {} and on_primary(site)[b"large"], tree(files)[b"large"])
     os.remove(files + "/large")
     call("-v", "sync", files, ":webdav:resources/b")
-    same(on_primary(place, "b"), tree(files))
+    same(on_primary(site, "b"), tree(files))
     call("purge", ":webdav:resources/b")
-    same(list(on_primary(place)), [b"large"])
+    same(list(on_primary(site)), [b"large"])
 
 
-def times_and_checksums(place):
+def times_and_checksums(site):
     """With the headers of ownCloud, files keep their times, so rclone sees a change of the same size."""
-    serve(place)
-    call = rclone(place, "owncloud")
-    files = make_files(place, "files")
+    serve(site)
+    call = rclone(site, "owncloud")
+    files = make_files(site, "files")
     os.utime(files + "/large", (1500000000, 1500000000))
     call("-v", "sync", files, ":webdav:resources/a")
-    place.in_sync()
+    site.in_sync()
     for where in ("data/viking/default/resources/a/large", "b1/default/resources/a/large"):
-        same(int(os.stat(place.path(where)).st_mtime), 1500000000, where)
+        same(int(os.stat(site.path(where)).st_mtime), 1500000000, where)
     call("moveto", ":webdav:resources/a", ":webdav:resources/b")
     same("Copied" in call("-v", "sync", files, ":webdav:resources/b"), False)
     with open(files + "/large", "r+b") as out:
         out.write(b"other bytes")
     same(re.findall("INFO  : (.*): Copied", call("-v", "sync", files, ":webdav:resources/b")), ["large"])
-    same(on_primary(place, "b")[b"large"], content_of(files + "/large"))
+    same(on_primary(site, "b")[b"large"], content_of(files + "/large"))
     times = set()
     for content in (b"1", b"2"):
-        same(dav(place, "PUT", "one", content, X_OC_Mtime="1500000000").headers["X-OC-MTime"], "accepted")
-        times.add(os.stat(place.path("data/viking/default/resources/one")).st_mtime_ns)
+        same(dav(site, "PUT", "one", content, X_OC_Mtime="1500000000").headers["X-OC-MTime"], "accepted")
+        times.add(os.stat(site.path("data/viking/default/resources/one")).st_mtime_ns)
     same(len(times), 2, "two versions have two times")
     for right, status in ((hashlib.sha1(b"x").hexdigest(), 201), ("0" * 40, 400)):
-        same(dav(place, "PUT", "sum%d" % status, b"x", OC_Checksum="SHA1:" + right).status, status)
-    same(b"sum400" in on_primary(place), False)
+        same(dav(site, "PUT", "sum%d" % status, b"x", OC_Checksum="SHA1:" + right).status, status)
+    same(b"sum400" in on_primary(site), False)
 
 
-def by_cadaver(place):
-    serve(place)
-    files = make_files(place, "files")
+def by_cadaver(site):
+    serve(site)
+    files = make_files(site, "files")
     commands = """
         mkcol c
         cd c
@@ -111,46 +111,46 @@ def by_cadaver(place):
         ls
         quit
         """
-    said = run(place, "cadaver", place.url + "/webdav/resources/", stdin="\n".join(map(str.strip, commands.split("\n"))))
+    said = run(site, "cadaver", site.url + "/webdav/resources/", stdin="\n".join(map(str.strip, commands.split("\n"))))
     same("failed" in said, False, said)
     large = content_of(files + "/large")
-    same(on_primary(place, "c"), {b"large": b"", b"three": large, b"other": None})
-    same(content_of(place.path("back")), large)
+    same(on_primary(site, "c"), {b"large": b"", b"three": large, b"other": None})
+    same(content_of(site.path("back")), large)
 
 
-def by_davfs2(place):
+def by_davfs2(site):
     """It takes locks, and makes files by that. It runs as a user of its own, so it needs a key."""
     if not os.path.exists("/dev/fuse") or os.getuid() != 0:
         print("left out: davfs2 needs root and /dev/fuse")
         return
-    serve(place, server={"root_api_key": "root"})
-    files, mount, conf, secrets = make_files(place, "files"), *map(place.path, ("mount", "davfs2.conf", "secrets"))
+    serve(site, server={"root_api_key": "root"})
+    files, mount, conf, secrets = make_files(site, "files"), *map(site.path, ("mount", "davfs2.conf", "secrets"))
     os.mkdir(mount)
     with open(secrets, "w") as out:
-        out.write("%s/webdav ann %s\n" % (place.url, place.knarr("key", "ann", name="knarr-gateway").strip()))
+        out.write("%s/webdav ann %s\n" % (site.url, site.knarr("key", "ann", name="knarr-gateway").strip()))
     os.chmod(secrets, 0o600)
     with open(conf, "w") as out:  # Linux 6.16 asks for more than 16 KiB of a directory at once
         out.write("secrets %s\nask_auth 0\nuse_locks 1\ndelay_upload 0\nbuf_size 256\n" % secrets)
-    run(place, "mount.davfs", "-o", "conf=" + conf, place.url + "/webdav", mount)
+    run(site, "mount.davfs", "-o", "conf=" + conf, site.url + "/webdav", mount)
     try:
         shutil.copytree(files, mount + "/resources/d")
         os.rename(mount + "/resources/d/large", mount + "/resources/d/moved")
         os.remove(mount + "/resources/d/empty")
         same(content_of(mount + "/resources/d/moved"), content_of(files + "/large"))
     finally:
-        run(place, "umount", mount)
+        run(site, "umount", mount)
     expected = tree(files)
     expected[b"moved"] = expected.pop(b"large")
     del expected[b"empty"]
-    found = on_primary(place, "d")
+    found = on_primary(site, "d")
     same((found == expected, sorted(found)), (True, sorted(expected)))
 
 
-def by_litmus(place):
+def by_litmus(site):
     """The standard, as the authors of neon test it. Its other parts are about locks that keep clients away, and
     properties that clients set."""
-    serve(place)
-    said = run(place, "env", "TESTS=basic copymove http", "litmus", place.url + "/webdav/resources/")
+    serve(site)
+    said = run(site, "env", "TESTS=basic copymove http", "litmus", site.url + "/webdav/resources/")
     same((said.count("100.0%"), "FAIL" in said or "WARNING" in said), (3, False), said)
 
 

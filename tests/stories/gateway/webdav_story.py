@@ -16,241 +16,241 @@ DAV = "/webdav/resources/"
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 
 
-def statuses(place, agfs=None):
+def statuses(site, agfs=None):
     """What clients decide by."""
-    serve(place, agfs=agfs)
-    same(dav(place, "OPTIONS", "").headers["DAV"], "1, 2")
+    serve(site, agfs=agfs)
+    same(dav(site, "OPTIONS", "").headers["DAV"], "1, 2")
     for status, method, path, body, headers in (
             (201, "PUT", "a", b"1", {}), (204, "PUT", "a", b"2", {}), (412, "PUT", "a", b"2", {"If-None-Match": "*"}),
             (412, "PUT", "b", b"2", {"If-Match": "*"}), (409, "PUT", "no/a", b"1", {}),
             (201, "MKCOL", "d", None, {}), (405, "MKCOL", "d", None, {}), (405, "MKCOL", "a", None, {}),
             (409, "MKCOL", "no/d", None, {}), (415, "MKCOL", "e", b"x", {}), (405, "PUT", "d", b"1", {}),
             (405, "GET", "d/", None, {}), (404, "GET", "no", None, {}), (404, "PROPFIND", "no", None, {}),
-            (201, "COPY", "a", None, destination(place, "d/a")), (204, "COPY", "a", None, destination(place, "d/a")),
-            (412, "COPY", "a", None, destination(place, "d/a", Overwrite="F")), (409, "COPY", "a", None, destination(place, "no/a")),
-            (400, "COPY", "d", None, destination(place, "d/e")), (400, "MOVE", "d", None, destination(place, "d")),
+            (201, "COPY", "a", None, destination(site, "d/a")), (204, "COPY", "a", None, destination(site, "d/a")),
+            (412, "COPY", "a", None, destination(site, "d/a", Overwrite="F")), (409, "COPY", "a", None, destination(site, "no/a")),
+            (400, "COPY", "d", None, destination(site, "d/e")), (400, "MOVE", "d", None, destination(site, "d")),
             (400, "COPY", "a", None, {}), (400, "COPY", "a", None, {"Destination": "/elsewhere"}),
             (400, "COPY", "a", None, {"Destination": "/webdav/resources/%2e%2e/user"}),
-            (404, "MOVE", "no", None, destination(place, "x")), (201, "MOVE", "a", None, destination(place, "x")),
-            (204, "MOVE", "d", None, destination(place, "x")), (200, "LOCK", "x", b"", {}), (201, "LOCK", "new", b"", {}),
+            (404, "MOVE", "no", None, destination(site, "x")), (201, "MOVE", "a", None, destination(site, "x")),
+            (204, "MOVE", "d", None, destination(site, "x")), (200, "LOCK", "x", b"", {}), (201, "LOCK", "new", b"", {}),
             (204, "UNLOCK", "new", None, {}), (207, "PROPPATCH", "x", b"", {}), (405, "DELETE", "", None, {}),
             (400, "PROPFIND", "", b'<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', {}),
             (204, "DELETE", "x", None, {}), (404, "DELETE", "x", None, {}),
             (201, "PUT", "y", b"3", {"X-OC-Mtime": "1"}), (204, "PUT", "y", b"4", {"X-OC-Mtime": "2"}),
             (204, "PUT", "y", b"5", {"If-Match": "*"}), (412, "PUT", "y", b"6", {"If-None-Match": "*"}),
             (400, "PUT", "y", b"7", {"Content-Range": "bytes 1-1/2"})):
-        answer = ask(place, method, "/webdav/resources/" + path, body, headers=headers)
+        answer = ask(site, method, "/webdav/resources/" + path, body, headers=headers)
         same(answer.status, status, "%s %s %s: %s" % (method, path, headers, answer.body))
-    same((dav(place, "GET", "y").body, dav(place, "GET", "new").body), (b"5", b""))
-    same(set(on_primary(place)), {b"new", b"y"})
+    same((dav(site, "GET", "y").body, dav(site, "GET", "new").body), (b"5", b""))
+    same(set(on_primary(site)), {b"new", b"y"})
 
 
-def unseen_statuses(place):
+def unseen_statuses(site):
     """With redirects the gateway cannot see what is there, and asks the server."""
-    statuses(place, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
+    statuses(site, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
 
 
-def escapes(place):
+def escapes(site):
     """In a path of WebDAV, the escapes of a viking:// URI are ordinary text."""
-    serve(place)
-    same(ask(place, "PUT", "/webdav/resources/C%2523", b"1").status, 201)
-    same(on_primary(place), {b"C%23": b"1"})
-    body = dav(place, "PROPFIND", "", Depth="1").body
+    serve(site)
+    same(ask(site, "PUT", "/webdav/resources/C%2523", b"1").status, 201)
+    same(on_primary(site), {b"C%23": b"1"})
+    body = dav(site, "PROPFIND", "", Depth="1").body
     same((b"/resources/C%2523<" in body, b">C%23<" in body), (True, True), body)
 
 
-def make_many(place, count, name):
+def make_many(site, count, name):
     """Files that are there before the server."""
-    top = place.path("data/viking/default/resources/many")
+    top = site.path("data/viking/default/resources/many")
     for i in range(count):
         os.makedirs(os.path.join(top, str(i // 100)), exist_ok=True)
         with open(os.path.join(top, str(i // 100), name % i), "w") as file:
             file.write(str(i))
 
 
-def long_listing(place):
+def long_listing(site):
     """Longer than what is kept in memory."""
-    make_many(place, 100, "%d " + "ü" * 100)
-    top = place.path("data/viking/default/resources/many")
+    make_many(site, 100, "%d " + "ü" * 100)
+    top = site.path("data/viking/default/resources/many")
     for i in range(1200):
         open(os.path.join(top, "%d " % i + "ü" * 110), "w").close()
-    serve(place)
-    body = dav(place, "PROPFIND", "many", Depth="1").body
+    serve(site)
+    body = dav(site, "PROPFIND", "many", Depth="1").body
     same((len(body) > 1 << 20, body.count(b"<D:response>"), body.endswith(b"</D:multistatus>\n")), (True, 1202, True))
 
 
 # ---- copies --------------------------------------------------------------------------------
 
 
-def notes(place):
-    return [name for name in os.listdir(place.path("data/.knarr/gateway")) if name.startswith("staging-")]
+def notes(site):
+    return [name for name in os.listdir(site.path("data/.knarr/gateway")) if name.startswith("staging-")]
 
 
-def partial(place):
-    return [name for name in os.listdir(place.path("data/viking/default/resources")) if b".partial" in os.fsencode(name)]
+def partial(site):
+    return [name for name in os.listdir(site.path("data/viking/default/resources")) if b".partial" in os.fsencode(name)]
 
 
-def half_copy(place):
+def half_copy(site):
     """The gateway is killed in the middle of a copy: nothing of the target is there, and the next one cleans up."""
     def is_interrupted():
         """A fast machine may finish the copy first.  Then the copy must be complete."""
-        connection = connect(place)
-        connection.request("COPY", "/webdav/resources/many", headers=destination(place, "copy"))
-        until(lambda: partial(place) or os.path.exists(copy), "a copy that grows")
-        os.kill(gateway_of(place), signal.SIGKILL)
+        connection = connect(site)
+        connection.request("COPY", "/webdav/resources/many", headers=destination(site, "copy"))
+        until(lambda: partial(site) or os.path.exists(copy), "a copy that grows")
+        os.kill(gateway_of(site), signal.SIGKILL)
         connection.close()
-        until(lambda: not notes(place) and not partial(place), "the next gateway removes it")
+        until(lambda: not notes(site) and not partial(site), "the next gateway removes it")
         if not os.path.exists(copy):
             return True
-        same(on_primary(place, "copy"), on_primary(place, "many"))
-        place.knarr("rm", "-r", ROOT + "copy")
+        same(on_primary(site, "copy"), on_primary(site, "many"))
+        site.knarr("rm", "-r", ROOT + "copy")
         return False
 
-    make_many(place, 300, "%d")
-    copy = place.path("data/viking/default/resources/copy")
-    serve(place)
+    make_many(site, 300, "%d")
+    copy = site.path("data/viking/default/resources/copy")
+    serve(site)
     until(is_interrupted, "a kill in the middle of a copy")
-    same(dav(place, "COPY", "many", **destination(place, "copy")).status, 201)
-    same(on_primary(place, "copy"), on_primary(place, "many"))
+    same(dav(site, "COPY", "many", **destination(site, "copy")).status, 201)
+    same(on_primary(site, "copy"), on_primary(site, "many"))
 
 
-def recovery(place):
+def recovery(site):
     """What is left of a change that a killed gateway had begun: there is a row for each moment."""
     rows = (  # source, replaced and target exist: what is at the target afterwards, and what else is there
         ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
         ("partial", "srt", "t", "r"), ("", "sr-", "r", "s"), ("", "-rt", "t", ""), ("", "s-t", "t", "s"))
-    serve(place)
-    os.kill(gateway_of(place), signal.SIGSTOP)  # this gateway must not find a half note
+    serve(site)
+    os.kill(gateway_of(site), signal.SIGSTOP)  # this gateway must not find a half note
     for i, (kind, there, expected, others) in enumerate(rows):
         uris = {letter: "%s%d/%s" % (ROOT, i, letter) for letter in "srt"}
         for letter in there.replace("-", ""):
-            place.write(uris[letter] + "/file", letter)
+            site.write(uris[letter] + "/file", letter)
         texts = ("default", "default", uris["t"], uris["s"], uris["r"], kind)
-        with open(place.path("data/.knarr/gateway/staging-%d" % i), "wb") as note:
+        with open(site.path("data/.knarr/gateway/staging-%d" % i), "wb") as note:
             note.write("".join(text + "\0" for text in texts).encode())
-    os.kill(gateway_of(place), signal.SIGKILL)
-    until(lambda: not notes(place), "all notes are gone")
+    os.kill(gateway_of(site), signal.SIGKILL)
+    until(lambda: not notes(site), "all notes are gone")
     for i, (kind, there, expected, others) in enumerate(rows):
-        found = on_primary(place, str(i))
+        found = on_primary(site, str(i))
         same(found.get(b"t/file"), expected and expected.encode(), rows[i])
         same([letter for letter in "sr" if letter.encode() in found], list(others), rows[i])
 
 
-def forbidden_targets(place):
+def forbidden_targets(site):
     """A file goes only where a client could write the file, and nothing replaces a scope."""
-    serve(place)
+    serve(site)
     for uri in (ROOT + "a", ROOT + "d/a", "viking://user/bob/diary"):
-        place.write(uri, "stays")
-    before = tree(place.path("data/viking/default"))
+        site.write(uri, "stays")
+    before = tree(site.path("data/viking/default"))
     for method in ("COPY", "MOVE"):
         for source, target, status in (("a", "user/bob", 403), ("a", "user/b.txt", 403), ("a", "user", 405), ("d", "agent/", 405)):
-            same(dav(place, method, source, Destination="/webdav/" + target).status, status, (method, source, target))
+            same(dav(site, method, source, Destination="/webdav/" + target).status, status, (method, source, target))
     for target in ("viking://user/b.txt", "viking://agent/skills"):
-        ask(place, "POST", "/api/v1/fs/mv", {"from_uri": ROOT + "a", "to_uri": target}).error(403, "PERMISSION_DENIED")
-    same((tree(place.path("data/viking/default")), notes(place)), (before, []))
+        ask(site, "POST", "/api/v1/fs/mv", {"from_uri": ROOT + "a", "to_uri": target}).error(403, "PERMISSION_DENIED")
+    same((tree(site.path("data/viking/default")), notes(site)), (before, []))
 
 
-def conditions(place):
-    serve(place)
-    dav(place, "PUT", "a", b"1")
-    old = dav(place, "HEAD", "a").headers["ETag"]
-    same(dav(place, "PUT", "a", b"22", If_Match='"other", ' + old).status, 204)
-    now = dav(place, "HEAD", "a").headers
+def conditions(site):
+    serve(site)
+    dav(site, "PUT", "a", b"1")
+    old = dav(site, "HEAD", "a").headers["ETag"]
+    same(dav(site, "PUT", "a", b"22", If_Match='"other", ' + old).status, 204)
+    now = dav(site, "HEAD", "a").headers
     for method in ("PUT", "DELETE", "MOVE"):
         for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"},
                           {"If": "(<opaquelocktoken:1> [%s])" % old}, {"If": "</webdav/resources/a> (Not [%s])" % now["ETag"]}):
-            same(dav(place, method, "a", **destination(place, "b"), **condition).status, 412, (method, condition))
+            same(dav(site, method, "a", **destination(site, "b"), **condition).status, 412, (method, condition))
     for method, name in ("PUT", "b"), ("MKCOL", "b"), ("LOCK", "b"), ("GET", "a"):
-        same(dav(place, method, name, If_Match=old).status, 412, method)
-    same(dav(place, "GET", "a", If="([%s]) (<opaquelocktoken:1> [%s])" % (old, now["ETag"])).status, 200)
-    same(on_primary(place), {b"a": b"22"})
-    same(dav(place, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status, 204)
-    same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
+        same(dav(site, method, name, If_Match=old).status, 412, method)
+    same(dav(site, "GET", "a", If="([%s]) (<opaquelocktoken:1> [%s])" % (old, now["ETag"])).status, 200)
+    same(on_primary(site), {b"a": b"22"})
+    same(dav(site, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status, 204)
+    same(dav(site, "DELETE", "a", If_Match=dav(site, "HEAD", "a").headers["ETag"]).status, 204)
 
 
-def other_conditions(place):
+def other_conditions(site):
     """A list of If may name another file; a header may have two lines; the API has no conditions."""
-    serve(place)
-    dav(place, "PUT", "a", b"1")
-    dav(place, "PUT", "b", b"22")
-    a, b = (dav(place, "HEAD", name).headers["ETag"] for name in "ab")
+    serve(site)
+    dav(site, "PUT", "a", b"1")
+    dav(site, "PUT", "b", b"22")
+    a, b = (dav(site, "HEAD", name).headers["ETag"] for name in "ab")
     for lists in ("<%sb> (Not [%s])" % (DAV, b), "<%sb> ([%s])" % (DAV, a), "<%sno> ([%s])" % (DAV, a), "</elsewhere> (Not [%s])" % b):
         for method in ("COPY", "MOVE", "GET", "PROPPATCH"):
-            same(dav(place, method, "a", **destination(place, "b"), If=lists).status, 412, (method, lists))
-    same(dav(place, "GET", "a", If="<%sb> ([%s]) <%sno> (Not [%s])" % (DAV, a, DAV, a)).status, 200)
-    same([dav(place, "PROPPATCH", "a", If_Match=tag).status for tag in (a, b)], [207, 412])
+            same(dav(site, method, "a", **destination(site, "b"), If=lists).status, 412, (method, lists))
+    same(dav(site, "GET", "a", If="<%sb> ([%s]) <%sno> (Not [%s])" % (DAV, a, DAV, a)).status, 200)
+    same([dav(site, "PROPPATCH", "a", If_Match=tag).status for tag in (a, b)], [207, 412])
     for name, status in ("If-None-Match", 412), ("If-Match", 207):
-        client = connect(place)
+        client = connect(site)
         client.putrequest("PROPPATCH", DAV + "a")
         for tag in b, a:
             client.putheader(name, tag)
         client.endheaders()
         same(client.getresponse().status, status, name)
         client.close()
-    ask(place, "POST", "/api/v1/content/write", {"uri": ROOT + "a", "content": "3"}, headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
-    ask(place, "DELETE", "/api/v1/fs?uri=" + ROOT + "a", headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
-    same(on_primary(place), {b"a": b"1", b"b": b"22"})
-    same(dav(place, "MOVE", "a", **destination(place, "b"), If="<http://host%sb> ([%s])" % (DAV, b)).status, 204)
+    ask(site, "POST", "/api/v1/content/write", {"uri": ROOT + "a", "content": "3"}, headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
+    ask(site, "DELETE", "/api/v1/fs?uri=" + ROOT + "a", headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
+    same(on_primary(site), {b"a": b"1", b"b": b"22"})
+    same(dav(site, "MOVE", "a", **destination(site, "b"), If="<http://host%sb> ([%s])" % (DAV, b)).status, 204)
 
 
-def one_winner(place):
-    serve(place)
+def one_winner(site):
+    serve(site)
     condition = {"If-None-Match": "*"}
     with concurrent.futures.ThreadPoolExecutor(8) as clients:
         for _ in range(10):
-            statuses = list(clients.map(lambda client: dav(place, "PUT", "a", b"%d" % client, **condition).status, range(8)))
+            statuses = list(clients.map(lambda client: dav(site, "PUT", "a", b"%d" % client, **condition).status, range(8)))
             same(sorted(statuses)[1:], [412] * 7)
-            same(on_primary(place), {b"a": b"%d" % statuses.index(min(statuses))})
-            condition = {"If-Match": dav(place, "HEAD", "a").headers["ETag"]}
+            same(on_primary(site), {b"a": b"%d" % statuses.index(min(statuses))})
+            condition = {"If-Match": dav(site, "HEAD", "a").headers["ETag"]}
 
 
-def shallow_copy(place):
-    serve(place)
-    place.write(ROOT + "d/a", "a")
-    same(dav(place, "COPY", "d", **destination(place, "e", Depth="0")).status, 201)
-    same(on_primary(place), {b"d": None, b"d/a": b"a", b"e": None})
+def shallow_copy(site):
+    serve(site)
+    site.write(ROOT + "d/a", "a")
+    same(dav(site, "COPY", "d", **destination(site, "e", Depth="0")).status, 201)
+    same(on_primary(site), {b"d": None, b"d/a": b"a", b"e": None})
 
 
-def any_name(place):
-    serve(place)
+def any_name(site):
+    serve(site)
     for name in [text.encode() for text in ("Invoice #12", "why?", "a%20b", "%2F%2e%00", "%3F%25", "..\\a", "C:", "{calendar:today}",
                                             "Icon\r", "a\nb\t\x7f", " . ", "\uffff", "?" * 254)] + [b"caf\xe9"]:
         path = name + b"/" + name
-        same([dav(place, "MKCOL", name).status, dav(place, "PUT", path, b"0").status, dav(place, "PUT", path, b"1").status,
-              dav(place, "COPY", path, **destination(place, path + b"c")).status,
-              dav(place, "MOVE", path + b"c", **destination(place, path + b"m")).status,
-              dav(place, "LOCK", path + b"l").status, dav(place, "COPY", name, **destination(place, name + b"d")).status,
-              dav(place, "MOVE", name + b"d", **destination(place, name)).status], [201, 201, 204, 201, 201, 201, 201, 204], name)
+        same([dav(site, "MKCOL", name).status, dav(site, "PUT", path, b"0").status, dav(site, "PUT", path, b"1").status,
+              dav(site, "COPY", path, **destination(site, path + b"c")).status,
+              dav(site, "MOVE", path + b"c", **destination(site, path + b"m")).status,
+              dav(site, "LOCK", path + b"l").status, dav(site, "COPY", name, **destination(site, name + b"d")).status,
+              dav(site, "MOVE", name + b"d", **destination(site, name)).status], [201, 201, 204, 201, 201, 201, 201, 204], name)
         files = {name: None, path: b"1", path + b"m": b"1", path + b"l": b""}
-        same((on_primary(place), dav(place, "GET", path).body), (files, b"1"))
-        listed = xml.etree.ElementTree.fromstring(dav(place, "PROPFIND", name).body).iter("{DAV:}href")
+        same((on_primary(site), dav(site, "GET", path).body), (files, b"1"))
+        listed = xml.etree.ElementTree.fromstring(dav(site, "PROPFIND", name).body).iter("{DAV:}href")
         same({urllib.parse.unquote_to_bytes(href.text[len(DAV):].rstrip("/")) for href in listed}, set(files))
-        same(dav(place, "DELETE", name).status, 204)
+        same(dav(site, "DELETE", name).status, 204)
 
 
-def windows_times(place):
+def windows_times(site):
     def patch(path, date, more=""):
-        return dav(place, "PROPPATCH", path, '<propertyupdate xmlns="DAV:" xmlns:Z="urn:schemas-microsoft-com:"><set><prop>'
+        return dav(site, "PROPPATCH", path, '<propertyupdate xmlns="DAV:" xmlns:Z="urn:schemas-microsoft-com:"><set><prop>'
                    "<Z:Win32CreationTime>Sat, 01 Jan 2000 00:00:00 GMT</Z:Win32CreationTime>"
                    "<Z:Win32LastModifiedTime>%s</Z:Win32LastModifiedTime>%s</prop></set></propertyupdate>" % (date, more))
 
-    serve(place, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
+    serve(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
     date, files = "Fri, 14 Jul 2017 02:40:00 GMT", {"small": b"1", "large": os.urandom(300000), "a.pdf": os.urandom(300000), "d": None}
     for name, content in files.items():
-        dav(place, "PUT" if content else "MKCOL", name, content)
-        place.knarr("sync", "wait")
+        dav(site, "PUT" if content else "MKCOL", name, content)
+        site.knarr("sync", "wait")
         assert b"200 OK" in patch(name, date).body, name
         assert b"403 Forbidden" in patch(name, date.replace("2017", "2018"), "<getetag>x</getetag>").body
         patch(name, "no date")
-        assert date.encode() in dav(place, "PROPFIND", name).body, name
+        assert date.encode() in dav(site, "PROPFIND", name).body, name
     same(patch("absent", date).status, 404)
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.knarr("sync", "wait")
-    same(tree(place.path("b1/default/resources")), {name.encode(): content for name, content in files.items()})
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.knarr("sync", "wait")
+    same(tree(site.path("b1/default/resources")), {name.encode(): content for name, content in files.items()})
     for top in "data/viking", "b1":
-        same([int(os.stat(place.path(top, "default/resources", name)).st_mtime) for name in ("small", "large")], [1500000000] * 2)
-    place.knarr("verify")
+        same([int(os.stat(site.path(top, "default/resources", name)).st_mtime) for name in ("small", "large")], [1500000000] * 2)
+    site.knarr("verify")
 
 
 stories = [

@@ -15,144 +15,144 @@ from repair_story import PRIMARY, at, edit, put, rot, settle
 from support import LeftOut, backup, has, main, needs_root, same
 
 
-def with_file(place, *items):
-    begin(place, *items)
-    put(place, "a", b"good")
-    settle(place)
+def with_file(site, *items):
+    begin(site, *items)
+    put(site, "a", b"good")
+    settle(site)
 
 
-def scan(place):
-    place.knarr("verify", "--content", code=1)
+def scan(site):
+    site.knarr("verify", "--content", code=1)
 
 
-def wrong_copies(place):
-    with_file(place)
-    copy = at(place, "b1", "a")
+def wrong_copies(site):
+    with_file(site)
+    copy = at(site, "b1", "a")
     os.remove(copy)
-    scan(place)
-    follow(place, expect(place, "files_missing", "b1"), "knarr verify --repair")
-    ends_ok(place)
+    scan(site)
+    follow(site, expect(site, "files_missing", "b1"), "knarr verify --repair")
+    ends_ok(site)
     os.chmod(copy, 0o601)
-    scan(place)
-    follow(place, expect(place, "files_different", "b1"), "knarr verify --repair")
-    ends_ok(place)
+    scan(site)
+    follow(site, expect(site, "files_different", "b1"), "knarr verify --repair")
+    ends_ok(site)
     rot(copy)
-    scan(place)
-    follow(place, expect(place, "files_damaged", "b1"), "knarr verify --repair")
-    ends_ok(place, "files_set_aside")
-    follow(place, expect(place, "files_set_aside", "b1"), "knarr prune b1", "--yes")
-    ends_ok(place)
+    scan(site)
+    follow(site, expect(site, "files_damaged", "b1"), "knarr verify --repair")
+    ends_ok(site, "files_set_aside")
+    follow(site, expect(site, "files_set_aside", "b1"), "knarr prune b1", "--yes")
+    ends_ok(site)
 
 
-def foreign_files(place):
-    with_file(place)
-    edit(at(place, PRIMARY, "a"), b"mine")
-    scan(place)
-    follow(place, expect(place, "files_changed", "primary"), "knarr adopt")
-    ends_ok(place)
-    place.say(at(place, PRIMARY, "added"), "x")
-    scan(place)
-    follow(place, expect(place, "files_added", "primary"), "knarr adopt")
-    ends_ok(place)
-    place.say(at(place, "b1", "unknown"), "x")
-    scan(place)
-    follow(place, expect(place, "files_unknown", "b1"), "knarr prune b1", "--yes")
-    ends_ok(place)
+def foreign_files(site):
+    with_file(site)
+    edit(at(site, PRIMARY, "a"), b"mine")
+    scan(site)
+    follow(site, expect(site, "files_changed", "primary"), "knarr adopt")
+    ends_ok(site)
+    site.steer(at(site, PRIMARY, "added"), "x")
+    scan(site)
+    follow(site, expect(site, "files_added", "primary"), "knarr adopt")
+    ends_ok(site)
+    site.steer(at(site, "b1", "unknown"), "x")
+    scan(site)
+    follow(site, expect(site, "files_unknown", "b1"), "knarr prune b1", "--yes")
+    ends_ok(site)
 
 
-def blocked(place):
-    with_file(place)
-    os.remove(at(place, PRIMARY, "a"))
-    os.mkdir(at(place, PRIMARY, "a"))
-    scan(place)
-    remedy = expect(place, "files_blocked", "primary")
-    os.rmdir(at(place, PRIMARY, "a"))
-    follow(place, remedy, "knarr verify --repair")
-    ends_ok(place)
+def blocked(site):
+    with_file(site)
+    os.remove(at(site, PRIMARY, "a"))
+    os.mkdir(at(site, PRIMARY, "a"))
+    scan(site)
+    remedy = expect(site, "files_blocked", "primary")
+    os.rmdir(at(site, PRIMARY, "a"))
+    follow(site, remedy, "knarr verify --repair")
+    ends_ok(site)
 
 
-def unreadable(place):
+def unreadable(site):
     needs_root()
-    place.nobody()
-    with_file(place)
-    place.knarr("chmod", "600", "a", "--wait")
-    os.chown(at(place, PRIMARY, "a"), 0, 0)
-    scan(place)
-    remedy = expect(place, "files_unreadable", "primary")
-    os.chown(at(place, PRIMARY, "a"), 65534, 65534)
-    follow(place, remedy, "knarr verify --content")
-    ends_ok(place)
+    site.run_as_nobody()
+    with_file(site)
+    site.knarr("chmod", "600", "a", "--wait")
+    os.chown(at(site, PRIMARY, "a"), 0, 0)
+    scan(site)
+    remedy = expect(site, "files_unreadable", "primary")
+    os.chown(at(site, PRIMARY, "a"), 65534, 65534)
+    follow(site, remedy, "knarr verify --content")
+    ends_ok(site)
 
 
-def versions(place):
-    encryption_story.begin(place, disk(place, "b1", keep_days=7))
+def versions(site):
+    encryption_story.begin(site, disk(site, "b1", keep_days=7))
     for content in b"first", b"second":
-        put(place, "a", content)
-    same(place.stop(), 0)
-    place.knarr("key", "rotate")
-    place.start()
-    place.knarr("plan", "--apply", "--wait")
-    same(place.stop(), 0)
-    os.rename(place.path("keys/master.key.retired"), place.path("safe"))
-    place.start()
-    place.knarr("key", "audit", code=1)
-    remedy = expect(place, "key_missing", "b1")
-    os.rename(place.path("safe"), place.path("keys/master.key.retired"))
-    follow(place, remedy, "knarr reload")
-    follow(place, remedy, "knarr key audit")
-    ends_ok(place)
-    rot(min(filter(os.path.getsize, glob.glob(place.path("b1/.knarr-versions/*/default/resources/a/*")))), -1)
-    scan(place)
-    remedy = expect(place, "versions_damaged", "b1")
-    follow(place, remedy, "knarr prune b1 --versions-before", "0s", "--yes")
-    follow(place, remedy, "knarr verify --content")
-    ends_ok(place)
+        put(site, "a", content)
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    same(site.stop(), 0)
+    os.rename(site.path("keys/master.key.retired"), site.path("safe"))
+    site.start()
+    site.knarr("key", "audit", code=1)
+    remedy = expect(site, "key_missing", "b1")
+    os.rename(site.path("safe"), site.path("keys/master.key.retired"))
+    follow(site, remedy, "knarr reload")
+    follow(site, remedy, "knarr key audit")
+    ends_ok(site)
+    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-versions/*/default/resources/a/*")))), -1)
+    scan(site)
+    remedy = expect(site, "versions_damaged", "b1")
+    follow(site, remedy, "knarr prune b1 --versions-before", "0s", "--yes")
+    follow(site, remedy, "knarr verify --content")
+    ends_ok(site)
 
 
-def lost(place):
-    with_file(place)
-    put(place, "lost", b"x")
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    os.remove(at(place, PRIMARY, "lost"))
-    place.start()
-    remedy = expect(place, "files_lost", "b1")
-    same(place.stop(), 0)
-    follow(place, remedy, "knarr restore --unlisted")
-    place.start()
-    ends_ok(place)
-    same(place.knarr("read", "lost"), "x")
+def lost(site):
+    with_file(site)
+    put(site, "lost", b"x")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.remove(at(site, PRIMARY, "lost"))
+    site.start()
+    remedy = expect(site, "files_lost", "b1")
+    same(site.stop(), 0)
+    follow(site, remedy, "knarr restore --unlisted")
+    site.start()
+    ends_ok(site)
+    same(site.knarr("read", "lost"), "x")
 
 
-def no_whole_point(place):
+def no_whole_point(site):
     """The late file fits only without the removed file, which the last whole point needs."""
-    with Mounted(place, "small", 28 * MIB):
-        place.say("small/filler", "x" * 16 * MIB)
-        begin(place, backup("b1", place.path("small/b1")))
-        put(place, "old", os.urandom(7 * MIB))
-        place.in_sync()
-        place.knarr("put", "-", "huge", stdin=os.urandom(13 * MIB))
-        expect(place, "copies_failing", "b1", "space")
-        place.knarr("rm", "old", "--wait")
-        put(place, "late", os.urandom(7 * MIB))
-        has(expect(place, "no_whole_point", "b1"), "free space on b1")
-        os.remove(place.path("small/filler"))
-        ends_ok(place)
+    with Mounted(site, "small", 28 * MIB):
+        site.steer("small/filler", "x" * 16 * MIB)
+        begin(site, backup("b1", site.path("small/b1")))
+        put(site, "old", os.urandom(7 * MIB))
+        site.in_sync()
+        site.knarr("put", "-", "huge", stdin=os.urandom(13 * MIB))
+        expect(site, "copies_failing", "b1", "space")
+        site.knarr("rm", "old", "--wait")
+        put(site, "late", os.urandom(7 * MIB))
+        has(expect(site, "no_whole_point", "b1"), "free space on b1")
+        os.remove(site.path("small/filler"))
+        ends_ok(site)
 
 
-def overdue(place):
+def overdue(site):
     """A pause keeps the scheduled scan away."""
     if not clock_story.LIBRARIES:
         raise LeftOut("needs libfaketime")
-    place.configure()
-    clock_story.start(place, "+0")
-    ends_ok(place)
-    place.knarr("sync", "pause", "b1")
-    clock_story.turn(place, "+15d")
-    remedy = expect(place, "scan_overdue", "b1")
-    follow(place, expect(place, "backup_paused", "b1"), "knarr sync resume b1")
-    follow(place, remedy, "knarr verify --content")
-    ends_ok(place)
+    site.configure()
+    clock_story.start(site, "+0")
+    ends_ok(site)
+    site.knarr("sync", "pause", "b1")
+    clock_story.turn(site, "+15d")
+    remedy = expect(site, "scan_overdue", "b1")
+    follow(site, expect(site, "backup_paused", "b1"), "knarr sync resume b1")
+    follow(site, remedy, "knarr verify --content")
+    ends_ok(site)
 
 
 main([

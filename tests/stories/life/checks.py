@@ -40,7 +40,7 @@ def backups_restore_the_model(life):
 def mount_points_are_unused(life):
     real = life.real
     for name in sorted(real.detached):
-        if not real.is_remote(name) and os.path.exists(real.place.path(name)):
+        if not real.is_remote(name) and os.path.exists(real.site.path(name)):
             life.fail("mount point is used", "the server has created the directory of " + name, backup=name)
             raise Abandoned
 
@@ -99,7 +99,7 @@ def past_is_right_or_refused(life, mark, result, expected, found):
 
 
 def past_is_readable(life, mark):
-    target = life.real.place.path("past")
+    target = life.real.site.path("past")
     result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
     past_is_right_or_refused(life, mark, result, mark.model.files, files_below(target))
     shutil.rmtree(target, ignore_errors=True)

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 from model import ROOT, Files
-from support import TIMEOUT_SECONDS, Place, backup, content_of, replace, same, tree, until
+from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, tree, until
 
 import knarr
 
@@ -37,8 +37,8 @@ def files_below(directory):
 
 
 class Installation:
-    def __init__(self, place, transcript):
-        self.place = place
+    def __init__(self, site, transcript):
+        self.site = site
         self.transcript = transcript  # a list of lines
         self.worker = None
         self.is_promoted = False  # the worker's backup has become a disk of the server
@@ -47,7 +47,7 @@ class Installation:
     # ---- the configuration -----------------------------------------------------------------
 
     def disk_item(self, name):
-        return backup(name, self.place.path(name), keep_days=30)
+        return backup(name, self.site.path(name), keep_days=30)
 
     def item(self, name):
         return {"name": name, "backend": "remote"} if self.is_remote(name) else self.disk_item(name)
@@ -56,16 +56,16 @@ class Installation:
         return name == WORKER and not self.is_promoted
 
     def conf(self):
-        return json.loads(content_of(self.place.conf))
+        return json.loads(content_of(self.site.conf))
 
     def create(self, names, is_encrypted):
-        place = self.place
-        endpoint = "ipc://" + place.path("workers.sock")
-        os.mkdir(place.path("keys"))
-        place.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
-        encryption = {"enabled": is_encrypted, "local": {"key_file": place.path("keys/root")}}
-        place.write_conf(json.dumps({**self.conf(), "encryption": encryption}, indent=1))
-        replace(place.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER)}))
+        site = self.site
+        endpoint = "ipc://" + site.path("workers.sock")
+        os.mkdir(site.path("keys"))
+        site.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
+        encryption = {"enabled": is_encrypted, "local": {"key_file": site.path("keys/root")}}
+        site.write_conf(json.dumps({**self.conf(), "encryption": encryption}, indent=1))
+        replace(site.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER)}))
         self.start()
         if WORKER in names:
             self.start_worker()
@@ -73,20 +73,20 @@ class Installation:
     # ---- processes -------------------------------------------------------------------------
 
     def start(self):
-        self.place.start()
+        self.site.start()
 
     def stop(self):
-        same(self.place.stop(), 0, "the server's exit status")
+        same(self.site.stop(), 0, "the server's exit status")
 
     def kill(self):
-        same(self.place.stop(signal.SIGKILL), -signal.SIGKILL, "the server's exit status")
+        same(self.site.stop(signal.SIGKILL), -signal.SIGKILL, "the server's exit status")
 
     def start_worker(self):
-        place = self.place
+        site = self.site
         self.worker = subprocess.Popen(
-            [os.path.join(place.programs, "knarr-worker"), "--config", place.path("worker.conf")],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=place.log, env=place.environment())
-        place.clients.append(self.worker)
+            [os.path.join(site.programs, "knarr-worker"), "--config", site.path("worker.conf")],
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=site.log, env=site.environment())
+        site.clients.append(self.worker)
 
     def kill_worker(self):
         self.worker.kill()
@@ -94,7 +94,7 @@ class Installation:
         self.worker = None
 
     def processes(self):
-        return self.place.servers + ([self.worker] if self.worker else [])
+        return self.site.servers + ([self.worker] if self.worker else [])
 
     def assert_running(self):
         for process in self.processes():
@@ -115,7 +115,7 @@ class Installation:
 
     def run(self, *words):
         """Runs a command that may fail. Returns the exit status, and the text of both outputs."""
-        done = self.place.run(*words)
+        done = self.site.run(*words)
         text = (done.stdout + done.stderr).decode(errors="replace")
         entry = "\n        ".join(["    knarr %s: %d" % (" ".join(words), done.returncode), *text.splitlines()])
         if entry not in self.transcript[-1:]:
@@ -130,16 +130,16 @@ class Installation:
         assert self.succeeds(*words), self.transcript[-1]
 
     def states(self):
-        return {entry["name"]: entry["state"] for entry in json.loads(self.place.knarr("status", "--json"))["backups"]}
+        return {entry["name"]: entry["state"] for entry in json.loads(self.site.knarr("status", "--json"))["backups"]}
 
     def free_versions(self, name):
         if self.is_remote(name):
-            self.place.knarr("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker")
+            self.site.knarr("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker")
         else:
             self.knarr("prune", name, "--versions-before", "0s", "--yes")
 
     def client(self):
-        return knarr.Client(self.place.endpoint(), timeout=TIMEOUT_SECONDS)
+        return knarr.Client(self.site.endpoint(), timeout=TIMEOUT_SECONDS)
 
     def is_directory(self, path):
         with self.client() as client, contextlib.suppress(FileNotFoundError):
@@ -165,8 +165,8 @@ class Installation:
     def disk(self, name):
         """Returns the directory of "primary" or of a backup, also while the backup is detached."""
         if name in self.detached and not self.is_remote(name):
-            return self.place.path(name + ".detached")
-        return self.place.path("data/viking" if name == "primary" else name)
+            return self.site.path(name + ".detached")
+        return self.site.path("data/viking" if name == "primary" else name)
 
     def stored_path(self, name, path=""):
         return os.path.join(self.disk(name), "default/resources", path)
@@ -176,28 +176,28 @@ class Installation:
         if self.is_remote(name):
             self.kill_worker()
         else:
-            os.rename(self.place.path(name), self.disk(name))
+            os.rename(self.site.path(name), self.disk(name))
 
     def attach(self, name):
         if self.is_remote(name):
             self.start_worker()
         else:
-            os.rename(self.disk(name), self.place.path(name))
+            os.rename(self.disk(name), self.site.path(name))
         self.detached.remove(name)
 
     @contextlib.contextmanager
     def clone(self):
         """Yields another installation with copies of the backups, the keys and the settings, but without a primary."""
-        directory = self.place.path("clone")
+        directory = self.site.path("clone")
         os.mkdir(directory)
         conf = self.conf()
-        shutil.copytree(self.place.path("keys"), os.path.join(directory, "keys"))
+        shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
         with self.frozen():
             for item in conf["storage"]["agfs"]["backups"]["items"]:
                 item.update(self.disk_item(item["name"]))
                 subprocess.run(["cp", "-a", self.disk(item["name"]), os.path.join(directory, item["name"])], check=True)
-        with contextlib.closing(Place(self.place.programs, directory)) as place:
-            place.write_conf(json.dumps(conf).replace(self.place.directory, directory))
+        with contextlib.closing(Site(self.site.programs, directory)) as site:
+            site.write_conf(json.dumps(conf).replace(self.site.directory, directory))
             self.transcript.append("    with copies of the backups:")
-            yield Installation(place, self.transcript)
+            yield Installation(site, self.transcript)
         shutil.rmtree(directory)

@@ -22,9 +22,9 @@ class Abandoned(Exception):
 
 
 class Life:
-    def __init__(self, place):
+    def __init__(self, site):
         self.transcript = []
-        self.real = Installation(place, self.transcript)
+        self.real = Installation(site, self.transcript)
         self.model = Model()
         self.done = []  # the words of each step so far, without skipped steps
         self.marks = []

@@ -43,9 +43,9 @@ def live(options, title, script):
     """Runs a script in a new installation."""
     life = failure = None
 
-    def story(place):
+    def story(site):
         nonlocal life, failure
-        life = Life(place)
+        life = Life(site)
         try:
             for line in [*script, "end"]:
                 take_step(life, line)
@@ -104,7 +104,7 @@ def run_seeds(options):
     print("%d lives, %d failed" % (len(scripts), failed))
     unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name]]
     if unused:
-        print("NOT SO every step has run. The tour lacks:", ", ".join(unused))
+        print("FAILED every step has run. The tour lacks:", ", ".join(unused))
     return not failed and not unused
 
 

@@ -106,7 +106,7 @@ def recover(life):
     if life.has_damage:
         life.real.run("verify", "--content")
         await_ok(life)
-    life.real.place.in_sync()
+    life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_rearranged = False
     life.recent = [Files(life.model.files)]

@@ -323,7 +323,7 @@ def lose(life, part, timing, command):
     real.kill()
     for name in sorted(real.detached):
         recovery.attach(life, name)
-    shutil.rmtree(real.place.path(LOST_DIRECTORIES[part]))
+    shutil.rmtree(real.site.path(LOST_DIRECTORIES[part]))
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete restore fails", text)
@@ -362,7 +362,7 @@ def promote(life, name, timing):
 def lose_catalog(life):
     recover(life)
     life.real.stop()
-    shutil.rmtree(life.real.place.path(LOST_DIRECTORIES["catalog"]))
+    shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
     life.real.start()
     if life.has_done("redirect"):  # the start may not have reached a target
         life.remedies.add("start")
@@ -376,7 +376,7 @@ def lose_in_outage(life, name, part):
     recover(life)
     real.stop()
     real.detach(name)
-    shutil.rmtree(real.place.path(LOST_DIRECTORIES[part]))
+    shutil.rmtree(real.site.path(LOST_DIRECTORIES[part]))
     if part != "catalog":
         real.run("restore")
     real.start()

@@ -16,7 +16,7 @@ import subprocess
 import sys
 
 import paths  # noqa: F401
-from http_support import ask, found_at
+from http_support import ask, await_gateway
 from support import backup, content_of, has, main, replace, same
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -47,48 +47,48 @@ def same_messages(release):
         same([field for field in now[tag][len(fields):] if not field.endswith("?")], [], "new fields of " + tag)
 
 
-def tar(place, *words):
-    subprocess.run(["tar", "--xattrs", "--xattrs-include=user.*", "--warning=none", "-C", place.directory, *words], check=True)
+def tar(site, *words):
+    subprocess.run(["tar", "--xattrs", "--xattrs-include=user.*", "--warning=none", "-C", site.directory, *words], check=True)
 
 
-def record(place, release, kind):
+def record(site, release, kind):
     agfs = {"knarr": {"journal_segment_bytes": 1 << 20},
             "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["a", "b"]}],
             "backups": {"items": [backup("a", "./a", keep_days=3650), backup("b", "./b", encryption={"enabled": False})]}}
-    place.write_conf(json.dumps({"server": {"port": 0, "root_api_key": "only for this test"}, "storage": {"workspace": "./data", "agfs": agfs},
-                                 "encryption": {"enabled": kind == "encrypted", "local": {"key_file": "keys/master"}}}, indent=1))
-    os.mkdir(place.path("keys"))
-    place.start()
+    site.write_conf(json.dumps({"server": {"port": 0, "root_api_key": "only for this test"}, "storage": {"workspace": "./data", "agfs": agfs},
+                                "encryption": {"enabled": kind == "encrypted", "local": {"key_file": "keys/master"}}}, indent=1))
+    os.mkdir(site.path("keys"))
+    site.start()
     for name, content in ("kept.txt", "first"), ("gone", "x"), *FILES.items():
-        place.knarr("write", TOP + name.replace("moved", "old"), "--content", content, "--wait")
-    place.knarr("mv", TOP + "old", TOP + "moved")
-    replace(place.path("keys/ann"), place.knarr("access", "add", "ann").strip())
-    place.in_sync()
-    place.knarr("sync", "pause", "b")
-    place.knarr("rm", TOP + "gone")
+        site.knarr("write", TOP + name.replace("moved", "old"), "--content", content, "--wait")
+    site.knarr("mv", TOP + "old", TOP + "moved")
+    replace(site.path("keys/ann"), site.knarr("access", "add", "ann").strip())
+    site.in_sync()
+    site.knarr("sync", "pause", "b")
+    site.knarr("rm", TOP + "gone")
     for name, content in LATE.items():
-        place.knarr("write", TOP + name, "--content", content, "--acks", "1")
-    place.stop(signal.SIGKILL)
-    tar(place, "--owner=0", "--group=0", "-cJf", "%s/%s.tar.xz" % (release, kind), "ov.conf", "keys", "data", "a", "b")
+        site.knarr("write", TOP + name, "--content", content, "--acks", "1")
+    site.stop(signal.SIGKILL)
+    tar(site, "--owner=0", "--group=0", "-cJf", "%s/%s.tar.xz" % (release, kind), "ov.conf", "keys", "data", "a", "b")
 
 
-def start_on(place, archive, lost):
-    tar(place, "-xf", archive)
+def start_on(site, archive, lost):
+    tar(site, "-xf", archive)
     if lost:
-        shutil.rmtree(place.path(lost))
-        place.knarr("restore")
-    place.start()
+        shutil.rmtree(site.path(lost))
+        site.knarr("restore")
+    site.start()
     if not lost:
-        has(place.knarr("sync", "status"), "paused")
-    place.knarr("sync", "resume", "b")
-    key = {"X-API-Key": content_of(place.path("keys/ann")).decode()}
+        has(site.knarr("sync", "status"), "paused")
+    site.knarr("sync", "resume", "b")
+    key = {"X-API-Key": content_of(site.path("keys/ann")).decode()}
     for name, content in {**FILES, **LATE}.items():
-        same(ask(found_at(place), "GET", "/api/v1/content/read", query={"uri": TOP + name}, headers=key).result(), content)
-    place.knarr("read", TOP + "gone", code=1)
-    place.in_sync()
-    place.knarr("verify", "--content")
-    has(place.knarr("versions", TOP + "kept.txt"), " 5  a")
-    same(content_of(place.path("b/default/resources/late.txt")).decode(), LATE["late.txt"])
+        same(ask(await_gateway(site), "GET", "/api/v1/content/read", query={"uri": TOP + name}, headers=key).result(), content)
+    site.knarr("read", TOP + "gone", code=1)
+    site.in_sync()
+    site.knarr("verify", "--content")
+    has(site.knarr("versions", TOP + "kept.txt"), " 5  a")
+    same(content_of(site.path("b/default/resources/late.txt")).decode(), LATE["late.txt"])
 
 
 def checks(release):
@@ -97,13 +97,13 @@ def checks(release):
     for archive in sorted(glob.glob(release + "/*.tar.xz")):
         for lost, outcome in ("", "starts"), ("data", "is restored"):
             yield ("%s state of %s %s" % (os.path.basename(archive).split(".")[0], version, outcome),
-                   lambda place, archive=archive, lost=lost: start_on(place, archive, lost))
+                   lambda site, archive=archive, lost=lost: start_on(site, archive, lost))
 
 
 def recordings(release):
     os.mkdir(release)
     replace(release + "/messages", "".join(" ".join([tag, *fields]) + "\n" for tag, fields in messages().items()))
-    return [("recorded: " + kind, lambda place, kind=kind: record(place, release, kind)) for kind in ("plain", "encrypted")]
+    return [("recorded: " + kind, lambda site, kind=kind: record(site, release, kind)) for kind in ("plain", "encrypted")]
 
 
 if sys.argv[2:3] == ["--record"]:

@@ -14,266 +14,266 @@ LOG = bytes(range(256)) * (5 << 12)  # 5 MiB
 PLACES = PRIMARY, "b1"
 
 
-def begin(place, fault=""):
+def begin(site, fault=""):
     """No checkpoint comes by itself, so a start repeats every change."""
-    place.configure(knarr={"checkpoint_interval_ms": 600000, "journal_segment_bytes": 4 << 20})
-    place.server_environment = {"KNARR_FAULT": fault} if fault else {}
-    place.start()
-    place.in_sync()  # the first comparison must not find the log, and copy the log again
-    put(place, "log", LOG)
+    site.configure(knarr={"checkpoint_interval_ms": 600000, "journal_segment_bytes": 4 << 20})
+    site.server_environment = {"KNARR_FAULT": fault} if fault else {}
+    site.start()
+    site.in_sync()  # the first comparison must not find the log, and copy the log again
+    put(site, "log", LOG)
 
 
-def start_again(place):
-    place.stop(signal.SIGKILL)
-    place.server_environment = {}
-    place.start()
+def start_again(site):
+    site.stop(signal.SIGKILL)
+    site.server_environment = {}
+    site.start()
 
 
-def append(place, line, *more, name="log", code=0):
-    return place.knarr("write", ROOT + name, "--append", "--content", line, *more, code=code)
+def append(site, line, *more, name="log", code=0):
+    return site.knarr("write", ROOT + name, "--append", "--content", line, *more, code=code)
 
 
-def everywhere(place, content, name="log"):
-    place.in_sync()
-    same([content_of(at(place, where, name)) == content for where in PLACES], [True, True], name)
-    place.knarr("verify")
+def everywhere(site, content, name="log"):
+    site.in_sync()
+    same([content_of(at(site, where, name)) == content for where in PLACES], [True, True], name)
+    site.knarr("verify")
 
 
 def counter(process, name):
     return int(content_of("/proc/%d/io" % process.pid).split(name + b":")[1].split()[0])
 
 
-def written(place):
+def written(site):
     """The bytes that the server has given to the kernel, for files and sockets."""
-    return counter(place.servers[-1], b"wchar")
+    return counter(site.servers[-1], b"wchar")
 
 
-def inodes(place):
-    return [os.stat(at(place, where, "log")).st_ino for where in PLACES]
+def inodes(site):
+    return [os.stat(at(site, where, "log")).st_ino for where in PLACES]
 
 
-def cost(place):
-    begin(place)
-    before, files = written(place), inodes(place)
+def cost(site):
+    begin(site)
+    before, files = written(site), inodes(site)
     for number in range(10):
-        append(place, "line %d\n" % number)
+        append(site, "line %d\n" % number)
     content = LOG + b"".join(b"line %d\n" % number for number in range(10))
-    everywhere(place, content)
-    same((written(place) - before < len(LOG), inodes(place)), (True, files), written(place) - before)
-    same(repair(place), {})
-    same(place.stop(), 0)
-    place.start()
-    put(place, "other", b"x")  # a backup that is not open yet would get the whole log later
-    place.in_sync()
-    before = written(place)
-    append(place, "more")
-    everywhere(place, content + b"more")
-    same(written(place) - before < len(LOG), True, "after a restart")
-    rot(at(place, PRIMARY, "log"))
-    same(repair(place), {("log", "primary"): "damaged"})
+    everywhere(site, content)
+    same((written(site) - before < len(LOG), inodes(site)), (True, files), written(site) - before)
+    same(repair(site), {})
+    same(site.stop(), 0)
+    site.start()
+    put(site, "other", b"x")  # a backup that is not open yet would get the whole log later
+    site.in_sync()
+    before = written(site)
+    append(site, "more")
+    everywhere(site, content + b"more")
+    same(written(site) - before < len(LOG), True, "after a restart")
+    rot(at(site, PRIMARY, "log"))
+    same(repair(site), {("log", "primary"): "damaged"})
 
 
-def other_names(place):
-    begin(place)
+def other_names(site):
+    begin(site)
     for where in PLACES:
-        os.link(at(place, where, "log"), place.path(where + "-snapshot"))
-    append(place, "a")
-    everywhere(place, LOG + b"a")
-    start_again(place)
-    same([content_of(place.path(where + "-snapshot")) == LOG for where in PLACES], [True, True])
+        os.link(at(site, where, "log"), site.path(where + "-snapshot"))
+    append(site, "a")
+    everywhere(site, LOG + b"a")
+    start_again(site)
+    same([content_of(site.path(where + "-snapshot")) == LOG for where in PLACES], [True, True])
 
 
-def wrong_head(place):
-    begin(place)
-    rot(at(place, "b1", "log"))
-    append(place, "a")
-    everywhere(place, LOG + b"a")
+def wrong_head(site):
+    begin(site)
+    rot(at(site, "b1", "log"))
+    append(site, "a")
+    everywhere(site, LOG + b"a")
 
 
-def same_size_and_time(place):
+def same_size_and_time(site):
     """The running hash of the first content must not serve the second content."""
-    begin(place)
-    append(place, "a", "--wait")
-    os.mkdir(place.path("source"))
+    begin(site)
+    append(site, "a", "--wait")
+    os.mkdir(site.path("source"))
     other = LOG[::-1] + b"b"
-    with open(place.path("source/log"), "wb") as file:
+    with open(site.path("source/log"), "wb") as file:
         file.write(other)
-    os.utime(place.path("source/log"), ns=(0, os.stat(at(place, PRIMARY, "log")).st_mtime_ns))
-    place.knarr("rm", ROOT + "log")
-    place.knarr("import", "source", ROOT[:-1], "--wait")
-    append(place, "c")
-    everywhere(place, other + b"c")
-    same(repair(place), {})
+    os.utime(site.path("source/log"), ns=(0, os.stat(at(site, PRIMARY, "log")).st_mtime_ns))
+    site.knarr("rm", ROOT + "log")
+    site.knarr("import", "source", ROOT[:-1], "--wait")
+    append(site, "c")
+    everywhere(site, other + b"c")
+    same(repair(site), {})
 
 
-def replay(place):
-    begin(place)
-    append(place, "one")
-    place.knarr("mv", ROOT + "log", ROOT + "old")
-    append(place, "two", name="old")
-    put(place, "log", LOG[::-1])
-    append(place, "three")
-    put(place, "log", LOG + LOG)
-    append(place, "four")
-    place.knarr("chmod", "400", ROOT + "log")
-    start_again(place)
-    everywhere(place, LOG + b"onetwo", "old")
-    everywhere(place, LOG + LOG + b"four")
-    same(os.stat(at(place, PRIMARY, "log")).st_mode & 0o777, 0o400)
+def replay(site):
+    begin(site)
+    append(site, "one")
+    site.knarr("mv", ROOT + "log", ROOT + "old")
+    append(site, "two", name="old")
+    put(site, "log", LOG[::-1])
+    append(site, "three")
+    put(site, "log", LOG + LOG)
+    append(site, "four")
+    site.knarr("chmod", "400", ROOT + "log")
+    start_again(site)
+    everywhere(site, LOG + b"onetwo", "old")
+    everywhere(site, LOG + LOG + b"four")
+    same(os.stat(at(site, PRIMARY, "log")).st_mode & 0o777, 0o400)
 
 
-def edit_before_replay(place):
+def edit_before_replay(site):
     """The start gives the other program's head the recorded end and time."""
-    begin(place)
-    same(place.stop(), 0)
-    place.start()
-    append(place, "one", "--wait")
-    place.stop(signal.SIGKILL)
-    edit(at(place, PRIMARY, "log"), LOG[::-1] + b"other")
-    place.start()
-    until(lambda: place.run("verify", "--repair").returncode == 0 and content_of(at(place, PRIMARY, "log")) == LOG + b"one",
+    begin(site)
+    same(site.stop(), 0)
+    site.start()
+    append(site, "one", "--wait")
+    site.stop(signal.SIGKILL)
+    edit(at(site, PRIMARY, "log"), LOG[::-1] + b"other")
+    site.start()
+    until(lambda: site.run("verify", "--repair").returncode == 0 and content_of(at(site, PRIMARY, "log")) == LOG + b"one",
           "the file is mended")
-    aside, = json.loads(place.knarr("prune", "primary", "--json"))
-    same(content_of(place.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one", True)
+    aside, = json.loads(site.knarr("prune", "primary", "--json"))
+    same(content_of(site.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one", True)
 
 
-def later_mode(place):
+def later_mode(site):
     if os.geteuid() == 0:
-        place.nobody()  # root may read every file
-    begin(place)
-    same(place.stop(), 0)
-    place.start()
-    append(place, "one", "--wait")
-    place.knarr("chmod", "200", ROOT + "log", "--wait")
-    before = inodes(place)[0]
-    start_again(place)
-    found = os.stat(at(place, PRIMARY, "log"))
+        site.run_as_nobody()  # root may read every file
+    begin(site)
+    same(site.stop(), 0)
+    site.start()
+    append(site, "one", "--wait")
+    site.knarr("chmod", "200", ROOT + "log", "--wait")
+    before = inodes(site)[0]
+    start_again(site)
+    found = os.stat(at(site, PRIMARY, "log"))
     same((found.st_mode & 0o777, found.st_ino), (0o200, before))
-    place.knarr("chmod", "600", ROOT + "log")
-    same(content_of(at(place, PRIMARY, "log")) == LOG + b"one", True)
+    site.knarr("chmod", "600", ROOT + "log")
+    same(content_of(at(site, PRIMARY, "log")) == LOG + b"one", True)
 
 
 def dies_in_append(fault):
-    def story(place):
-        begin(place, fault)
-        client = place.begin("write", ROOT + "log", "--append", "--content", "0123456789")
-        place.servers[-1].wait(TIMEOUT_SECONDS)
+    def story(site):
+        begin(site, fault)
+        client = site.start_client("write", ROOT + "log", "--append", "--content", "0123456789")
+        site.servers[-1].wait(TIMEOUT_SECONDS)
         client.kill()
-        same(os.path.getsize(at(place, PRIMARY, "log")), len(LOG) + 5)
-        start_again(place)
-        everywhere(place, LOG + b"0123456789")
-        same(repair(place), {})
+        same(os.path.getsize(at(site, PRIMARY, "log")), len(LOG) + 5)
+        start_again(site)
+        everywhere(site, LOG + b"0123456789")
+        same(repair(site), {})
     return story
 
 
-def full_disk(place):
-    begin(place, "call=copy when=2 do=ENOSPC;call=copy when=1 do=short")
-    before = os.stat(at(place, PRIMARY, "log"))
-    append(place, "0123456789", code=1)
-    same(os.stat(at(place, PRIMARY, "log")).st_mtime_ns, before.st_mtime_ns)
-    everywhere(place, LOG)
-    append(place, "a")
-    start_again(place)
-    everywhere(place, LOG + b"a")
+def full_disk(site):
+    begin(site, "call=copy when=2 do=ENOSPC;call=copy when=1 do=short")
+    before = os.stat(at(site, PRIMARY, "log"))
+    append(site, "0123456789", code=1)
+    same(os.stat(at(site, PRIMARY, "log")).st_mtime_ns, before.st_mtime_ns)
+    everywhere(site, LOG)
+    append(site, "a")
+    start_again(site)
+    everywhere(site, LOG + b"a")
 
 
-def grows_during_copy(place):
+def grows_during_copy(site):
     """The rate makes the copy last for several appends, on any machine that can append."""
-    begin(place)
-    os.remove(at(place, "b1", "log"))
-    place.knarr("sync", "limit", "b1", "8M")
+    begin(site)
+    os.remove(at(site, "b1", "log"))
+    site.knarr("sync", "limit", "b1", "8M")
     lines = []
 
     def has_copy():
-        lines.append(append(place, "x"))
-        return os.path.exists(at(place, "b1", "log"))
+        lines.append(append(site, "x"))
+        return os.path.exists(at(site, "b1", "log"))
 
     until(has_copy, "the backup gets a version")
-    everywhere(place, LOG + b"x" * len(lines))
+    everywhere(site, LOG + b"x" * len(lines))
 
 
-def imported(place):
+def imported(site):
     def send(content):
-        with open(place.path("source/log"), "wb") as file:
+        with open(site.path("source/log"), "wb") as file:
             file.write(content)
-        before = written(place)
-        has(place.knarr("import", "source", ROOT[:-1], "--wait"), "1 sent")
-        everywhere(place, content)
-        has(place.knarr("import", "source", ROOT[:-1]), "0 sent")
-        return written(place) - before
+        before = written(site)
+        has(site.knarr("import", "source", ROOT[:-1], "--wait"), "1 sent")
+        everywhere(site, content)
+        has(site.knarr("import", "source", ROOT[:-1]), "0 sent")
+        return written(site) - before
 
-    begin(place)
-    os.mkdir(place.path("source"))
+    begin(site)
+    os.mkdir(site.path("source"))
     same(send(LOG + b"line") < len(LOG), True)
     send(b"x" + LOG + b"line")
-    rot(at(place, PRIMARY, "log"))
+    rot(at(site, PRIMARY, "log"))
     send(b"x" + LOG + b"line two")
 
 
-def imported_after_change(place):
+def imported_after_change(site):
     """The record no longer describes the file, as after the import of a second client."""
     def seq():
-        return json.loads(place.write(ROOT + "other", "x", "--json"))["seq"]
+        return json.loads(site.write(ROOT + "other", "x", "--json"))["seq"]
 
-    begin(place)
-    os.mkdir(place.path("source"))
-    with open(place.path("source/log"), "wb") as source, open(at(place, PRIMARY, "log"), "ab") as log:
+    begin(site)
+    os.mkdir(site.path("source"))
+    with open(site.path("source/log"), "wb") as source, open(at(site, PRIMARY, "log"), "ab") as log:
         source.write(LOG + b"one two")
         log.write(b"one")
     before = seq()
-    has(place.knarr("import", "source", ROOT[:-1]), "1 sent")
+    has(site.knarr("import", "source", ROOT[:-1]), "1 sent")
     same(seq() - before, 2, "no change gave the file a wrong end")
-    everywhere(place, LOG + b"one two")
+    everywhere(site, LOG + b"one two")
 
 
-def begin_with_worker(place, **more):
-    place.configure([{"name": "b1", "backend": "remote"}])
-    place.start()
-    worker = Worker(place, backup=backup("b1", place.path("b1"), **more))
-    place.in_sync()
-    put(place, "log", LOG)
-    os.mkdir(place.path("source"))
+def begin_with_worker(site, **more):
+    site.configure([{"name": "b1", "backend": "remote"}])
+    site.start()
+    worker = Worker(site, backup=backup("b1", site.path("b1"), **more))
+    site.in_sync()
+    put(site, "log", LOG)
+    os.mkdir(site.path("source"))
     return worker.process
 
 
-def import_log(place, content):
-    with open(place.path("source/log"), "wb") as file:
+def import_log(site, content):
+    with open(site.path("source/log"), "wb") as file:
         file.write(content)
-    place.knarr("import", "source", ROOT[:-1], "--wait")
-    everywhere(place, content)
+    site.knarr("import", "source", ROOT[:-1], "--wait")
+    everywhere(site, content)
 
 
-def at_a_worker(place):
+def at_a_worker(site):
     """A worker writes every byte that arrives, so its counter also limits the bytes on the network."""
-    worker = begin_with_worker(place)
-    wrote, read, files = counter(worker, b"wchar"), counter(worker, b"rchar"), inodes(place)
+    worker = begin_with_worker(site)
+    wrote, read, files = counter(worker, b"wchar"), counter(worker, b"rchar"), inodes(site)
     for number in range(10):
-        append(place, str(number), "--wait")
+        append(site, str(number), "--wait")
     wrote, read = counter(worker, b"wchar") - wrote, counter(worker, b"rchar") - read
-    same((wrote < len(LOG) / 10, read < 2 * len(LOG), inodes(place)), (True, True, files), (wrote, read))
-    everywhere(place, LOG + b"0123456789")
-    put(place, "log", LOG[::-1])
-    files = inodes(place)
-    import_log(place, LOG[::-1] + LOG + LOG)  # the tail arrives while the worker reads its copy
-    same(inodes(place), files)
+    same((wrote < len(LOG) / 10, read < 2 * len(LOG), inodes(site)), (True, True, files), (wrote, read))
+    everywhere(site, LOG + b"0123456789")
+    put(site, "log", LOG[::-1])
+    files = inodes(site)
+    import_log(site, LOG[::-1] + LOG + LOG)  # the tail arrives while the worker reads its copy
+    same(inodes(site), files)
 
 
-def wrong_head_at_a_worker(place):
-    begin_with_worker(place)
-    failures = place.status("b1")["failures"]
-    rot(at(place, "b1", "log"))
-    append(place, "a")
-    everywhere(place, LOG + b"a")
-    same(place.status("b1")["failures"], failures)
+def wrong_head_at_a_worker(site):
+    begin_with_worker(site)
+    failures = site.status("b1")["failures"]
+    rot(at(site, "b1", "log"))
+    append(site, "a")
+    everywhere(site, LOG + b"a")
+    same(site.status("b1")["failures"], failures)
 
 
-def versions_at_a_worker(place):
+def versions_at_a_worker(site):
     """A kept version needs no copy."""
-    begin_with_worker(place, keep_days=1)
-    failures, before = place.status("b1")["failures"], inodes(place)
-    import_log(place, LOG * 4)
-    same([a == b for a, b in zip(inodes(place), before)], [True, True])
-    same(place.status("b1")["failures"], failures)
+    begin_with_worker(site, keep_days=1)
+    failures, before = site.status("b1")["failures"], inodes(site)
+    import_log(site, LOG * 4)
+    same([a == b for a, b in zip(inodes(site), before)], [True, True])
+    same(site.status("b1")["failures"], failures)
 
 
 stories = [

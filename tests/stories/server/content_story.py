@@ -63,10 +63,10 @@ def hash_of(path):
 # ---- names -------------------------------------------------------------------------------------------
 
 
-def internal_names(place):
-    place.configure()
-    place.start()
-    place.write("viking://resources/a", "a")
+def internal_names(site):
+    site.configure()
+    site.start()
+    site.write("viking://resources/a", "a")
     for name in (".redirect.json", ".sync_log.json", ".path.ovlock", ".exact.ovlock.x.1",
                  ".knarr-place", ".knarr~1", ".Sync_Log.JSON", ".KNARR-x", ".sync_log.json/x"):
         inside = "viking://resources/" + name
@@ -75,68 +75,68 @@ def internal_names(place):
                       ("rm", "-r", inside), ("truncate", inside, "0"), ("chmod", "600", inside),
                       ("mv", inside, "viking://resources/b"),
                       ("mv", "viking://resources/a", inside),
-                      ("put", place.path("ov.conf"), inside), ("get", inside, place.path("got")),
+                      ("put", site.path("ov.conf"), inside), ("get", inside, site.path("got")),
                       ("glob", "*", "-u", inside), ("grep", "x", "-u", inside)):
-            done = place.run(*words)
+            done = site.run(*words)
             assert done.returncode == 1, "%s: exit status %d\n%s" % (
                 " ".join(words), done.returncode, done.stderr.decode())
-    with open(place.path("data/viking/default/resources/.sync_log.json"), "w") as file:
+    with open(site.path("data/viking/default/resources/.sync_log.json"), "w") as file:
         file.write("planted")
-    same(place.knarr("ls", "-a", "viking://resources").split(), ["a"])
-    assert "planted" not in place.knarr("grep", "planted", "-u", "viking://resources")
-    assert "sync_log" not in place.knarr("glob", "**", "-u", "viking://resources")
-    assert "sync_log" not in place.knarr("tree", "-a", "viking://resources")
+    same(site.knarr("ls", "-a", "viking://resources").split(), ["a"])
+    assert "planted" not in site.knarr("grep", "planted", "-u", "viking://resources")
+    assert "sync_log" not in site.knarr("glob", "**", "-u", "viking://resources")
+    assert "sync_log" not in site.knarr("tree", "-a", "viking://resources")
 
 
-def odd_names(place):
-    place.configure()
-    place.start()
+def odd_names(site):
+    site.configure()
+    site.start()
     names = [b"with space", b"tab\there", b"new\nline", b"quote'\"`$(x)", b"\xff\xfe no utf-8",
              "Ærøskøbing — 船".encode(), b"-rf", b"*", b"~", b"...", b"ab:c", b"\x01\x7f",
              b"c" * 255]
     for number, name in enumerate(names):
         uri = b"viking://resources/odd/" + name
-        place.knarr("write", uri, "--content", str(number))
-        same(place.knarr("read", uri), str(number), name)
-    listed = json.loads(place.knarr("ls", "-a", "viking://resources/odd", "--json"))
+        site.knarr("write", uri, "--content", str(number))
+        same(site.knarr("read", uri), str(number), name)
+    listed = json.loads(site.knarr("ls", "-a", "viking://resources/odd", "--json"))
     entries = listed["entries"] if isinstance(listed, dict) else listed
     found = [os.fsencode(entry["name"]) for entry in entries]
     same(sorted(found), sorted(names))
-    place.in_sync()
-    same(tree(place.path("b1/default/resources/odd")),
+    site.in_sync()
+    same(tree(site.path("b1/default/resources/odd")),
          {name: b"%d" % number for number, name in enumerate(names)})
     for name in names:
-        place.knarr("mv", b"viking://resources/odd/" + name, b"viking://resources/moved/" + name)
-        place.knarr("rm", b"viking://resources/moved/" + name)
-    place.in_sync()
-    same(tree(place.path("b1/default/resources/moved")), {})
+        site.knarr("mv", b"viking://resources/odd/" + name, b"viking://resources/moved/" + name)
+        site.knarr("rm", b"viking://resources/moved/" + name)
+    site.in_sync()
+    same(tree(site.path("b1/default/resources/moved")), {})
 
 
-def refused_names(place):
-    place.configure()
-    place.start()
+def refused_names(site):
+    site.configure()
+    site.start()
     # A component of 256 bytes is shortened by OpenViking's rule; these are refused.
     for uri in ("viking://resources/../x", "viking://resources/a/./b", "viking://queue/x",
                 "viking://resources/a\\b", "viking://", "http://resources/x", "C:/x",
                 "viking://resources/a%2fb", "viking://resources/" + "d/" * 2100 + "x"):
-        done = place.run("write", uri, "--content", "x")
+        done = site.run("write", uri, "--content", "x")
         assert done.returncode == 1, "%s: %d %s" % (uri, done.returncode, done.stderr)
-    outside = set(os.listdir(place.directory)) - {"ov.conf", "log", "data", "b1"}
+    outside = set(os.listdir(site.directory)) - {"ov.conf", "log", "data", "b1"}
     same(outside, set())
 
 
-def links_in_the_primary(place):
+def links_in_the_primary(site):
     """Somebody put a link there: nothing is read or written through it, and it stays."""
-    place.configure()
-    place.start()
-    place.write("viking://resources/real/a", "one")
-    primary = place.path("data/viking/default/resources")
+    site.configure()
+    site.start()
+    site.write("viking://resources/real/a", "one")
+    primary = site.path("data/viking/default/resources")
     os.symlink("real", os.path.join(primary, "link"))
     for words in (("read", "link/a"), ("stat", "link/a"), ("write", "link/a", "--content", "two"),
                   ("write", "link/new", "--content", "two")):
-        done = place.run(words[0], "viking://resources/" + words[1], *words[2:])
+        done = site.run(words[0], "viking://resources/" + words[1], *words[2:])
         assert done.returncode == 1, "%s: exit status %d" % (" ".join(words), done.returncode)
-    place.knarr("rm", "viking://resources/link/a")  # no row, so nothing to remove
+    site.knarr("rm", "viking://resources/link/a")  # no row, so nothing to remove
     same(os.readlink(os.path.join(primary, "link")), "real")
     same(tree(os.path.join(primary, "real")), {b"a": b"one"})
 
@@ -144,237 +144,237 @@ def links_in_the_primary(place):
 # ---- content -----------------------------------------------------------------------------------------
 
 
-def empty_file(place):
-    place.configure()
-    place.start()
-    place.write("viking://resources/empty", "", "--wait")
-    same(place.knarr("read", "viking://resources/empty"), "")
-    same(tree(place.path("b1/default/resources")), {b"empty": b""})
-    place.write("viking://resources/empty", "filled", "--wait")
-    place.knarr("truncate", "viking://resources/empty", "0", "--wait")
-    same(tree(place.path("b1/default/resources")), {b"empty": b""})
-    place.stop(signal.SIGKILL)
-    place.start()
-    same(place.knarr("stat", "viking://resources/empty").count("\n") > 0, True)
+def empty_file(site):
+    site.configure()
+    site.start()
+    site.write("viking://resources/empty", "", "--wait")
+    same(site.knarr("read", "viking://resources/empty"), "")
+    same(tree(site.path("b1/default/resources")), {b"empty": b""})
+    site.write("viking://resources/empty", "filled", "--wait")
+    site.knarr("truncate", "viking://resources/empty", "0", "--wait")
+    same(tree(site.path("b1/default/resources")), {b"empty": b""})
+    site.stop(signal.SIGKILL)
+    site.start()
+    same(site.knarr("stat", "viking://resources/empty").count("\n") > 0, True)
 
 
-def sizes(place):
+def sizes(site):
     """Around every bound there is: journal body, frame, credit."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     wanted = {}
     for size in (1, 4095, 4096, 65535, 65536, 65537, MIB - 1, MIB, MIB + 1, 8 * MIB + 1):
         content = os.urandom(size)
         name = "s%d" % size
         wanted[name.encode()] = content
-        with open(place.path("source"), "wb") as file:
+        with open(site.path("source"), "wb") as file:
             file.write(content)
-        place.knarr("put", place.path("source"), "viking://resources/" + name, "--wait")
-        place.knarr("get", "viking://resources/" + name, place.path("got"))
-        assert content_of(place.path("got")) == content, size
-        part = place.run("read", "viking://resources/" + name, "--offset", str(size // 2),
-                         "--limit", "1000").stdout
+        site.knarr("put", site.path("source"), "viking://resources/" + name, "--wait")
+        site.knarr("get", "viking://resources/" + name, site.path("got"))
+        assert content_of(site.path("got")) == content, size
+        part = site.run("read", "viking://resources/" + name, "--offset", str(size // 2),
+                        "--limit", "1000").stdout
         assert part == content[size // 2:size // 2 + 1000], size
-    assert tree(place.path("b1/default/resources")) == wanted
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.in_sync()
-    assert tree(place.path("data/viking/default/resources")) == wanted
+    assert tree(site.path("b1/default/resources")) == wanted
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.in_sync()
+    assert tree(site.path("data/viking/default/resources")) == wanted
 
 
-def streams(place):
+def streams(site):
     """1 GiB through small memory, on both ends."""
-    place.configure()
-    server = place.start()
+    site.configure()
+    server = site.start()
     size = 1024 * MIB
-    wanted = make_file(place.path("big"), size)
-    place.write("viking://resources/warm", "up", "--wait")
+    wanted = make_file(site.path("big"), size)
+    site.write("viking://resources/warm", "up", "--wait")
     before = peak_kb(server)
-    client = place.begin("put", place.path("big"), "viking://resources/big", "--wait")
+    client = site.start_client("put", site.path("big"), "viking://resources/big", "--wait")
     put_peak = peak_of(client)
     same(client.wait(), 0, client.stderr.read())
-    client = place.begin("get", "viking://resources/big", place.path("got"))
+    client = site.start_client("get", "viking://resources/big", site.path("got"))
     get_peak = peak_of(client)
     same(client.wait(), 0, client.stderr.read())
     grown = peak_kb(server) - before
-    same(hash_of(place.path("got")), wanted)
-    same(hash_of(place.path("b1/default/resources/big")), wanted)
-    same(hash_of(place.path("data/viking/default/resources/big")), wanted)
+    same(hash_of(site.path("got")), wanted)
+    same(hash_of(site.path("b1/default/resources/big")), wanted)
+    same(hash_of(site.path("data/viking/default/resources/big")), wanted)
     assert grown < 48 * 1024, "the server grew by %d KiB" % grown
     assert put_peak < 48 * 1024, "put took %d KiB" % put_peak
     assert get_peak < 48 * 1024, "get took %d KiB" % get_peak
 
 
-def from_pipe(place):
-    place.configure()
-    place.start()
+def from_pipe(site):
+    site.configure()
+    site.start()
     content = os.urandom(3 * MIB + 7)
-    place.knarr("put", "-", "viking://resources/piped", "--wait", stdin=content)
-    same(place.run("get", "viking://resources/piped", "-").stdout == content, True)
-    place.knarr("write", "viking://resources/written", "-", stdin=b"from standard input")
-    same(place.knarr("read", "viking://resources/written"), "from standard input")
+    site.knarr("put", "-", "viking://resources/piped", "--wait", stdin=content)
+    same(site.run("get", "viking://resources/piped", "-").stdout == content, True)
+    site.knarr("write", "viking://resources/written", "-", stdin=b"from standard input")
+    same(site.knarr("read", "viking://resources/written"), "from standard input")
 
 
-def directories(place):
-    place.configure()
-    place.start()
+def directories(site):
+    site.configure()
+    site.start()
     for name in ("source/a", "source/deep/er/b", "source/empty/"):
-        os.makedirs(os.path.dirname(place.path(name)), exist_ok=True)
+        os.makedirs(os.path.dirname(site.path(name)), exist_ok=True)
         if not name.endswith("/"):
-            with open(place.path(name), "w") as file:
+            with open(site.path(name), "w") as file:
                 file.write(name)
-    said = place.knarr("put", "-r", place.path("source"), "viking://resources/copy", "--json")
+    said = site.knarr("put", "-r", site.path("source"), "viking://resources/copy", "--json")
     same(sorted(json.loads(line)["uri"] for line in said.splitlines()),
          ["viking://resources/copy/a", "viking://resources/copy/deep/er/b"])
-    has(place.knarr("put", "-r", place.path("source"), "viking://resources/again", "--receipt"),
+    has(site.knarr("put", "-r", site.path("source"), "viking://resources/again", "--receipt"),
         "uri       viking://resources/again/a\nseq  ")
-    place.knarr("get", "-r", "viking://resources/copy", place.path("got"))
-    same(tree(place.path("got")), tree(place.path("source")))
-    place.knarr("put", "-r", place.path("source/"), "viking://resources/below/")  # as a shell completes it
-    same(place.knarr("read", "viking://resources/below/source/a"), "source/a")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources/copy")), tree(place.path("source")))
+    site.knarr("get", "-r", "viking://resources/copy", site.path("got"))
+    same(tree(site.path("got")), tree(site.path("source")))
+    site.knarr("put", "-r", site.path("source/"), "viking://resources/below/")  # as a shell completes it
+    same(site.knarr("read", "viking://resources/below/source/a"), "source/a")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources/copy")), tree(site.path("source")))
 
 
-def across_a_restart(place, directory, *words):
+def across_a_restart(site, directory, *words):
     """Runs a command, and restarts the server soon after the first file in the directory."""
-    client = place.begin(*words)
+    client = site.start_client(*words)
     until(lambda: os.path.isdir(directory) and os.listdir(directory), "the first file")
-    same(place.stop(), 0)
-    place.start()
+    same(site.stop(), 0)
+    site.start()
     errors = client.communicate(timeout=TIMEOUT_SECONDS)[1]
     same(client.returncode, 0, errors)
 
 
-def batches(place):
-    place.configure()
-    place.start()
-    os.mkdir(place.path("source"))
+def batches(site):
+    site.configure()
+    site.start()
+    os.mkdir(site.path("source"))
     sizes = [0, 64 << 10, (64 << 10) + 1] + [100] * 3000  # the limit of a batch, and beyond
     for number, size in enumerate(sizes):
-        with open(place.path("source", str(number)), "wb") as file:
+        with open(site.path("source", str(number)), "wb") as file:
             file.write(os.urandom(size))
-    os.chmod(place.path("source/7"), 0o700)
+    os.chmod(site.path("source/7"), 0o700)
     uri = "viking://resources/copy"
-    across_a_restart(place, place.path("data/viking/default/resources/copy"),
-                     "put", "-r", place.path("source"), uri)
-    across_a_restart(place, place.path("got"), "get", "-r", uri, place.path("got"))
-    same(tree(place.path("got")) == tree(place.path("source")), True)
-    same(len(os.listdir(place.path("got"))), len(sizes), "no temporary files")
-    same(stat.S_IMODE(os.stat(place.path("got/7")).st_mode), 0o700)
+    across_a_restart(site, site.path("data/viking/default/resources/copy"),
+                     "put", "-r", site.path("source"), uri)
+    across_a_restart(site, site.path("got"), "get", "-r", uri, site.path("got"))
+    same(tree(site.path("got")) == tree(site.path("source")), True)
+    same(len(os.listdir(site.path("got"))), len(sizes), "no temporary files")
+    same(stat.S_IMODE(os.stat(site.path("got/7")).st_mode), 0o700)
 
-    os.remove(place.path("got/8"))
-    os.mkdir(place.path("got/8"))
-    os.remove(place.path("got/9"))
-    has(place.refused("get", "-r", uri, place.path("got")), "got/8 cannot be written")
-    same(content_of(place.path("got/9")), content_of(place.path("source/9")))
-    same(len(os.listdir(place.path("got"))), len(sizes), "no temporary files after a failure")
+    os.remove(site.path("got/8"))
+    os.mkdir(site.path("got/8"))
+    os.remove(site.path("got/9"))
+    has(site.refused("get", "-r", uri, site.path("got")), "got/8 cannot be written")
+    same(content_of(site.path("got/9")), content_of(site.path("source/9")))
+    same(len(os.listdir(site.path("got"))), len(sizes), "no temporary files after a failure")
 
 
-def through_a_pipe(place):
+def through_a_pipe(site):
     """What is not a file is written to, and not replaced."""
-    place.configure()
-    place.start()
-    place.write("viking://resources/a", "abc")
-    pipe = place.path("pipe")
+    site.configure()
+    site.start()
+    site.write("viking://resources/a", "abc")
+    pipe = site.path("pipe")
     os.mkfifo(pipe)
     reader = subprocess.Popen(["cat", pipe], stdout=subprocess.PIPE)
-    place.knarr("get", "viking://resources/a", pipe)
+    site.knarr("get", "viking://resources/a", pipe)
     same(reader.communicate(timeout=TIMEOUT_SECONDS)[0], b"abc")
     same(stat.S_ISFIFO(os.stat(pipe).st_mode), True)
 
 
-def dates_in_uris(place):
+def dates_in_uris(site):
     """{calendar:today} is the server's business, wherever a URI is said."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     year = time.strftime("%Y")  # but for the last second of one
-    place.write("viking://resources/{calendar:year}/a", "a", "--wait")
-    same(content_of(place.path("b1/default/resources", year, "a")), b"a")
-    same(place.knarr("read", "viking://resources/{calendar:year}/a"), "a")
-    place.knarr("get", "-r", "viking://resources/{calendar:year}", place.path("got"))
-    same(tree(place.path("got")), {b"a": b"a"})
-    has(place.knarr("glob", "*", "-u", "viking://resources/{calendar:year}"), year + "/a")
-    has(place.refused("read", "viking://resources/{calendar:now}"), "today, yesterday")
+    site.write("viking://resources/{calendar:year}/a", "a", "--wait")
+    same(content_of(site.path("b1/default/resources", year, "a")), b"a")
+    same(site.knarr("read", "viking://resources/{calendar:year}/a"), "a")
+    site.knarr("get", "-r", "viking://resources/{calendar:year}", site.path("got"))
+    same(tree(site.path("got")), {b"a": b"a"})
+    has(site.knarr("glob", "*", "-u", "viking://resources/{calendar:year}"), year + "/a")
+    has(site.refused("read", "viking://resources/{calendar:now}"), "today, yesterday")
 
 
-def python_client(place):
-    place.configure()
-    place.start()
+def python_client(site):
+    site.configure()
+    site.start()
     size = 1024 * MIB + 3
-    wanted = make_file(place.path("source"), size)
+    wanted = make_file(site.path("source"), size)
 
     def client(*words):
-        client = subprocess.Popen([sys.executable, "-Bc", CLIENT, place.endpoint(), *words], text=True,
+        client = subprocess.Popen([sys.executable, "-Bc", CLIENT, site.endpoint(), *words], text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        place.clients.append(client)
+        site.clients.append(client)
         peak = peak_of(client)
         assert peak < 64 * 1024, "%s took %d KiB" % (words[0], peak)
         said, complaint = client.communicate()
         same(client.returncode, 0, complaint)
         return said
 
-    has(client("put", place.path("source"), "viking://resources/by-python"), "seq=", "size=%d" % size)
-    client("get", "viking://resources/by-python", place.path("got"))
-    same(hash_of(place.path("got")), wanted)
+    has(client("put", site.path("source"), "viking://resources/by-python"), "seq=", "size=%d" % size)
+    client("get", "viking://resources/by-python", site.path("got"))
+    same(hash_of(site.path("got")), wanted)
     has(client("ls", "viking://resources"), "by-python")
-    place.in_sync()
-    same(hash_of(place.path("b1/default/resources/by-python")), wanted)
+    site.in_sync()
+    same(hash_of(site.path("b1/default/resources/by-python")), wanted)
 
 
 # ---- clients that die -----------------------------------------------------------------------------------
 
 
-def client_dies(place):
+def client_dies(site):
     """Killed in the middle of an upload: nothing is left, and nobody has waited for it."""
-    place.configure()
-    place.start()
-    place.write("viking://resources/big", "what was there before", "--wait")
-    client = place.begin("put", "-", "viking://resources/big")
+    site.configure()
+    site.start()
+    site.write("viking://resources/big", "what was there before", "--wait")
+    client = site.start_client("put", "-", "viking://resources/big")
     client.stdin.write(os.urandom(5 * MIB))
     client.stdin.flush()
-    stage = place.path("data/viking/.knarr-stage")
+    stage = site.path("data/viking/.knarr-stage")
     until(lambda: os.path.isdir(stage) and os.listdir(stage), "the upload has begun")
     client.send_signal(signal.SIGSTOP)  # so that the upload is there as long as we like
-    same(place.knarr("read", "viking://resources/big"), "what was there before")
-    place.write("viking://resources/big", "written since", "--wait")
-    place.write("viking://resources/other", "not blocked", "--wait")
+    same(site.knarr("read", "viking://resources/big"), "what was there before")
+    site.write("viking://resources/big", "written since", "--wait")
+    site.write("viking://resources/other", "not blocked", "--wait")
     same(len(os.listdir(stage)), 1, "uploads under way")
     client.kill()
     client.wait()
     until(lambda: not os.listdir(stage), "the stage is removed")
-    same(tree(place.path("b1/default/resources")),
+    same(tree(site.path("b1/default/resources")),
          {b"big": b"written since", b"other": b"not blocked"})
 
 
-def server_dies(place):
+def server_dies(site):
     """kill -9 in the middle of an upload: the old version, and no stage after the start."""
-    place.configure()
-    place.start()
-    place.write("viking://resources/big", "what was there before", "--wait")
-    client = place.begin("put", "-", "viking://resources/big")
+    site.configure()
+    site.start()
+    site.write("viking://resources/big", "what was there before", "--wait")
+    client = site.start_client("put", "-", "viking://resources/big")
     client.stdin.write(os.urandom(5 * MIB))
     client.stdin.flush()
-    stage = place.path("data/viking/.knarr-stage")
+    stage = site.path("data/viking/.knarr-stage")
     until(lambda: os.path.isdir(stage) and os.listdir(stage), "the upload has begun")
-    place.stop(signal.SIGKILL)
-    place.start()
-    same(place.knarr("read", "viking://resources/big"), "what was there before")
+    site.stop(signal.SIGKILL)
+    site.start()
+    same(site.knarr("read", "viking://resources/big"), "what was there before")
     until(lambda: not os.path.isdir(stage) or not os.listdir(stage), "the stage is removed")
 
 
-def many_at_once(place):
+def many_at_once(site):
     """Sixteen clients on one path: one of the versions, the same everywhere."""
-    place.configure()
-    place.start()
-    clients = [place.begin("write", "viking://resources/hot", "--content", "version %d " % i * 1000)
+    site.configure()
+    site.start()
+    clients = [site.start_client("write", "viking://resources/hot", "--content", "version %d " % i * 1000)
                for i in range(16)]
     for client in clients:
         same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
-    place.in_sync()
-    found = place.knarr("read", "viking://resources/hot")
+    site.in_sync()
+    found = site.knarr("read", "viking://resources/hot")
     assert found in ["version %d " % i * 1000 for i in range(16)], found[:40]
-    same(content_of(place.path("b1/default/resources/hot")), found.encode())
+    same(content_of(site.path("b1/default/resources/hot")), found.encode())
 
 
 stories = [

@@ -20,18 +20,18 @@ INSIDE = "/default/resources/"
 LARGE = 200000  # bytes: the content does not come with its row
 
 
-def put(place, name, content, *more):
-    place.knarr("put", "-", ROOT + name, *more, stdin=content)
+def put(site, name, content, *more):
+    site.knarr("put", "-", ROOT + name, *more, stdin=content)
     return content
 
 
-def on(place, directory, name):
-    return place.path(directory + INSIDE + name)
+def on(site, directory, name):
+    return site.path(directory + INSIDE + name)
 
 
-def equal(place, directory="b1"):
-    place.in_sync()
-    assert tree(place.path(directory)) == tree(place.path("data/viking"))
+def equal(site, directory="b1"):
+    site.in_sync()
+    assert tree(site.path(directory)) == tree(site.path("data/viking"))
 
 
 def is_open(directory):
@@ -40,308 +40,308 @@ def is_open(directory):
                                capture_output=True).stdout)
 
 
-def pause(place):
-    place.knarr("sync", "pause", "b1")
-    until(lambda: not is_open(place.path("b1")), "the place is closed")
+def pause(site):
+    site.knarr("sync", "pause", "b1")
+    until(lambda: not is_open(site.path("b1")), "the place is closed")
 
 
-def import_files(place, name, count):
-    os.mkdir(place.path(name))
+def import_files(site, name, count):
+    os.mkdir(site.path(name))
     for i in range(count):
-        with open(place.path(name, str(i)), "w") as file:
+        with open(site.path(name, str(i)), "w") as file:
             file.write("%s %d" % (name, i))
-    place.knarr("import", place.path(name), ROOT + name)
+    site.knarr("import", site.path(name), ROOT + name)
 
 
-def steered(place):
-    return flaky("b1", place.path("b1"), place.say("control", ""))
+def steered(site):
+    return flaky("b1", site.path("b1"), site.steer("control", ""))
 
 
 # ---- content ------------------------------------------------------------------------------------
 
 
-def not_sent_again(place):
+def not_sent_again(site):
     """The primary's files are gone before the backup sees the rows. So only its own copies can help."""
-    place.configure()
-    place.start()
-    files = {name: put(place, name, os.urandom(size)) for name, size in
+    site.configure()
+    site.start()
+    files = {name: put(site, name, os.urandom(size)) for name, size in
              (("a", LARGE), ("b", LARGE), ("c", LARGE), ("d/small", 9), ("d/large", LARGE))}
-    place.in_sync()
-    pause(place)
+    site.in_sync()
+    pause(site)
     for source, target in ("a", "swap"), ("b", "a"), ("swap", "b"), ("d", "e"):
-        place.knarr("mv", ROOT + source, ROOT + target)
-    place.knarr("cp", ROOT + "c", ROOT + "copy")
-    wanted = tree(place.path("data/viking"))
+        site.knarr("mv", ROOT + source, ROOT + target)
+    site.knarr("cp", ROOT + "c", ROOT + "copy")
+    wanted = tree(site.path("data/viking"))
     for name in "a", "b", "copy", "e/small", "e/large":
-        os.remove(on(place, "data/viking", name))
-    place.knarr("sync", "resume", "b1")
-    place.in_sync()
-    assert tree(place.path("b1")) == wanted and content_of(on(place, "b1", "a")) == files["b"]
-    until(lambda: not os.listdir(place.path("b1/.knarr-prior")), "the second names go")
+        os.remove(on(site, "data/viking", name))
+    site.knarr("sync", "resume", "b1")
+    site.in_sync()
+    assert tree(site.path("b1")) == wanted and content_of(on(site, "b1", "a")) == files["b"]
+    until(lambda: not os.listdir(site.path("b1/.knarr-prior")), "the second names go")
 
 
-def unreadable(place):
+def unreadable(site):
     if os.geteuid() == 0:
-        place.nobody()
-    place.configure()
-    place.start()
-    content = put(place, "a", os.urandom(LARGE), "--wait")
-    place.knarr("chmod", "000", ROOT + "a", "--wait")
-    place.knarr("mv", ROOT + "a", ROOT + "b", "--wait")
-    os.chmod(on(place, "b1", "b"), 0o600)
-    assert content_of(on(place, "b1", "b")) == content
-    put(place, "d/closed/a", content)
-    place.in_sync()
-    place.knarr("chmod", "000", ROOT + "d/closed", "--wait")
-    place.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
-    assert content_of(on(place, "b1", "e/closed/a")) == content
+        site.run_as_nobody()
+    site.configure()
+    site.start()
+    content = put(site, "a", os.urandom(LARGE), "--wait")
+    site.knarr("chmod", "000", ROOT + "a", "--wait")
+    site.knarr("mv", ROOT + "a", ROOT + "b", "--wait")
+    os.chmod(on(site, "b1", "b"), 0o600)
+    assert content_of(on(site, "b1", "b")) == content
+    put(site, "d/closed/a", content)
+    site.in_sync()
+    site.knarr("chmod", "000", ROOT + "d/closed", "--wait")
+    site.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
+    assert content_of(on(site, "b1", "e/closed/a")) == content
 
 
-def junk_on_the_primary(place):
+def junk_on_the_primary(site):
     """Neither a comparison, nor a rename, nor a new mode, nor an unsent version brings the junk."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     harms = {"emptied": lambda path: os.truncate(path, 0), "removed": os.remove,
              "scrambled": lambda path: encryption_story.damage(path, 3)}
     names = [(directory + "/" + harm, harm) for directory in ("same", "moved", "newer") for harm in harms]
-    good = [put(place, name, os.urandom(100)) for name, _ in names]
-    place.in_sync()
-    pause(place)
+    good = [put(site, name, os.urandom(100)) for name, _ in names]
+    site.in_sync()
+    pause(site)
     for harm in harms:
-        put(place, "newer/" + harm, os.urandom(100))
+        put(site, "newer/" + harm, os.urandom(100))
     for name, harm in names:
-        harms[harm](on(place, "data/viking", name))
-    place.knarr("mv", ROOT + "moved", ROOT + "elsewhere")
-    place.knarr("chmod", "600", ROOT + "same/scrambled")
+        harms[harm](on(site, "data/viking", name))
+    site.knarr("mv", ROOT + "moved", ROOT + "elsewhere")
+    site.knarr("chmod", "600", ROOT + "same/scrambled")
     for command in ("sync", "resume", "b1"), ("accept", "b1"):
-        place.knarr(*command)
-        until(lambda: [place.status()[key] for key in ("pending", "dead")] == [3, 3], "only the unsent versions fail")
-        same(sorted(filter(None, tree(place.path("b1")).values())), sorted(good))
+        site.knarr(*command)
+        until(lambda: [site.status()[key] for key in ("pending", "dead")] == [3, 3], "only the unsent versions fail")
+        same(sorted(filter(None, tree(site.path("b1")).values())), sorted(good))
 
 
-def rotated(place):
+def rotated(site):
     """The renamed file has another hash than the copy, and is lost before the backup gets that version."""
     def waiting():
-        return sorted(map(content_of, glob.glob(place.path("b1/.knarr-prior/*"))))
+        return sorted(map(content_of, glob.glob(site.path("b1/.knarr-prior/*"))))
 
-    place.configure()
-    place.start()
-    good = [put(place, name, os.urandom(LARGE), "--wait") for name in "ab"]
-    pause(place)
+    site.configure()
+    site.start()
+    good = [put(site, name, os.urandom(LARGE), "--wait") for name in "ab"]
+    pause(site)
     for name in "ab":
-        place.write(ROOT + name, "x", "--append")
-        place.knarr("mv", ROOT + name, ROOT + name + ".1")
-        os.remove(on(place, "data/viking", name + ".1"))
-    place.write(ROOT + "b", "the next log")
-    place.knarr("sync", "resume", "b1")
-    until(lambda: [place.status()[key] for key in ("pending", "dead")] == [2, 2], "only the lost files fail")
-    same(place.stop(), 0)
-    place.start()  # looks for content to release
-    place.write(ROOT + "c", "x", "--wait")
+        site.write(ROOT + name, "x", "--append")
+        site.knarr("mv", ROOT + name, ROOT + name + ".1")
+        os.remove(on(site, "data/viking", name + ".1"))
+    site.write(ROOT + "b", "the next log")
+    site.knarr("sync", "resume", "b1")
+    until(lambda: [site.status()[key] for key in ("pending", "dead")] == [2, 2], "only the lost files fail")
+    same(site.stop(), 0)
+    site.start()  # looks for content to release
+    site.write(ROOT + "c", "x", "--wait")
     assert waiting() == sorted(good)
     for name in "ab":
-        place.write(ROOT + name + ".1", "given up")
-    until(lambda: not os.listdir(place.path("b1/.knarr-prior")), "the old versions go")
+        site.write(ROOT + name + ".1", "given up")
+    until(lambda: not os.listdir(site.path("b1/.knarr-prior")), "the old versions go")
 
 
-def built_on_junk(place):
+def built_on_junk(site):
     """The new version would make the junk right, and replace the good copy."""
-    place.configure()
-    place.start()
+    site.configure()
+    site.start()
     for size, left in (100, 0), (100, 50), (LARGE, 0), (LARGE, LARGE // 2):
-        good = put(place, "a", os.urandom(size), "--wait")
-        os.truncate(on(place, "data/viking", "a"), left)
-        os.utime(on(place, "data/viking", "a"), (5, 5))
+        good = put(site, "a", os.urandom(size), "--wait")
+        os.truncate(on(site, "data/viking", "a"), left)
+        os.utime(on(site, "data/viking", "a"), (5, 5))
         for command in ("write", ROOT + "a", "--append", "--content", "x"), ("truncate", ROOT + "a", "7"):
-            has(place.refused(*command), "Another program has changed the file")
-        assert content_of(on(place, "b1", "a")) == good
+            has(site.refused(*command), "Another program has changed the file")
+        assert content_of(on(site, "b1", "a")) == good
 
 
-def restored_in_a_rename(place):
+def restored_in_a_rename(site):
     """After `mv a b; write a`, the only copy of b waits under an internal name."""
-    encryption_story.configure(place, steered(place))
-    place.start()
-    put(place, "a", b"x" * LARGE, "--wait")
-    put(place, "b", b"replaced", "--wait")
-    place.say("control", "link fail retry io path=/resources/b\nput fail retry io path=/resources/b")
-    pause(place)
-    place.knarr("mv", ROOT + "a", ROOT + "b")
-    place.knarr("chmod", "600", ROOT + "b")
-    place.knarr("sync", "resume", "b1")
-    put(place, "a", b"new", "--wait")
-    same(len(os.listdir(place.path("b1/.knarr-prior"))), 1)
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data"))
-    place.say("control", "")
-    place.knarr("restore", "b1")
-    place.start()
-    assert [place.knarr("read", ROOT + name) for name in "ab"] == ["new", "x" * LARGE]
+    encryption_story.configure(site, steered(site))
+    site.start()
+    put(site, "a", b"x" * LARGE, "--wait")
+    put(site, "b", b"replaced", "--wait")
+    site.steer("control", "link fail retry io path=/resources/b\nput fail retry io path=/resources/b")
+    pause(site)
+    site.knarr("mv", ROOT + "a", ROOT + "b")
+    site.knarr("chmod", "600", ROOT + "b")
+    site.knarr("sync", "resume", "b1")
+    put(site, "a", b"new", "--wait")
+    same(len(os.listdir(site.path("b1/.knarr-prior"))), 1)
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    site.steer("control", "")
+    site.knarr("restore", "b1")
+    site.start()
+    assert [site.knarr("read", ROOT + name) for name in "ab"] == ["new", "x" * LARGE]
 
 
-def removed_with_an_older_tombstone(place):
+def removed_with_an_older_tombstone(site):
     """A later row makes the directory again. That row says nothing about the old file."""
-    place.configure([steered(place)])
-    place.start()
-    put(place, "d/old", os.urandom(LARGE), "--wait")
-    place.say("control", "remove fail retry io path=/d/old")
-    place.knarr("rm", ROOT + "d/old")
-    removal = place.begin("rm", "-r", ROOT + "d", "--wait", "--timeout", "3")
-    until(lambda: not os.path.exists(on(place, "data/viking", "d")), "the primary has removed the tree")
-    put(place, "d/new", os.urandom(LARGE), "--wait")
-    assert removal.wait(60) != 0 and os.path.exists(on(place, "b1", "d/old"))
+    site.configure([steered(site)])
+    site.start()
+    put(site, "d/old", os.urandom(LARGE), "--wait")
+    site.steer("control", "remove fail retry io path=/d/old")
+    site.knarr("rm", ROOT + "d/old")
+    removal = site.start_client("rm", "-r", ROOT + "d", "--wait", "--timeout", "3")
+    until(lambda: not os.path.exists(on(site, "data/viking", "d")), "the primary has removed the tree")
+    put(site, "d/new", os.urandom(LARGE), "--wait")
+    assert removal.wait(60) != 0 and os.path.exists(on(site, "b1", "d/old"))
 
 
-def swept_without_redirects(place):
+def swept_without_redirects(site):
     """The server may stop before it hears that a backup keeps some content."""
-    place.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
-    place.start()
-    place.write(ROOT + "a", "1", "--wait")
-    same(place.stop(), 0)
-    os.makedirs(place.path("b1/.knarr-kept"), exist_ok=True)
-    os.link(on(place, "b1", "a"), place.path("b1/.knarr-kept/%016x" % 1))
-    place.configure()
-    place.start()
-    until(lambda: not os.listdir(place.path("b1/.knarr-kept")), "the unused content goes")
+    site.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
+    site.start()
+    site.write(ROOT + "a", "1", "--wait")
+    same(site.stop(), 0)
+    os.makedirs(site.path("b1/.knarr-kept"), exist_ok=True)
+    os.link(on(site, "b1", "a"), site.path("b1/.knarr-kept/%016x" % 1))
+    site.configure()
+    site.start()
+    until(lambda: not os.listdir(site.path("b1/.knarr-kept")), "the unused content goes")
 
 
 # ---- the manifest -------------------------------------------------------------------------------
 
 
-def listed(place):
-    place.configure([backup("b1", place.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
-    place.start()
-    import_files(place, "d", 300)
+def listed(site):
+    site.configure([backup("b1", site.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
+    site.start()
+    import_files(site, "d", 300)
     for i in range(80):  # enough segments for a sweep
-        put(place, "often", os.urandom(LARGE), "--wait")
-    place.write(ROOT + "a.tmp", "excluded")
-    place.knarr("mv", ROOT + "d", ROOT + "e")
-    place.knarr("rm", ROOT + "e/7")
-    place.in_sync()
-    until(lambda: not os.path.exists(place.path("b1/.knarr-manifest/%016x" % 1)), "old segments go")
-    pause(place)
-    same({path: (row["hash"], row["excluded"], row["state"]) for path, row in manifest.rows_of(place.path("b1")).items()},
+        put(site, "often", os.urandom(LARGE), "--wait")
+    site.write(ROOT + "a.tmp", "excluded")
+    site.knarr("mv", ROOT + "d", ROOT + "e")
+    site.knarr("rm", ROOT + "e/7")
+    site.in_sync()
+    until(lambda: not os.path.exists(site.path("b1/.knarr-manifest/%016x" % 1)), "old segments go")
+    pause(site)
+    same({path: (row["hash"], row["excluded"], row["state"]) for path, row in manifest.rows_of(site.path("b1")).items()},
          {"/" + path.decode(): (hashlib.sha256(content).digest() if content else b"", path.endswith(b".tmp"), manifest.APPLIED)
-          for path, content in tree(place.path("data/viking")).items()})
+          for path, content in tree(site.path("data/viking")).items()})
 
 
-def written_again(place):
-    place.configure()
-    place.start()
-    place.write(ROOT + "old", "1", "--wait")
-    same(place.stop(), 0)
-    os.remove(manifest.segment_files(place.path("b1"))[0])
-    before = manifest.segment_files(place.path("b1"))[-1]
-    place.start()
-    place.write(ROOT + "new", "2", "--wait")
+def written_again(site):
+    site.configure()
+    site.start()
+    site.write(ROOT + "old", "1", "--wait")
+    same(site.stop(), 0)
+    os.remove(manifest.segment_files(site.path("b1"))[0])
+    before = manifest.segment_files(site.path("b1"))[-1]
+    site.start()
+    site.write(ROOT + "new", "2", "--wait")
     until(lambda: not os.path.exists(before), "a sweep replaces the segments")
-    pause(place)
-    assert {INSIDE + "old", INSIDE + "new"} <= set(manifest.rows_of(place.path("b1")))
+    pause(site)
+    assert {INSIDE + "old", INSIDE + "new"} <= set(manifest.rows_of(site.path("b1")))
 
 
-def of_a_later_format(place):
-    place.configure()
-    place.start()
-    place.write(ROOT + "a", "1", "--wait")
-    pause(place)
-    last = manifest.segment_files(place.path("b1"))[-1]
+def of_a_later_format(site):
+    site.configure()
+    site.start()
+    site.write(ROOT + "a", "1", "--wait")
+    pause(site)
+    last = manifest.segment_files(site.path("b1"))[-1]
     content = msgpack.packb(["SEGMENT", 3, *manifest.records_of(last)[0][2:], "a new field"])
     with open(last, "wb") as file:
         file.write(content + hashlib.sha256(content).digest())
-    place.write(ROOT + "a", "2")
-    place.knarr("sync", "resume", "b1")
-    until(lambda: "the manifest has format 3" in place.status().get("reason", ""), "the backup is refused")
-    same((content_of(on(place, "b1", "a")), content_of(last)[:-32]), (b"1", content))
+    site.write(ROOT + "a", "2")
+    site.knarr("sync", "resume", "b1")
+    until(lambda: "the manifest has format 3" in site.status().get("reason", ""), "the backup is refused")
+    same((content_of(on(site, "b1", "a")), content_of(last)[:-32]), (b"1", content))
 
 
-def start_lists_nothing(place):
+def start_lists_nothing(site):
     """A listing, or a look at an old file, would never end."""
-    place.configure([steered(place)])
-    place.start()
-    import_files(place, "old", 50)
-    place.in_sync()
+    site.configure([steered(site)])
+    site.start()
+    import_files(site, "old", 50)
+    site.in_sync()
     below = "/default" if AT_WORKERS else "/"  # a worker keeps the index of a flaky place in memory
     for how in signal.SIGTERM, signal.SIGKILL:
-        place.stop(how)
-        place.say("control", "list slow 9000000 path=%s\nall slow 9000000 path=/old/" % below)
-        place.start()
-        place.write(ROOT + "new", str(how), "--wait")
-        equal(place)
+        site.stop(how)
+        site.steer("control", "list slow 9000000 path=%s\nall slow 9000000 path=/old/" % below)
+        site.start()
+        site.write(ROOT + "new", str(how), "--wait")
+        equal(site)
 
 
 # ---- disks come and go --------------------------------------------------------------------------
 
 
-def counted_while_down(place):
-    place.configure([])
-    place.start()
-    import_files(place, "d", 1000)
-    place.configure([{"name": "b1", "backend": "remote"}])
-    place.knarr("reload")
-    until(lambda: place.status()["state"] == "down", "the backup is down")
-    same(place.status()["pending"], len(tree(place.path("data/viking"))))
+def counted_while_down(site):
+    site.configure([])
+    site.start()
+    import_files(site, "d", 1000)
+    site.configure([{"name": "b1", "backend": "remote"}])
+    site.knarr("reload")
+    until(lambda: site.status()["state"] == "down", "the backup is down")
+    same(site.status()["pending"], len(tree(site.path("data/viking"))))
 
 
-def opened_for_a_moment(place):
-    place.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
-    place.start()
+def opened_for_a_moment(site):
+    site.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
+    site.start()
     for name in "a.zip", "lost":
-        place.write(ROOT + name, name, "--wait")
-    until(lambda: place.on_primary() == ["lost"], "the redirected file leaves the primary")
-    place.in_sync()
-    pause(place)
-    same(place.knarr("read", ROOT + "a.zip"), "a.zip")
+        site.write(ROOT + name, name, "--wait")
+    until(lambda: site.on_primary() == ["lost"], "the redirected file leaves the primary")
+    site.in_sync()
+    pause(site)
+    same(site.knarr("read", ROOT + "a.zip"), "a.zip")
     for command in ("verify", "--repair"), ("restore", "b1", "--missing"):
-        os.remove(on(place, "data/viking", "lost"))
-        place.run(*command)
-        same(content_of(on(place, "data/viking", "lost")), b"lost")
-    until(lambda: not is_open(place.path("b1")), "the place is closed again")
+        os.remove(on(site, "data/viking", "lost"))
+        site.run(*command)
+        same(content_of(on(site, "data/viking", "lost")), b"lost")
+    until(lambda: not is_open(site.path("b1")), "the place is closed again")
 
 
-def two_disks(place):
+def two_disks(site):
     """Each disk gets the changes since its own last turn, and no others."""
     def turn(disk, is_new=False):
-        subprocess.run(["mount", "--bind", place.path(disk), place.path("usb")], check=True)
+        subprocess.run(["mount", "--bind", site.path(disk), site.path("usb")], check=True)
         try:
-            before = place.status()["applied"]
-            place.knarr("sync", "resume", "b1")
+            before = site.status()["applied"]
+            site.knarr("sync", "resume", "b1")
             if is_new:
-                place.knarr("accept", "b1")
-            equal(place, "usb/knarr")
-            place.knarr("sync", "pause", "b1")
-            until(lambda: subprocess.run(["umount", place.path("usb")], capture_output=True).returncode == 0, "umount")
-            return place.status()["applied"] - before
+                site.knarr("accept", "b1")
+            equal(site, "usb/knarr")
+            site.knarr("sync", "pause", "b1")
+            until(lambda: subprocess.run(["umount", site.path("usb")], capture_output=True).returncode == 0, "umount")
+            return site.status()["applied"] - before
         finally:
-            subprocess.run(["umount", "--lazy", place.path("usb")], capture_output=True)
+            subprocess.run(["umount", "--lazy", site.path("usb")], capture_output=True)
 
     needs_root()
     for name in "usb", "second":
-        os.mkdir(place.path(name))
-    place.configure([backup("b1", place.path("usb/knarr"))])
-    place.start()
-    import_files(place, "d", 20)
-    place.in_sync()
-    place.knarr("sync", "pause", "b1")
-    until(lambda: not is_open(place.path("usb")), "the place is closed")
-    os.rename(place.path("usb"), place.path("first"))
-    os.mkdir(place.path("usb"))
-    place.knarr("rm", ROOT + "d/0")
+        os.mkdir(site.path(name))
+    site.configure([backup("b1", site.path("usb/knarr"))])
+    site.start()
+    import_files(site, "d", 20)
+    site.in_sync()
+    site.knarr("sync", "pause", "b1")
+    until(lambda: not is_open(site.path("usb")), "the place is closed")
+    os.rename(site.path("usb"), site.path("first"))
+    os.mkdir(site.path("usb"))
+    site.knarr("rm", ROOT + "d/0")
     turn("second", is_new=True)
     for i, disk in enumerate(["first", "second", "first"], 1):
-        place.knarr("rm", ROOT + "d/%d" % i)
-        same(place.stop(), 0)  # a checkpoint could drop the tombstones
-        place.start()
+        site.knarr("rm", ROOT + "d/%d" % i)
+        same(site.stop(), 0)  # a checkpoint could drop the tombstones
+        site.start()
         same(turn(disk), 2, disk)
 
 
-def paused_while_down(place):
-    place.configure([steered(place)])
-    place.start()
-    place.write(ROOT + "a", "1", "--wait")
-    place.say("control", "all down")
-    place.write(ROOT + "a", "2")
-    until(lambda: place.status()["state"] == "down", "the backup is down")
-    pause(place)
-    until(lambda: place.status()["state"] == "paused", "the backup is paused")
+def paused_while_down(site):
+    site.configure([steered(site)])
+    site.start()
+    site.write(ROOT + "a", "1", "--wait")
+    site.steer("control", "all down")
+    site.write(ROOT + "a", "2")
+    until(lambda: site.status()["state"] == "down", "the backup is down")
+    pause(site)
+    until(lambda: site.status()["state"] == "paused", "the backup is paused")
 
 
 if __name__ == "__main__":

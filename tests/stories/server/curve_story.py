@@ -14,24 +14,24 @@ URI = "viking://resources/secret.txt"
 SECRET = "nobody on the way may read this"
 
 
-def away(place, name, port=None):
+def away(site, name, port=None):
     """The options of a client elsewhere with these keys."""
-    return ("--endpoint", "tcp://127.0.0.1:%d" % (port or place.port),
-            "--server-key", place.path("elsewhere/server"), "--key", place.path("elsewhere", name))
+    return ("--endpoint", "tcp://127.0.0.1:%d" % (port or site.port),
+            "--server-key", site.path("elsewhere/server"), "--key", site.path("elsewhere", name))
 
 
-def set_up(place, **knarr):
+def set_up(site, **knarr):
     """A server for all addresses; "laptop" is known to it, "stranger" is not."""
-    place.port, = free_ports(1)
-    os.makedirs(place.path("keys"))
-    os.makedirs(place.path("elsewhere"))
-    place.knarr("keygen", place.path("keys/server"))
+    site.port, = free_ports(1)
+    os.makedirs(site.path("keys"))
+    os.makedirs(site.path("elsewhere"))
+    site.knarr("keygen", site.path("keys/server"))
     for name in ("laptop", "stranger"):
-        place.knarr("keygen", place.path("elsewhere", name))
-    os.link(place.path("keys/server"), place.path("elsewhere/server"))
-    os.link(place.path("elsewhere/laptop"), place.path("keys/laptop"))
-    place.configure(knarr={"endpoint": "tcp://*:%d" % place.port, "curve_dir": place.path("keys"),
-                           **knarr})
+        site.knarr("keygen", site.path("elsewhere", name))
+    os.link(site.path("keys/server"), site.path("elsewhere/server"))
+    os.link(site.path("elsewhere/laptop"), site.path("keys/laptop"))
+    site.configure(knarr={"endpoint": "tcp://*:%d" % site.port, "curve_dir": site.path("keys"),
+                          **knarr})
 
 
 class Wire(threading.Thread):
@@ -64,114 +64,114 @@ class Wire(threading.Thread):
         self.pass_on(self.there, here)
 
 
-def known(place):
-    set_up(place)
-    place.start()
-    place.write(URI, SECRET)  # on the server's machine nobody has to name a key
-    same(place.knarr(*away(place, "laptop"), "read", URI), SECRET)
-    same(place.stop(), 0)
+def known(site):
+    set_up(site)
+    site.start()
+    site.write(URI, SECRET)  # on the server's machine nobody has to name a key
+    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
+    same(site.stop(), 0)
 
 
-def unknown(place):
-    set_up(place)
-    place.start()
-    place.write(URI, SECRET)
-    has(place.refused(*away(place, "stranger"), "read", URI), "does not know our key")
-    has(place.refused("--endpoint", "tcp://127.0.0.1:%d" % place.port, "read", URI),
+def unknown(site):
+    set_up(site)
+    site.start()
+    site.write(URI, SECRET)
+    has(site.refused(*away(site, "stranger"), "read", URI), "does not know our key")
+    has(site.refused("--endpoint", "tcp://127.0.0.1:%d" % site.port, "read", URI),
         "keys are wrong or missing")
-    os.link(place.path("elsewhere/stranger"), place.path("keys/stranger"))
-    same(place.knarr(*away(place, "stranger"), "read", URI), SECRET)
-    os.unlink(place.path("keys/laptop"))
-    has(place.refused(*away(place, "laptop"), "read", URI), "does not know our key")
+    os.link(site.path("elsewhere/stranger"), site.path("keys/stranger"))
+    same(site.knarr(*away(site, "stranger"), "read", URI), SECRET)
+    os.unlink(site.path("keys/laptop"))
+    has(site.refused(*away(site, "laptop"), "read", URI), "does not know our key")
 
 
-def other_files(place):
+def other_files(site):
     """What else lies in the directory is no key, and in nobody's way."""
-    set_up(place)
-    os.mkdir(place.path("keys/directory"))
-    os.symlink("/nowhere", place.path("keys/link"))
+    set_up(site)
+    os.mkdir(site.path("keys/directory"))
+    os.symlink("/nowhere", site.path("keys/link"))
     for name, content in (("empty", b""), ("noise", os.urandom(100000)),
                           ("half", b"curve\n    public-key = \"abc\"\n"),
                           ("long", b"curve\n    public-key = \"" + b"a" * 100000 + b"\"\n"),
                           ("none", b"curve\n    public-key = \"" + b"\x01 ~" * 13 + b"x\"\n")):
-        with open(place.path("keys", name), "wb") as file:
+        with open(site.path("keys", name), "wb") as file:
             file.write(content)
-    place.start()
-    place.write(URI, SECRET)
-    same(place.knarr(*away(place, "laptop"), "read", URI), SECRET)
-    has(place.refused(*away(place, "stranger"), "read", URI), "does not know our key")
+    site.start()
+    site.write(URI, SECRET)
+    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
+    has(site.refused(*away(site, "stranger"), "read", URI), "does not know our key")
 
 
-def copied(place):
+def copied(site):
     """An editor leaves copies, and so does a program that synchronises the directory."""
     def copy(name, to):
-        shutil.copy(place.path("keys", name), place.path("keys", to))
+        shutil.copy(site.path("keys", name), site.path("keys", to))
 
-    set_up(place)
+    set_up(site)
     copy("laptop", "laptop~")
     copy("server", "server.bak")
-    place.start()
-    has(place.said(), "key_twice", "keys/laptop\" other=", "keys/laptop~\"", "keys/server.bak\"")
-    place.write(URI, SECRET)
+    site.start()
+    has(site.logged(), "key_twice", "keys/laptop\" other=", "keys/laptop~\"", "keys/server.bak\"")
+    site.write(URI, SECRET)
     copy("laptop", "laptop.sync-conflict-1")
-    same(place.knarr(*away(place, "laptop"), "read", URI), SECRET)
-    has(place.said(), "keys/laptop.sync-conflict-1\"")
-    place.knarr("reload")
-    has(place.run("doctor").stdout.decode(), "WARN  ", "keys/laptop~ has the key of ", "keys/server.bak has")
-    same(place.stop(), 0)
+    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
+    has(site.logged(), "keys/laptop.sync-conflict-1\"")
+    site.knarr("reload")
+    has(site.run("doctor").stdout.decode(), "WARN  ", "keys/laptop~ has the key of ", "keys/server.bak has")
+    same(site.stop(), 0)
 
 
-def impostor(place):
+def impostor(site):
     """A client believes only the server that it knows."""
-    set_up(place)
-    place.start()
-    os.unlink(place.path("elsewhere/server"))
-    os.link(place.path("elsewhere/stranger"), place.path("elsewhere/server"))
-    has(place.refused(*away(place, "laptop"), "write", URI, "--content", SECRET),
+    set_up(site)
+    site.start()
+    os.unlink(site.path("elsewhere/server"))
+    os.link(site.path("elsewhere/stranger"), site.path("elsewhere/server"))
+    has(site.refused(*away(site, "laptop"), "write", URI, "--content", SECRET),
         "keys are wrong or missing")
 
 
-def unreadable(place):
-    set_up(place)
-    place.start()
-    wire = Wire(place.port)
-    place.knarr(*away(place, "laptop", wire.port), "write", URI, "--content", SECRET)
-    same(place.knarr("read", URI), SECRET)
+def unreadable(site):
+    set_up(site)
+    site.start()
+    wire = Wire(site.port)
+    site.knarr(*away(site, "laptop", wire.port), "write", URI, "--content", SECRET)
+    same(site.knarr("read", URI), SECRET)
     same(len(wire.heard) > len(SECRET), True, "bytes on the wire")
     same(SECRET.encode() in wire.heard, False, "the secret on the wire")
 
 
-def refused_start(place):
-    set_up(place)
-    has(place.knarr("doctor"), "PASS  encrypted, for clients whose keys")
-    os.chmod(place.path("keys/server_secret"), 0o644)
-    has(place.run("doctor").stdout.decode(), "FAIL  others may read")
-    same(place.spawn().wait(), 1)
-    has(place.said(), "others may read the secret key", "server_secret")
-    os.unlink(place.path("keys/server_secret"))
-    same(place.spawn().wait(), 1)
-    has(place.said(), "no key for encrypted connections", "knarr keygen")
+def refused_start(site):
+    set_up(site)
+    has(site.knarr("doctor"), "PASS  encrypted, for clients whose keys")
+    os.chmod(site.path("keys/server_secret"), 0o644)
+    has(site.run("doctor").stdout.decode(), "FAIL  others may read")
+    same(site.spawn().wait(), 1)
+    has(site.logged(), "others may read the secret key", "server_secret")
+    os.unlink(site.path("keys/server_secret"))
+    same(site.spawn().wait(), 1)
+    has(site.logged(), "no key for encrypted connections", "knarr keygen")
 
 
-def kept(place):
-    file = place.path("key")
-    place.knarr("keygen", file)
+def kept(site):
+    file = site.path("key")
+    site.knarr("keygen", file)
     same(os.stat(file + "_secret").st_mode & 0o777, 0o600)
-    has(place.refused("keygen", file), "is there already")
+    has(site.refused("keygen", file), "is there already")
     os.unlink(file)
-    has(place.refused("keygen", file), "is there already")
-    place.knarr("keygen", place.path("new/keys/server"))
-    same(os.stat(place.path("new/keys")).st_mode & 0o777, 0o700)
-    has(place.refused("keygen", place.path("key_secret/server")), "cannot be written")  # that is a file
-    has(place.refused("--endpoint", "tcp://127.0.0.1:9", "--server-key", file, "read", URI, code=2), "belong together")
+    has(site.refused("keygen", file), "is there already")
+    site.knarr("keygen", site.path("new/keys/server"))
+    same(os.stat(site.path("new/keys")).st_mode & 0o777, 0o700)
+    has(site.refused("keygen", site.path("key_secret/server")), "cannot be written")  # that is a file
+    has(site.refused("--endpoint", "tcp://127.0.0.1:9", "--server-key", file, "read", URI, code=2), "belong together")
 
 
-def arguments(place):
+def arguments(site):
     """One key in 85 would begin with a dash, and be taken for an option."""
     for i in range(400):
-        place.knarr("keygen", place.path("keys", str(i)))
-    same([name for name in os.listdir(place.path("keys"))
-          if b'public-key = "-' in content_of(place.path("keys", name))], [])
+        site.knarr("keygen", site.path("keys", str(i)))
+    same([name for name in os.listdir(site.path("keys"))
+          if b'public-key = "-' in content_of(site.path("keys", name))], [])
 
 
 main([

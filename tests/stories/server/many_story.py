@@ -47,57 +47,57 @@ def step(what, server):
     print("    %s: %.0f s, at most %d MiB so far" % (what, time.monotonic() - began, peak_kb(server) >> 10), flush=True)
 
 
-def come_and_go(place):
+def come_and_go(site):
     with Ceph() as service:
-        expected = make_files(place.path("source"))
-        place.configure([store(service)])
-        server = place.start()
+        expected = make_files(site.path("source"))
+        site.configure([store(service)])
+        server = site.start()
         service.kill("client.rgw")  # so that all of them pile up
         with step("written", server):
-            place.knarr("put", "-r", place.path("source"), URI)
+            site.knarr("put", "-r", site.path("source"), URI)
         service.start_gateway()
         with step("in the store", server):
-            place.in_sync()
+            site.in_sync()
         there = list(service.listed(PREFIX))
         same({key: tag for key, _, tag, _ in there} == expected, True, "what is in the store")
 
         with step("compared", server):
-            moved = json.loads(place.knarr("plan", "--apply", "--wait", "--json"))
+            moved = json.loads(site.knarr("plan", "--apply", "--wait", "--json"))
         same(moved, {"status": "done", "moved": 0})
         same(list(service.listed(PREFIX)) == there, True, "nothing was put there again")
 
         with step("removed", server):
-            place.knarr("rm", "-r", URI)
+            site.knarr("rm", "-r", URI)
         with step("gone from the store", server):
-            place.in_sync()
+            site.in_sync()
         same(service.objects(PREFIX), {})
         assert peak_kb(server) < MEMORY_KB, "%d KiB" % peak_kb(server)
 
 
-def one_large(place):
+def one_large(site):
     """Mostly a hole, and written at its begin, behind that, and at its end.  Then the store alone is asked for it."""
     uri, size = "viking://resources/large", int(GIB * 1024) * MIB
     places = {at: os.urandom(MIB) for at in (0, size // 8 // MIB * MIB, size - MIB)}
     with Ceph(durable=True) as service:
-        place.configure([store(service, operations=READS)])
-        server = place.start()
-        place.in_sync()  # it is compared as a whole first
+        site.configure([store(service, operations=READS)])
+        server = site.start()
+        site.in_sync()  # it is compared as a whole first
         service.kill("client.rgw")  # so that it gets the whole file only
         with step("written", server):
             for at in sorted(places):
-                place.knarr("write", uri, "-", "--offset", str(at), stdin=places[at])
+                site.knarr("write", uri, "-", "--offset", str(at), stdin=places[at])
         service.start_gateway()
         with step("in the store", server):
-            place.in_sync()
+            site.in_sync()
         same(service.objects("openviking/default/resources/"), {"": 0, "large": size})
 
         with step("read from the store", server):
-            client = place.begin("get", uri, "-")
+            client = site.start_client("get", uri, "-")
             hole = bytes(MIB)
             for at in range(0, size, MIB):
                 same(client.stdout.read(MIB) == places.get(at, hole), True, "what is there at %d" % at)
             same((client.stdout.read(), client.wait(TIMEOUT_SECONDS)), (b"", 0))
-        metrics = json.loads(place.knarr("sync", "status", "--json"))["read_route_metrics"]
+        metrics = json.loads(site.knarr("sync", "status", "--json"))["read_route_metrics"]
         same((metrics["backup_hits"] > 0, metrics["primary_hits"]), (True, 0), metrics)
         assert peak_kb(server) < LARGE_MEMORY_KB, "%d KiB" % peak_kb(server)
 

@@ -16,131 +16,131 @@ FILES = {"a.zip": 3, "d/b.zip": 4, "c.txt": 5, "e.tmp": 6}
 NO_TMP = {"type": "FileExtensionPolicy", "extensions": ["tmp"]}
 
 
-def configure(place, *redirects, excludes=()):
+def configure(site, *redirects, excludes=()):
     """Backups "one" and "two" can be steered; the excludes are those of "rest"."""
-    place.configure([flaky("one", place.path("one"), place.say("one.control", "")),
-                     flaky("two", place.path("two"), place.say("two.control", "")),
-                     backup("rest", place.path("rest"), excludes=list(excludes))],
-                    agfs={"redirects": list(redirects)})
+    site.configure([flaky("one", site.path("one"), site.steer("one.control", "")),
+                    flaky("two", site.path("two"), site.steer("two.control", "")),
+                    backup("rest", site.path("rest"), excludes=list(excludes))],
+                   agfs={"redirects": list(redirects)})
 
 
-def begin(place, *redirects, **more):
-    configure(place, *redirects, **more)
-    place.start()
+def begin(site, *redirects, **more):
+    configure(site, *redirects, **more)
+    site.start()
     for name, size in FILES.items():
-        put(place, name, size)
-    place.in_sync()
+        put(site, name, size)
+    site.in_sync()
 
 
-def follow(place, *redirects, **more):
-    configure(place, *redirects, **more)
-    same(json.loads(place.knarr("reload", "--json"))["status"], "done")
+def follow(site, *redirects, **more):
+    configure(site, *redirects, **more)
+    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
 
 
-def apply(place, *more):
-    return json.loads(place.knarr("plan", "--apply", "--json", *more))
+def apply(site, *more):
+    return json.loads(site.knarr("plan", "--apply", "--json", *more))
 
 
-def are(place, **names):
+def are(site, **names):
     """Each place has just these files; and clients see all of them."""
     for where, expected in names.items():
-        has_only(place, where, *expected.split())
-    same(files(place), FILES)
+        has_only(site, where, *expected.split())
+    same(files(site), FILES)
     for name, size in FILES.items():
-        same(place.knarr("read", "viking://resources/" + name), "x" * size)
+        same(site.knarr("read", "viking://resources/" + name), "x" * size)
 
 
 # ---- sentences -------------------------------------------------------------------------------
 
 
-def there_and_back(place):
+def there_and_back(site):
     """A reload moves nothing; then all of it moves, to other targets, and back."""
     everything = " ".join(FILES)
-    begin(place)
-    follow(place, ZIP, excludes=[NO_TMP])
-    are(place, primary=everything, one=everything, two=everything, rest=everything)
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt")
-    kept_by_both(place, 2)
-    follow(place, rule(extensions("zip"), "two"))
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary="c.txt e.tmp", one="c.txt e.tmp", two=everything, rest="c.txt e.tmp")
-    until(lambda: (kept(place, "one"), kept(place, "two")) == (0, 2), "the old target lets go")
-    follow(place)
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary=everything, one=everything, two=everything, rest=everything)
-    kept_by_both(place, 0)
-    same(apply(place, "--wait"), {"status": "done", "moved": 0})
+    begin(site)
+    follow(site, ZIP, excludes=[NO_TMP])
+    are(site, primary=everything, one=everything, two=everything, rest=everything)
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt")
+    kept_by_both(site, 2)
+    follow(site, rule(extensions("zip"), "two"))
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=everything, rest="c.txt e.tmp")
+    until(lambda: (kept(site, "one"), kept(site, "two")) == (0, 2), "the old target lets go")
+    follow(site)
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary=everything, one=everything, two=everything, rest=everything)
+    kept_by_both(site, 0)
+    same(apply(site, "--wait"), {"status": "done", "moved": 0})
 
 
-def killed(place):
+def killed(site):
     """Once begun, it goes on after a crash until all is done; and a target may be down for long."""
-    begin(place)
-    follow(place, ZIP)
-    place.say("two.control", "all down")
-    same(apply(place)["status"], "moving")
-    place.stop(signal.SIGKILL)
-    place.start()
-    has_only(place, "primary", "c.txt", "e.tmp")
-    place.say("two.control", "")
-    until(lambda: b"arranged moved=" in content_of(place.path("log")), "it ends", 60)
-    kept_by_both(place, 2)
+    begin(site)
+    follow(site, ZIP)
+    site.steer("two.control", "all down")
+    same(apply(site)["status"], "moving")
+    site.stop(signal.SIGKILL)
+    site.start()
+    has_only(site, "primary", "c.txt", "e.tmp")
+    site.steer("two.control", "")
+    until(lambda: b"arranged moved=" in content_of(site.path("log")), "it ends", 60)
+    kept_by_both(site, 2)
 
 
-def damaged_long_ago(place):
+def damaged_long_ago(site):
     """What a target has is of the right size and time, and rotten: the primary's content counts."""
-    begin(place)
-    rot(place.path("one/default/resources/a.zip"))
-    follow(place, rule(extensions("zip"), "one"))
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary="c.txt e.tmp", one=" ".join(FILES), two="c.txt e.tmp", rest="c.txt e.tmp")
+    begin(site)
+    rot(site.path("one/default/resources/a.zip"))
+    follow(site, rule(extensions("zip"), "one"))
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary="c.txt e.tmp", one=" ".join(FILES), two="c.txt e.tmp", rest="c.txt e.tmp")
 
 
-def damaged_on_the_next_target(place):
+def damaged_on_the_next_target(site):
     """The backup "two" misses the first migration, and so still has its old copy for the second."""
-    begin(place)
-    rot(place.path("two/default/resources/a.zip"))
-    place.knarr("sync", "pause", "two")
-    follow(place, rule(extensions("zip"), "one"))
-    apply(place)
-    has_only(place, "primary", "c.txt", "e.tmp")
-    follow(place, rule(extensions("zip"), "two"))
-    place.knarr("sync", "resume", "two")
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
-    until(lambda: kept(place, "one") == 0, "the first target has let go")
-    same(place.knarr("read", "viking://resources/a.zip"), "xxx")
+    begin(site)
+    rot(site.path("two/default/resources/a.zip"))
+    site.knarr("sync", "pause", "two")
+    follow(site, rule(extensions("zip"), "one"))
+    apply(site)
+    has_only(site, "primary", "c.txt", "e.tmp")
+    follow(site, rule(extensions("zip"), "two"))
+    site.knarr("sync", "resume", "two")
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
+    until(lambda: kept(site, "one") == 0, "the first target has let go")
+    same(site.knarr("read", "viking://resources/a.zip"), "xxx")
 
 
-def old_copy_replaces_a_lost_target(place):
+def old_copy_replaces_a_lost_target(site):
     """No fresh copy can come from a target that is gone."""
-    begin(place)
-    place.knarr("sync", "pause", "two")
-    follow(place, rule(extensions("zip"), "one"))
-    apply(place)
-    has_only(place, "primary", "c.txt", "e.tmp")
-    same(place.stop(), 0)
-    place.configure([flaky("two", place.path("two"), place.say("two.control", ""))],
-                    agfs={"redirects": [rule(extensions("zip"), "two")]})
-    place.start()
-    place.knarr("sync", "resume", "two")
-    same(apply(place, "--wait")["status"], "done")
-    are(place, primary="c.txt e.tmp", two=" ".join(FILES))
+    begin(site)
+    site.knarr("sync", "pause", "two")
+    follow(site, rule(extensions("zip"), "one"))
+    apply(site)
+    has_only(site, "primary", "c.txt", "e.tmp")
+    same(site.stop(), 0)
+    site.configure([flaky("two", site.path("two"), site.steer("two.control", ""))],
+                   agfs={"redirects": [rule(extensions("zip"), "two")]})
+    site.start()
+    site.knarr("sync", "resume", "two")
+    same(apply(site, "--wait")["status"], "done")
+    are(site, primary="c.txt e.tmp", two=" ".join(FILES))
 
 
-def new_backup(place):
+def new_backup(site):
     """Without a command: also a directory without a file."""
-    old, new = backup("old", place.path("old")), backup("new", place.path("new"))
-    place.configure([old])
-    place.start()
-    put(place, "a", 3)
-    place.knarr("mkdir", "viking://resources/empty/below")
-    place.in_sync()
-    place.configure([old, new])
-    same(json.loads(place.knarr("reload", "--json"))["status"], "done")
-    place.in_sync()
-    has(place.knarr("verify"), "new: 1 file, no findings")
-    same(apply(place, "--wait"), {"status": "done", "moved": 0})
+    old, new = backup("old", site.path("old")), backup("new", site.path("new"))
+    site.configure([old])
+    site.start()
+    put(site, "a", 3)
+    site.knarr("mkdir", "viking://resources/empty/below")
+    site.in_sync()
+    site.configure([old, new])
+    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+    site.in_sync()
+    has(site.knarr("verify"), "new: 1 file, no findings")
+    same(apply(site, "--wait"), {"status": "done", "moved": 0})
 
 
 def heed_modes():
@@ -150,28 +150,28 @@ def heed_modes():
         ctypes.CDLL(None).prctl(drop_bound, capability, 0, 0, 0)
 
 
-def closed(place):
+def closed(site):
     """All else is compared and arranged, and it is named; what backups have of it stays."""
     heed_modes()
-    old, new = backup("old", place.path("old")), reading(backup("new", place.path("new")))
-    place.configure([old])
-    place.start()
+    old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
+    site.configure([old])
+    site.start()
     for name in ("a", "shut/b", "z/c"):
-        put(place, name, 3)
-    place.in_sync(30)
-    shut = place.path("data/viking/default/resources/shut")
+        put(site, name, 3)
+    site.in_sync(30)
+    shut = site.path("data/viking/default/resources/shut")
     os.chmod(shut, 0)
-    place.configure([old, new])
-    same(json.loads(place.knarr("reload", "--json"))["status"], "done")
-    until(lambda: {"a", "z/c"} <= set(files_in(place.path("new/default/resources"))), "all else is copied", 30)
-    has(place.refused("plan", "--apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
-    has(place.status("new")["reason"], "shut")
-    same(place.status("old")["pending"], 0)
-    same(set(files_in(place.path("old/default/resources"))), {"a", "shut/b", "z/c"})
+    site.configure([old, new])
+    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+    until(lambda: {"a", "z/c"} <= set(files_in(site.path("new/default/resources"))), "all else is copied", 30)
+    has(site.refused("plan", "--apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
+    has(site.status("new")["reason"], "shut")
+    same(site.status("old")["pending"], 0)
+    same(set(files_in(site.path("old/default/resources"))), {"a", "shut/b", "z/c"})
     os.chmod(shut, 0o755)
-    place.in_sync(60)
-    same(set(files_in(place.path("new/default/resources"))), {"a", "shut/b", "z/c"})
-    same(apply(place, "--wait"), {"status": "done", "moved": 0})
+    site.in_sync(60)
+    same(set(files_in(site.path("new/default/resources"))), {"a", "shut/b", "z/c"})
+    same(apply(site, "--wait"), {"status": "done", "moved": 0})
 
 
 stories = [

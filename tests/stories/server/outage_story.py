@@ -11,144 +11,144 @@ from support import backup, flaky, has, main, same, until
 A = "viking://resources/a"
 
 
-def one_flaky(place, line=""):
+def one_flaky(site, line=""):
     """A backup b1 that fails as the file "control" says, once it is open."""
-    place.configure([flaky("b1", place.path("b1"), place.say("control", ""))])
-    place.start()
-    place.write(A, "first", "--wait")
-    place.say("control", line)
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", ""))])
+    site.start()
+    site.write(A, "first", "--wait")
+    site.steer("control", line)
 
 
-def fails_for_a_while(place, deed):
-    one_flaky(place, deed)
+def fails_for_a_while(site, deed):
+    one_flaky(site, deed)
     for i in range(5):
-        place.write(A + str(i), "x")
-    until(lambda: "backup_down" in place.said(), "the log says so")
+        site.write(A + str(i), "x")
+    until(lambda: "backup_down" in site.logged(), "the log says so")
 
 
 # ---- the log ------------------------------------------------------------------------------------
 
 
-def in_the_log(place):
+def in_the_log(site):
     """One line when it goes down, one when it has caught up, however often it was tried."""
-    fails_for_a_while(place, "change fail retry io")
-    has(place.said(), "backup_down backup=b1 reason=", "was told to fail")
-    until(lambda: place.status()["failures"] > 5, "more failures")
-    place.say("control", "")
-    until(lambda: "backup_up" in place.said(), "the log says that it is up")
-    caught_up = re.search(r"backup_up backup=b1 after=\d+s caught_up=(\d+)\n", place.said())
-    assert int(caught_up[1]) >= 5, place.said()
-    same(place.status()["pending"], 0)
-    same(place.said().count("backup_down"), 1)
+    fails_for_a_while(site, "change fail retry io")
+    has(site.logged(), "backup_down backup=b1 reason=", "was told to fail")
+    until(lambda: site.status()["failures"] > 5, "more failures")
+    site.steer("control", "")
+    until(lambda: "backup_up" in site.logged(), "the log says that it is up")
+    caught_up = re.search(r"backup_up backup=b1 after=\d+s caught_up=(\d+)\n", site.logged())
+    assert int(caught_up[1]) >= 5, site.logged()
+    same(site.status()["pending"], 0)
+    same(site.logged().count("backup_down"), 1)
 
 
 # ---- waits --------------------------------------------------------------------------------------
 
 
-def waiting_for_rights(place):
-    one_flaky(place, "change fail refused permission_denied")
-    place.write(A, "x")
-    until(lambda: place.status()["state"] == "down", "the backup is down")
-    heard = place.refused("sync", "wait", "--timeout", "3")
+def waiting_for_rights(site):
+    one_flaky(site, "change fail refused permission_denied")
+    site.write(A, "x")
+    until(lambda: site.status()["state"] == "down", "the backup is down")
+    heard = site.refused("sync", "wait", "--timeout", "3")
     # If the first write is still in the backup's log, the reason names the log first.
     same(len(re.findall("still waiting for b1: .*(?:put|mkdir) was told to fail", heard)), 1, heard)
     has(heard, "b1: failed")
-    waiting = place.begin("sync", "wait")
-    place.say("control", "")
+    waiting = site.start_client("sync", "wait")
+    site.steer("control", "")
     same(waiting.wait(60), 0)
 
 
-def waiting_for_a_dead_backup(place):
-    fails_for_a_while(place, "change down")
-    has(place.refused("write", A, "--content", "x", "--wait", "--timeout", "3"),
+def waiting_for_a_dead_backup(site):
+    fails_for_a_while(site, "change down")
+    has(site.refused("write", A, "--content", "x", "--wait", "--timeout", "3"),
         "still waiting for b1: ", "was told to fail")
 
 
-def waiting_for_nothing(place):
+def waiting_for_nothing(site):
     """No other rights and no other disk make room for that name."""
-    one_flaky(place, "change fail refused invalid_path path=long")
-    place.write(A + "long", "x")
-    has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
-    has(place.refused("write", A + "long", "--content", "y", "--wait"), "was told to fail")
-    place.write(A, "x", "--wait")
-    place.knarr("sync", "retry")
-    has(place.refused("sync", "wait"), "b1: failed", "was told to fail")
-    place.say("control", "put slow 1000 path=long")
-    place.write(A, "y", "--wait")  # no earlier refusal is on its way any more
-    place.knarr("sync", "retry")
-    place.in_sync()
+    one_flaky(site, "change fail refused invalid_path path=long")
+    site.write(A + "long", "x")
+    has(site.refused("sync", "wait"), "b1: failed", "was told to fail")
+    has(site.refused("write", A + "long", "--content", "y", "--wait"), "was told to fail")
+    site.write(A, "x", "--wait")
+    site.knarr("sync", "retry")
+    has(site.refused("sync", "wait"), "b1: failed", "was told to fail")
+    site.steer("control", "put slow 1000 path=long")
+    site.write(A, "y", "--wait")  # no earlier refusal is on its way any more
+    site.knarr("sync", "retry")
+    site.in_sync()
 
 
 # ---- monitors -----------------------------------------------------------------------------------
 
 
-def check(place, code, *more):
-    line = place.knarr("sync", "status", "--check", *more, code=code)
+def check(site, code, *more):
+    line = site.knarr("sync", "status", "--check", *more, code=code)
     same(line.count("\n"), 1)
     return line
 
 
-def monitored(place):
-    one_flaky(place)
-    place.write(A, "x", "--wait")
-    same(check(place, 0, "--max-lag", "60s"), "OK: 1 backup, 0 pending\n")
+def monitored(site):
+    one_flaky(site)
+    site.write(A, "x", "--wait")
+    same(check(site, 0, "--max-lag", "60s"), "OK: 1 backup, 0 pending\n")
     for action in "pause", "resume":  # saves the cursor; else the first file may be pending again
-        place.knarr("sync", action, "b1")
-    place.in_sync()
-    place.say("control", "change fail retry io")
+        site.knarr("sync", action, "b1")
+    site.in_sync()
+    site.steer("control", "change fail retry io")
     for i in range(5):
-        place.write(A + str(i), "x")
-    until(lambda: place.status()["state"] == "down", "down")
-    has(check(place, 1), "NOT WELL: b1 is down, 5 pending", "was told to fail")
-    place.say("control", "change slow 600000")
-    until(lambda: place.status()["state"] != "down" or place.status()["lag_ms"] > 1000, "slow")
-    has(check(place, 1, "--max-lag", "0.1"), "b1 is ")
-    place.say("control", "")
-    place.in_sync()
-    check(place, 0)
-    same(place.stop(), 0)
-    has(check(place, 2), "NO ANSWER")
+        site.write(A + str(i), "x")
+    until(lambda: site.status()["state"] == "down", "down")
+    has(check(site, 1), "NOT WELL: b1 is down, 5 pending", "was told to fail")
+    site.steer("control", "change slow 600000")
+    until(lambda: site.status()["state"] != "down" or site.status()["lag_ms"] > 1000, "slow")
+    has(check(site, 1, "--max-lag", "0.1"), "b1 is ")
+    site.steer("control", "")
+    site.in_sync()
+    check(site, 0)
+    same(site.stop(), 0)
+    has(check(site, 2), "NO ANSWER")
 
 
-def not_complete_yet(place):
+def not_complete_yet(site):
     """The first copy counts in every state, and also after a restart."""
-    place.configure([])
-    place.start()
-    place.write(A, "x")
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "put slow 600000"))])
-    place.knarr("reload")
-    expect(place, "first_copy_pending", "b1")
-    place.knarr("sync", "pause", "b1")
-    check(place, 1, "--max-lag", "1h")
-    place.stop(signal.SIGKILL)
-    place.say("control", "")
-    place.start()
-    check(place, 1)
-    place.knarr("sync", "resume", "b1")
-    place.in_sync()
-    check(place, 0)
-    place.knarr("sync", "pause", "b1")
-    place.write(A, "y")
-    expect(place, "pause_unsafe", "b1")
-    check(place, 0, "--max-lag", "1h")
+    site.configure([])
+    site.start()
+    site.write(A, "x")
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "put slow 600000"))])
+    site.knarr("reload")
+    expect(site, "first_copy_pending", "b1")
+    site.knarr("sync", "pause", "b1")
+    check(site, 1, "--max-lag", "1h")
+    site.stop(signal.SIGKILL)
+    site.steer("control", "")
+    site.start()
+    check(site, 1)
+    site.knarr("sync", "resume", "b1")
+    site.in_sync()
+    check(site, 0)
+    site.knarr("sync", "pause", "b1")
+    site.write(A, "y")
+    expect(site, "pause_unsafe", "b1")
+    check(site, 0, "--max-lag", "1h")
 
 
-def restart_at_the_last_file(place):
+def restart_at_the_last_file(site):
     """The comparison has ended, but the copy has not."""
-    place.configure([])
-    place.start()
-    place.write(A + "last", "x")
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "put fail refused invalid_path path=last"))])
-    place.knarr("reload")
-    until(lambda: place.status()["pending"] == 1 and place.status()["oldest_uri"] == A + "last", "only the file is left")
-    same(place.stop(), 0)
-    place.start()
-    same(place.status()["pending"], 1)
-    check(place, 1)
-    place.say("control", "")
-    place.knarr("sync", "retry")
-    until(lambda: place.status()["state"] == "idle", "the file arrives")
-    check(place, 0)
+    site.configure([])
+    site.start()
+    site.write(A + "last", "x")
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "put fail refused invalid_path path=last"))])
+    site.knarr("reload")
+    until(lambda: site.status()["pending"] == 1 and site.status()["oldest_uri"] == A + "last", "only the file is left")
+    same(site.stop(), 0)
+    site.start()
+    same(site.status()["pending"], 1)
+    check(site, 1)
+    site.steer("control", "")
+    site.knarr("sync", "retry")
+    until(lambda: site.status()["state"] == "idle", "the file arrives")
+    check(site, 0)
 
 
 stories = [

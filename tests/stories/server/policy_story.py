@@ -20,31 +20,31 @@ def over_size(mib):
     return {"type": "FileOverSizePolicy", "max_size_mb": mib}
 
 
-def excluding(place, *rules, control=None, **more):
+def excluding(site, *rules, control=None, **more):
     """Backup "all" gets everything, "some" all but what the rules take."""
-    some = backup("some", place.path("some")) if control is None else \
-        flaky("some", place.path("some"), place.say("control", control))
+    some = backup("some", site.path("some")) if control is None else \
+        flaky("some", site.path("some"), site.steer("control", control))
     some["excludes"] = list(rules)
-    place.configure([backup("all", place.path("all")), some], **more)
+    site.configure([backup("all", site.path("all")), some], **more)
 
 
-def put(place, uri, size, letter="x", *more):
-    place.knarr("write", ROOT + uri, "-", "--wait", *more, stdin=letter.encode() * size)
+def put(site, uri, size, letter="x", *more):
+    site.knarr("write", ROOT + uri, "-", "--wait", *more, stdin=letter.encode() * size)
 
 
-def names(place, name="some"):
-    return sorted(path.decode() for path in tree(place.path(name, "default/resources")))
+def names(site, name="some"):
+    return sorted(path.decode() for path in tree(site.path(name, "default/resources")))
 
 
-def everything(place):
-    place.in_sync()
-    same(tree(place.path("all/default/resources")),
-         tree(place.path("data/viking/default/resources")))
+def everything(site):
+    site.in_sync()
+    same(tree(site.path("all/default/resources")),
+         tree(site.path("data/viking/default/resources")))
 
 
-def excluded(place, uri):
+def excluded(site, uri):
     """{backup: rule} of one path that excludes it."""
-    entry = place.entries(ROOT + uri)[0]
+    entry = site.entries(ROOT + uri)[0]
     assert not {t["name"] for t in entry["targets"]} & {e["name"] for e in entry["excluded"]}
     return {e["name"]: e["rule"] for e in entry["excluded"]}
 
@@ -52,39 +52,39 @@ def excluded(place, uri):
 # ---- matching -----------------------------------------------------------------------------------
 
 
-def whole_extension(place):
-    excluding(place, extensions("(pdf|ppt|zip)"))
-    place.start()
+def whole_extension(site):
+    excluding(site, extensions("(pdf|ppt|zip)"))
+    site.start()
     for uri in ("report.PDF", "a.zip", "deck.Ppt", "x.zip/inside.txt", "pdf-notes.txt",
                 "zipper.md", "zip", "a.zip.txt", "x.zip/b.zip"):
-        put(place, uri, 3)
-    place.knarr("mkdir", ROOT + "empty.zip")
-    everything(place)
-    same(names(place), ["a.zip.txt", "empty.zip", "pdf-notes.txt", "x.zip", "x.zip/inside.txt",
-                        "zip", "zipper.md"])
-    same(excluded(place, "report.PDF"),
+        put(site, uri, 3)
+    site.knarr("mkdir", ROOT + "empty.zip")
+    everything(site)
+    same(names(site), ["a.zip.txt", "empty.zip", "pdf-notes.txt", "x.zip", "x.zip/inside.txt",
+                       "zip", "zipper.md"])
+    same(excluded(site, "report.PDF"),
          {"some": "excludes[0]: FileExtensionPolicy '(pdf|ppt|zip)'"})
 
 
-def strictly_larger(place):
-    excluding(place, over_size(1), extensions("(mp4|zip)"))
-    place.start()
-    put(place, "just", MIB)
-    put(place, "over", MIB + 1)
-    put(place, "both.zip", MIB + 1)
-    put(place, "small.zip", 1)
-    everything(place)
-    same(names(place), ["just"])
-    same(excluded(place, "over"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
-    same(excluded(place, "both.zip"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
-    same(excluded(place, "small.zip"), {"some": "excludes[1]: FileExtensionPolicy '(mp4|zip)'"})
-    same(excluded(place, "just"), {})
+def strictly_larger(site):
+    excluding(site, over_size(1), extensions("(mp4|zip)"))
+    site.start()
+    put(site, "just", MIB)
+    put(site, "over", MIB + 1)
+    put(site, "both.zip", MIB + 1)
+    put(site, "small.zip", 1)
+    everything(site)
+    same(names(site), ["just"])
+    same(excluded(site, "over"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
+    same(excluded(site, "both.zip"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
+    same(excluded(site, "small.zip"), {"some": "excludes[1]: FileExtensionPolicy '(mp4|zip)'"})
+    same(excluded(site, "just"), {})
 
 
-def refused_configurations(place):
+def refused_configurations(site):
     def said(*words, agfs=None, rules=()):
-        place.configure([dict(backup("b1", place.path("b1")), excludes=list(rules))], agfs=agfs)
-        has(place.run(name="knarrd").stderr.decode(), *words)
+        site.configure([dict(backup("b1", site.path("b1")), excludes=list(rules))], agfs=agfs)
+        has(site.run(name="knarrd").stderr.decode(), *words)
 
     said("the pattern '(pdf|zip' at byte 1", "is not closed", rules=[extensions("(pdf|zip")])
     said("the pattern '.*' at byte 1", "is any character", rules=[extensions(".*")])
@@ -99,166 +99,166 @@ def refused_configurations(place):
 # ---- a life ---------------------------------------------------------------------------------------
 
 
-def growing_and_shrinking(place):
+def growing_and_shrinking(site):
     """By append, at an offset, by truncate and by rewriting; small and large ones."""
-    excluding(place, over_size(1))
-    place.start()
-    put(place, "f", MIB)
-    same(names(place), ["f"])
-    put(place, "f", 1, "y", "--mode", "append")
-    everything(place)
-    same(names(place), [])
-    place.knarr("truncate", ROOT + "f", "7", "--wait")
-    same(content_of(place.path("some/default/resources/f")), b"x" * 7)
-    put(place, "f", MIB, "z", "--offset", "7")
-    everything(place)
-    same(names(place), [])
-    put(place, "f", 5, "w")
-    same(content_of(place.path("some/default/resources/f")), b"wwwww")
-    place.knarr("truncate", ROOT + "f", str(MIB + 1), "--wait")
-    everything(place)
-    same(names(place), [])
-    same(excluded(place, "f"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
-    place.knarr("rm", ROOT + "f", "--wait")
-    put(place, "f", 1)
-    everything(place)
-    same(names(place), ["f"])
+    excluding(site, over_size(1))
+    site.start()
+    put(site, "f", MIB)
+    same(names(site), ["f"])
+    put(site, "f", 1, "y", "--mode", "append")
+    everything(site)
+    same(names(site), [])
+    site.knarr("truncate", ROOT + "f", "7", "--wait")
+    same(content_of(site.path("some/default/resources/f")), b"x" * 7)
+    put(site, "f", MIB, "z", "--offset", "7")
+    everything(site)
+    same(names(site), [])
+    put(site, "f", 5, "w")
+    same(content_of(site.path("some/default/resources/f")), b"wwwww")
+    site.knarr("truncate", ROOT + "f", str(MIB + 1), "--wait")
+    everything(site)
+    same(names(site), [])
+    same(excluded(site, "f"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
+    site.knarr("rm", ROOT + "f", "--wait")
+    put(site, "f", 1)
+    everything(site)
+    same(names(site), ["f"])
 
 
-def renamed_across(place):
-    excluding(place, extensions("zip"), over_size(1))
-    place.start()
-    put(place, "a.txt", 3)
-    place.knarr("mv", ROOT + "a.txt", ROOT + "a.zip", "--wait")
-    everything(place)
-    same(names(place), [])
-    place.knarr("mv", ROOT + "a.zip", ROOT + "b.ZIP", "--wait")
-    place.knarr("chmod", "600", ROOT + "b.ZIP", "--wait")
-    place.knarr("mv", ROOT + "b.ZIP", ROOT + "b.txt", "--wait")
-    same(content_of(place.path("some/default/resources/b.txt")), b"xxx")
-    same(os.stat(place.path("some/default/resources/b.txt")).st_mode & 0o777, 0o600)
+def renamed_across(site):
+    excluding(site, extensions("zip"), over_size(1))
+    site.start()
+    put(site, "a.txt", 3)
+    site.knarr("mv", ROOT + "a.txt", ROOT + "a.zip", "--wait")
+    everything(site)
+    same(names(site), [])
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.ZIP", "--wait")
+    site.knarr("chmod", "600", ROOT + "b.ZIP", "--wait")
+    site.knarr("mv", ROOT + "b.ZIP", ROOT + "b.txt", "--wait")
+    same(content_of(site.path("some/default/resources/b.txt")), b"xxx")
+    same(os.stat(site.path("some/default/resources/b.txt")).st_mode & 0o777, 0o600)
     # Over another file, in both directions.
-    put(place, "c.zip", 4, "c")
-    place.knarr("mv", ROOT + "c.zip", ROOT + "b.txt", "--wait")
-    same(content_of(place.path("some/default/resources/b.txt")), b"cccc")
-    put(place, "large", MIB + 1)
-    place.knarr("mv", ROOT + "large", ROOT + "b.txt", "--wait")
-    everything(place)
-    same(names(place), [])
-    same(excluded(place, "b.txt"), {"some": "excludes[1]: FileOverSizePolicy 1 MiB"})
-    same(place.status("some")["failures"], 0)
+    put(site, "c.zip", 4, "c")
+    site.knarr("mv", ROOT + "c.zip", ROOT + "b.txt", "--wait")
+    same(content_of(site.path("some/default/resources/b.txt")), b"cccc")
+    put(site, "large", MIB + 1)
+    site.knarr("mv", ROOT + "large", ROOT + "b.txt", "--wait")
+    everything(site)
+    same(names(site), [])
+    same(excluded(site, "b.txt"), {"some": "excludes[1]: FileOverSizePolicy 1 MiB"})
+    same(site.status("some")["failures"], 0)
 
 
-def trees(place):
+def trees(site):
     """A directory moves with what the backup has of it, and goes as a whole."""
-    excluding(place, extensions("zip"))
-    place.start()
+    excluding(site, extensions("zip"))
+    site.start()
     for uri in ("d/a.txt", "d/b.zip", "d/e/c.zip", "d/e/d.txt", "d/only/z.zip"):
-        put(place, uri, 3)
-    everything(place)
-    same(names(place), ["d", "d/a.txt", "d/e", "d/e/d.txt", "d/only"])
-    place.knarr("mv", ROOT + "d", ROOT + "m.zip", "--wait")
-    everything(place)
-    same(names(place), ["m.zip", "m.zip/a.txt", "m.zip/e", "m.zip/e/d.txt", "m.zip/only"])
-    same((excluded(place, "m.zip"), excluded(place, "m.zip/b.zip")),
+        put(site, uri, 3)
+    everything(site)
+    same(names(site), ["d", "d/a.txt", "d/e", "d/e/d.txt", "d/only"])
+    site.knarr("mv", ROOT + "d", ROOT + "m.zip", "--wait")
+    everything(site)
+    same(names(site), ["m.zip", "m.zip/a.txt", "m.zip/e", "m.zip/e/d.txt", "m.zip/only"])
+    same((excluded(site, "m.zip"), excluded(site, "m.zip/b.zip")),
          ({}, {"some": "excludes[0]: FileExtensionPolicy 'zip'"}))
-    place.knarr("chmod", "700", ROOT + "m.zip", "--wait")
-    same(excluded(place, "m.zip"), {})
-    place.knarr("mv", ROOT + "m.zip/e/c.zip", ROOT + "m.zip/only/c.txt", "--wait")
-    everything(place)
-    has(" ".join(names(place)), "m.zip/only/c.txt")
-    place.knarr("rm", "-r", ROOT + "m.zip", "--wait")
-    everything(place)
-    same(names(place), [])
-    same(place.status("some")["failures"], 0)
+    site.knarr("chmod", "700", ROOT + "m.zip", "--wait")
+    same(excluded(site, "m.zip"), {})
+    site.knarr("mv", ROOT + "m.zip/e/c.zip", ROOT + "m.zip/only/c.txt", "--wait")
+    everything(site)
+    has(" ".join(names(site)), "m.zip/only/c.txt")
+    site.knarr("rm", "-r", ROOT + "m.zip", "--wait")
+    everything(site)
+    same(names(site), [])
+    same(site.status("some")["failures"], 0)
 
 
-def while_away(place):
+def while_away(site):
     """What crosses the limits while a backup is down, or the server is killed, arrives the same."""
-    excluding(place, extensions("zip"), over_size(1), control="")
-    place.start()
+    excluding(site, extensions("zip"), over_size(1), control="")
+    site.start()
     for uri, size in (("grows", 1), ("shrinks", MIB + 1), ("in.txt", 1), ("out.zip", 1),
                       ("d/e/x.txt", 1), ("gone.zip", 1)):
-        put(place, uri, size)
-    place.in_sync()
-    place.say("control", "change down")
-    place.knarr("truncate", ROOT + "grows", str(2 * MIB))
-    place.knarr("truncate", ROOT + "shrinks", "5")
-    place.knarr("mv", ROOT + "in.txt", ROOT + "in.zip")
-    place.knarr("mv", ROOT + "out.zip", ROOT + "out.txt")
-    place.knarr("mv", ROOT + "d/e/x.txt", ROOT + "d/e/x.zip")
-    place.knarr("mv", ROOT + "d", ROOT + "f")
-    place.knarr("rm", ROOT + "gone.zip")
-    same(place.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], False)
-    has(place.knarr("sync", "status", ROOT + "grows"),
+        put(site, uri, size)
+    site.in_sync()
+    site.steer("control", "change down")
+    site.knarr("truncate", ROOT + "grows", str(2 * MIB))
+    site.knarr("truncate", ROOT + "shrinks", "5")
+    site.knarr("mv", ROOT + "in.txt", ROOT + "in.zip")
+    site.knarr("mv", ROOT + "out.zip", ROOT + "out.txt")
+    site.knarr("mv", ROOT + "d/e/x.txt", ROOT + "d/e/x.zip")
+    site.knarr("mv", ROOT + "d", ROOT + "f")
+    site.knarr("rm", ROOT + "gone.zip")
+    same(site.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], False)
+    has(site.knarr("sync", "status", ROOT + "grows"),
         "some: excluded, still to be removed by excludes[1]: FileOverSizePolicy 1 MiB")
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.say("control", "")
-    everything(place)
-    same(names(place), ["f", "f/e", "out.txt", "shrinks"])
-    same(place.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], True)
-    has(place.knarr("sync", "status", ROOT + "grows"), "some: excluded by excludes[1]")
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.steer("control", "")
+    everything(site)
+    same(names(site), ["f", "f/e", "out.txt", "shrinks"])
+    same(site.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], True)
+    has(site.knarr("sync", "status", ROOT + "grows"), "some: excluded by excludes[1]")
 
 
-def killed_at_once(place):
+def killed_at_once(site):
     """No crash brings an excluded file to a backup, or leaves one that grew."""
-    excluding(place, over_size(1), control="")
-    place.start()
-    put(place, "f", 1)
-    place.say("control", "change down")
+    excluding(site, over_size(1), control="")
+    site.start()
+    put(site, "f", 1)
+    site.steer("control", "change down")
     for size in (MIB + 1, 2, MIB + 2):
-        place.knarr("truncate", ROOT + "f", str(size))
-        place.stop(signal.SIGKILL)
-        place.start()
-    place.write(ROOT + "new.txt", "new")
-    place.stop(signal.SIGKILL)
-    place.say("control", "")
-    place.start()
-    everything(place)
-    same(names(place), ["new.txt"])
+        site.knarr("truncate", ROOT + "f", str(size))
+        site.stop(signal.SIGKILL)
+        site.start()
+    site.write(ROOT + "new.txt", "new")
+    site.stop(signal.SIGKILL)
+    site.steer("control", "")
+    site.start()
+    everything(site)
+    same(names(site), ["new.txt"])
 
 
-def other_policies(place):
+def other_policies(site):
     """Existing files keep their place until they are changed; a comparison settles all."""
-    excluding(place)
-    place.start()
+    excluding(site)
+    site.start()
     for name in ("keep.zip", "rewrite.zip", "remove.zip", "a.txt"):
-        put(place, name, 3)
-    same(place.stop(), 0)
-    excluding(place, extensions("zip"))
-    place.start()
-    same(names(place), ["a.txt", "keep.zip", "remove.zip", "rewrite.zip"])
-    put(place, "rewrite.zip", 4)
-    place.knarr("rm", ROOT + "remove.zip", "--wait")
-    everything(place)
-    same(names(place), ["a.txt", "keep.zip"])
-    same(place.stop(), 0)
+        put(site, name, 3)
+    same(site.stop(), 0)
+    excluding(site, extensions("zip"))
+    site.start()
+    same(names(site), ["a.txt", "keep.zip", "remove.zip", "rewrite.zip"])
+    put(site, "rewrite.zip", 4)
+    site.knarr("rm", ROOT + "remove.zip", "--wait")
+    everything(site)
+    same(names(site), ["a.txt", "keep.zip"])
+    same(site.stop(), 0)
     # And what was excluded comes when it is changed, whatever the change is.
-    excluding(place)
-    place.start()
-    same(names(place), ["a.txt", "keep.zip"])
-    place.knarr("chmod", "600", ROOT + "rewrite.zip", "--wait")
-    everything(place)
-    same(content_of(place.path("some/default/resources/rewrite.zip")), b"xxxx")
+    excluding(site)
+    site.start()
+    same(names(site), ["a.txt", "keep.zip"])
+    site.knarr("chmod", "600", ROOT + "rewrite.zip", "--wait")
+    everything(site)
+    same(content_of(site.path("some/default/resources/rewrite.zip")), b"xxxx")
 
 
-def refilled(place):
+def refilled(site):
     """A memory backup is filled with what it shall have, and has nothing else."""
     cache = {"name": "cache", "backend": "memory", "memory": {}, "excludes": [extensions("zip"),
                                                                             over_size(1)]}
-    place.configure([cache])
-    place.start()
+    site.configure([cache])
+    site.start()
     for i in range(5):
-        put(place, "f%d.txt" % i, 3)
-        put(place, "f%d.zip" % i, 3)
-    put(place, "large", MIB + 1)
-    same(place.stop(), 0)
-    place.start()
-    place.in_sync()
-    until(lambda: place.status("cache")["state"] == "idle", "idle")
+        put(site, "f%d.txt" % i, 3)
+        put(site, "f%d.zip" % i, 3)
+    put(site, "large", MIB + 1)
+    same(site.stop(), 0)
+    site.start()
+    site.in_sync()
+    until(lambda: site.status("cache")["state"] == "idle", "idle")
     # The root, its directories, and five files: nothing was fetched to be thrown away.
-    status = place.status("cache")
+    status = site.status("cache")
     assert 5 <= status["applied"] <= 9, status
     same(status["failures"], 0)
 
@@ -266,64 +266,64 @@ def refilled(place):
 # ---- who counts -------------------------------------------------------------------------------------
 
 
-def who_acknowledges(place):
+def who_acknowledges(site):
     """Only who gets a file is waited for: also if those that do not are down."""
-    excluding(place, extensions("zip"), control="", sync_type="sync", write_ack_count=2,
+    excluding(site, extensions("zip"), control="", sync_type="sync", write_ack_count=2,
               write_ack_timeout_ms=240000)
-    place.start()
-    put(place, "a.txt", 1)
-    place.say("control", "change down")
-    answer = json.loads(place.write(ROOT + "a.zip", "x", "--json"))
+    site.start()
+    put(site, "a.txt", 1)
+    site.steer("control", "change down")
+    answer = json.loads(site.write(ROOT + "a.zip", "x", "--json"))
     same((answer["required"], answer["acked"]), (1, 1))
     same([(c["name"], c["state"]) for c in answer["backups"]],
          [("all", "acked"), ("some", "excluded")])
     same(answer["backups"][1]["reason"], "excludes[0]: FileExtensionPolicy 'zip'")
-    place.write(ROOT + "a.zip", "again", "--wait")
-    place.knarr("rm", ROOT + "a.zip", "--wait")
+    site.write(ROOT + "a.zip", "again", "--wait")
+    site.knarr("rm", ROOT + "a.zip", "--wait")
     until(lambda: "1 of 2 required backups succeeded" in
-          place.refused("write", ROOT + "b.txt", "--content", "x", "--timeout", "0.3"),
+          site.refused("write", ROOT + "b.txt", "--content", "x", "--timeout", "0.3"),
           "the one that is up acknowledges in time")
 
 
-def nobody_gets_it(place):
+def nobody_gets_it(site):
     """Nobody is waited for, whatever the configuration says; only a copy that is asked for is missed."""
-    place.configure([dict(backup("b1", place.path("b1")), excludes=[extensions("zip")])],
-                    sync_type="sync", write_ack_count=1)
-    place.start()
-    place.write(ROOT + "b.zip", "x")
-    has(place.knarr("explain", ROOT + "b.zip"), "waits for no backup")
-    has(place.refused("write", ROOT + "a.zip", "--content", "x", "--acks", "1"),
+    site.configure([dict(backup("b1", site.path("b1")), excludes=[extensions("zip")])],
+                   sync_type="sync", write_ack_count=1)
+    site.start()
+    site.write(ROOT + "b.zip", "x")
+    has(site.knarr("explain", ROOT + "b.zip"), "waits for no backup")
+    has(site.refused("write", ROOT + "a.zip", "--content", "x", "--acks", "1"),
         "0 of 1 required backups succeeded",
         "the primary has the change as seq", "b1: excluded, excludes[0]")
-    same(place.knarr("read", ROOT + "a.zip"), "x")
-    place.write(ROOT + "a.zip", "y", "--wait")
-    place.write(ROOT + "a.txt", "y")
+    same(site.knarr("read", ROOT + "a.zip"), "x")
+    site.write(ROOT + "a.zip", "y", "--wait")
+    site.write(ROOT + "a.txt", "y")
 
 
-def counted(place):
-    excluding(place, extensions("zip"))
-    place.start()
-    place.in_sync()
-    before = [place.status(name)["applied"] for name in ("some", "all")]  # a new backup is compared
-    put(place, "f.txt", 1)
+def counted(site):
+    excluding(site, extensions("zip"))
+    site.start()
+    site.in_sync()
+    before = [site.status(name)["applied"] for name in ("some", "all")]  # a new backup is compared
+    put(site, "f.txt", 1)
     for i in range(3):
-        put(place, "f%d.zip" % i, 1)
-    same((place.status("some")["excluded"], place.status("all")["excluded"]), (3, 0))
+        put(site, "f%d.zip" % i, 1)
+    same((site.status("some")["excluded"], site.status("all")["excluded"]), (3, 0))
     # The backup hears of one file only.
-    same([place.status(name)["applied"] - count for name, count in zip(("some", "all"), before)], [1, 4])
+    same([site.status(name)["applied"] - count for name, count in zip(("some", "all"), before)], [1, 4])
 
 
-def explained(place):
+def explained(site):
     """Before it is written, as it is, and for a size that it might have."""
-    reads = backup("reads", place.path("reads"), operations=[{"operation": "read", "priority": 1}])
-    place.configure([backup("all", place.path("all")),
-                     dict(backup("some", place.path("some")),
-                          excludes=[extensions("zip"), over_size(1)]), reads],
-                    sync_type="sync", write_ack_count=2, write_ack_timeout_ms=5000)
-    place.start()
+    reads = backup("reads", site.path("reads"), operations=[{"operation": "read", "priority": 1}])
+    site.configure([backup("all", site.path("all")),
+                    dict(backup("some", site.path("some")),
+                         excludes=[extensions("zip"), over_size(1)]), reads],
+                   sync_type="sync", write_ack_count=2, write_ack_timeout_ms=5000)
+    site.start()
 
     def explain(uri, *more):
-        return json.loads(place.knarr("explain", ROOT + uri, *more, "--json"))
+        return json.loads(site.knarr("explain", ROOT + uri, *more, "--json"))
 
     found = explain("a.txt")
     same(found["backups"], [{"name": "all", "gets": True}, {"name": "some", "gets": True},
@@ -334,16 +334,16 @@ def explained(place):
     same(found["backups"][1], {"name": "some", "gets": False,
                                "rule": "excludes[1]: FileOverSizePolicy 1 MiB"})
     same(found["sync"]["required"], 1)
-    put(place, "a.zip", 3)
+    put(site, "a.zip", 3)
     found = explain("a.zip")
     same((found["exists"], found["size"], found["path"]), (True, 3, "/default/resources/a.zip"))
-    has(place.knarr("explain", ROOT + "a.zip"), "some  excluded by excludes[0]",
+    has(site.knarr("explain", ROOT + "a.zip"), "some  excluded by excludes[0]",
         "all  gets it", "reads  receives no writes", "waits for 1", "read      reads, primary")
-    place.knarr("mkdir", ROOT + "d.zip")
+    site.knarr("mkdir", ROOT + "d.zip")
     same([b["gets"] for b in explain("d.zip")["backups"]], [True, True, False])
-    has(place.knarr("explain", ROOT + "d.zip"), "a directory")
-    has(place.refused("explain", ROOT + ".redirect.json"), "PERMISSION_DENIED")
-    place.refused("explain", ROOT + "a.txt", "--size", "many", code=2)
+    has(site.knarr("explain", ROOT + "d.zip"), "a directory")
+    has(site.refused("explain", ROOT + ".redirect.json"), "PERMISSION_DENIED")
+    site.refused("explain", ROOT + "a.txt", "--size", "many", code=2)
 
 
 stories = [

@@ -17,204 +17,204 @@ QUICK = {"checkpoint_interval_ms": 100}
 MAP = "data/viking/default/resources/.redirect.json"
 
 
-def entries_of(place, directory=""):
-    with open(place.path("data/viking/default/resources", directory, ".redirect.json")) as file:
+def entries_of(site, directory=""):
+    with open(site.path("data/viking/default/resources", directory, ".redirect.json")) as file:
         return json.load(file)
 
 
-def told_to_openviking(place):
+def told_to_openviking(site):
     """In each directory, as it writes that down itself; and the map goes with the last of them."""
-    redirecting(place, ZIP)
+    redirecting(site, ZIP)
     for name in ("a.zip", "b.pdf", "c.txt", "d/e.zip"):
-        put(place, name, 3)
-    away(place, "a.zip", "b.pdf", "d/e.zip")
+        put(site, name, 3)
+    away(site, "a.zip", "b.pdf", "d/e.zip")
     for name in ("a.zip", "b.pdf", "d/e.zip"):
-        read_from(place, name, "one, two")
-    same(place.stop(), 0)
-    found = entries_of(place)
+        read_from(site, name, "one, two")
+    same(site.stop(), 0)
+    found = entries_of(site)
     same((found["version"], sorted(found["entries"])), (1, ["a.zip", "b.pdf"]))
     same(sorted(found["entries"]["a.zip"]["targets"]), ["one", "two"])
-    same(list(entries_of(place, "d")["entries"]), ["e.zip"])
-    place.start()
-    place.knarr("rm", ROOT + "a.zip")
-    place.knarr("mv", ROOT + "b.pdf", ROOT + "d/b.pdf")
-    place.knarr("mv", ROOT + "d", ROOT + "f")
-    same(place.stop(), 0)
-    same(os.path.exists(place.path("data/viking/default/resources/.redirect.json")), False)
-    same(sorted(entries_of(place, "f")["entries"]), ["b.pdf", "e.zip"])
+    same(list(entries_of(site, "d")["entries"]), ["e.zip"])
+    site.start()
+    site.knarr("rm", ROOT + "a.zip")
+    site.knarr("mv", ROOT + "b.pdf", ROOT + "d/b.pdf")
+    site.knarr("mv", ROOT + "d", ROOT + "f")
+    same(site.stop(), 0)
+    same(os.path.exists(site.path("data/viking/default/resources/.redirect.json")), False)
+    same(sorted(entries_of(site, "f")["entries"]), ["b.pdf", "e.zip"])
 
 
-def without_the_catalog(place):
+def without_the_catalog(site):
     """The maps on the primary say what was redirected when all else is lost."""
-    redirecting(place, ZIP)
+    redirecting(site, ZIP)
     for name in ("a.zip", "b.txt", "d/e.zip"):
-        put(place, name, 3)
-    away(place, "a.zip", "d/e.zip")
+        put(site, name, 3)
+    away(site, "a.zip", "d/e.zip")
     for name in ("a.zip", "d/e.zip"):
-        read_from(place, name, "one, two")
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.say("two.control", "all down")
-    place.start()
-    until(lambda: place.run("read", ROOT + "a.zip").stdout == b"xxx", "it is read again")
-    place.say("two.control", "")
-    place.in_sync()
-    seen(place, **{"a.zip": "xxx", "b.txt": "xxx", "d/e.zip": "xxx"})
-    has_only(place, "one", "a.zip", "b.txt", "d/e.zip")
-    has_only(place, "rest", "b.txt")
-    put(place, "a.zip", 2, "y", "--mode", "append")
-    seen(place, **{"a.zip": "xxxyy", "b.txt": "xxx", "d/e.zip": "xxx"})
+        read_from(site, name, "one, two")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.steer("two.control", "all down")
+    site.start()
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "it is read again")
+    site.steer("two.control", "")
+    site.in_sync()
+    seen(site, **{"a.zip": "xxx", "b.txt": "xxx", "d/e.zip": "xxx"})
+    has_only(site, "one", "a.zip", "b.txt", "d/e.zip")
+    has_only(site, "rest", "b.txt")
+    put(site, "a.zip", 2, "y", "--mode", "append")
+    seen(site, **{"a.zip": "xxxyy", "b.txt": "xxx", "d/e.zip": "xxx"})
 
 
-def when_nobody_can_say(place):
+def when_nobody_can_say(site):
     """A target that is down when the map is read: the map stays, and the next start asks again."""
-    redirecting(place, rule(extensions("zip"), "one"))
-    put(place, "a.zip", 3)
-    put(place, "b.zip", 3)
-    away(place, "a.zip", "b.zip")
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.say("one.control", "all down")
-    place.start()
-    same(files(place), {})
-    put(place, "c.zip", 1)
-    place.say("one.control", "")
-    away(place, "c.zip")
-    place.knarr("reload")
-    seen(place, **{"c.zip": "x"})
-    same(place.stop(), 0)
-    same(sorted(entries_of(place)["entries"]), ["a.zip", "b.zip"])
-    place.start()
-    until(lambda: files(place) == {"a.zip": 3, "b.zip": 3, "c.zip": 1}, "all are there again")
+    redirecting(site, rule(extensions("zip"), "one"))
+    put(site, "a.zip", 3)
+    put(site, "b.zip", 3)
+    away(site, "a.zip", "b.zip")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.steer("one.control", "all down")
+    site.start()
+    same(files(site), {})
+    put(site, "c.zip", 1)
+    site.steer("one.control", "")
+    away(site, "c.zip")
+    site.knarr("reload")
+    seen(site, **{"c.zip": "x"})
+    same(site.stop(), 0)
+    same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip"])
+    site.start()
+    until(lambda: files(site) == {"a.zip": 3, "b.zip": 3, "c.zip": 1}, "all are there again")
 
 
-def away_when_all_was_lost(place):
+def away_when_all_was_lost(site):
     """The only one that has a file, and it serves reads: it is not compared with a primary that knows nothing of that."""
-    one = reading(flaky("one", place.path("one"), place.say("one.control", "")))
-    place.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
-    place.start()
-    put(place, "a.zip", 3)
-    away(place, "a.zip")
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.say("one.control", "all down")
-    place.start()
-    place.say("one.control", "")
-    place.write(ROOT + "b.txt", "xxx", "--wait")
-    place.knarr("reload")
-    place.in_sync()
-    same(place.stop(), 0)
-    place.start()
-    place.in_sync()
-    seen(place, **{"a.zip": "xxx", "b.txt": "xxx"})
+    one = reading(flaky("one", site.path("one"), site.steer("one.control", "")))
+    site.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
+    site.start()
+    put(site, "a.zip", 3)
+    away(site, "a.zip")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.steer("one.control", "all down")
+    site.start()
+    site.steer("one.control", "")
+    site.write(ROOT + "b.txt", "xxx", "--wait")
+    site.knarr("reload")
+    site.in_sync()
+    same(site.stop(), 0)
+    site.start()
+    site.in_sync()
+    seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
 
 
-def from_openviking(place):
+def from_openviking(site):
     """Its own maps, and files that only its backups have; one that it wrote to the primary later."""
     for name, content in (("one/default/resources/a.zip", "old"), ("two/default/resources/a.zip", "old"),
                           ("one/default/resources/b.zip", "older"), ("data/viking/default/resources/b.zip", "new")):
-        os.makedirs(os.path.dirname(place.path(name)), exist_ok=True)
-        with open(place.path(name), "w") as file:
+        os.makedirs(os.path.dirname(site.path(name)), exist_ok=True)
+        with open(site.path(name), "w") as file:
             file.write(content)
-    os.utime(place.path("one/default/resources/b.zip"), (1, 1))
-    with open(place.path("data/viking/default/resources/.redirect.json"), "w") as file:
+    os.utime(site.path("one/default/resources/b.zip"), (1, 1))
+    with open(site.path("data/viking/default/resources/.redirect.json"), "w") as file:
         file.write('{"version":1,"entries":{"a.zip":{"targets":["two","one"]},"b.zip":{"targets":["one"]},'
                    '"../c":{"targets":["one"]},"d.zip":{"targets":[7,"nobody"]},"e.zip":null}}')
-    redirecting(place, ZIP)
-    until(lambda: place.run("read", ROOT + "a.zip").stdout == b"old", "it can be read")
-    seen(place, **{"a.zip": "old", "b.zip": "new"})
+    redirecting(site, ZIP)
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"old", "it can be read")
+    seen(site, **{"a.zip": "old", "b.zip": "new"})
 
 
-def openviking_runs(place):
+def openviking_runs(site):
     """It makes a change elsewhere."""
-    os.makedirs(place.path("data/viking/_system"), exist_ok=True)
-    replace(place.path("data/viking/_system/.multiwrite.global.json"), '{"version":1,"next_seq":2}')
+    os.makedirs(site.path("data/viking/_system"), exist_ok=True)
+    replace(site.path("data/viking/_system/.multiwrite.global.json"), '{"version":1,"next_seq":2}')
 
 
-def left_a_full_disk(place, disk):
+def left_a_full_disk(site, disk):
     """A file has left the primary, and there was no room to say so in the map."""
-    place.say("one.control", "all down")
-    place.say("two.control", "all down")
-    put(place, "a.zip", 3)
-    place.write(ROOT + "b.txt", "xxx")
-    same(place.stop(), 0)
-    os.link(place.path("data/viking/default/resources/a.zip"), os.path.join(disk.path, ".held"))
+    site.steer("one.control", "all down")
+    site.steer("two.control", "all down")
+    put(site, "a.zip", 3)
+    site.write(ROOT + "b.txt", "xxx")
+    same(site.stop(), 0)
+    os.link(site.path("data/viking/default/resources/a.zip"), os.path.join(disk.path, ".held"))
     disk.fill()
-    place.start()
-    place.say("one.control", "")
-    place.say("two.control", "")
-    away(place, "a.zip")
+    site.start()
+    site.steer("one.control", "")
+    site.steer("two.control", "")
+    away(site, "a.zip")
     time.sleep(5 * QUICK["checkpoint_interval_ms"] / 1000)
 
 
-def that_could_not_be_written(place):
+def that_could_not_be_written(site):
     """And then OpenViking runs: what the map does not say is there all the same."""
-    with Mounted(place, "data/viking", MIB) as disk:
-        redirecting(place, ZIP, knarr=QUICK)
-        left_a_full_disk(place, disk)
-        place.stop()
+    with Mounted(site, "data/viking", MIB) as disk:
+        redirecting(site, ZIP, knarr=QUICK)
+        left_a_full_disk(site, disk)
+        site.stop()
         disk.empty()
-        openviking_runs(place)
-        place.start()
-        seen(place, **{"a.zip": "xxx", "b.txt": "xxx"})
-        same(place.stop(), 0)
-        same(list(entries_of(place)["entries"]), ["a.zip"])
+        openviking_runs(site)
+        site.start()
+        seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
+        same(site.stop(), 0)
+        same(list(entries_of(site)["entries"]), ["a.zip"])
 
 
-def behind_a_crash(place):
+def behind_a_crash(site):
     """A start does not take the outdated map for OpenViking's work."""
-    with Mounted(place, "data/viking", MIB) as disk:
-        redirecting(place, ZIP, knarr=QUICK)
-        left_a_full_disk(place, disk)
-        place.stop(signal.SIGKILL)
+    with Mounted(site, "data/viking", MIB) as disk:
+        redirecting(site, ZIP, knarr=QUICK)
+        left_a_full_disk(site, disk)
+        site.stop(signal.SIGKILL)
         disk.empty()
-        place.start()
-        seen(place, **{"a.zip": "xxx", "b.txt": "xxx"})
-        same(place.stop(), 0)
-        same(list(entries_of(place)["entries"]), ["a.zip"])
+        site.start()
+        seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
+        same(site.stop(), 0)
+        same(list(entries_of(site)["entries"]), ["a.zip"])
 
 
-def kept_elsewhere(place):
+def kept_elsewhere(site):
     """Both targets have the file, and the server has ended."""
-    redirecting(place, ZIP)
-    put(place, "a.zip", 3)
-    away(place, "a.zip")
-    read_from(place, "a.zip", "one, two")
-    same(place.stop(), 0)
+    redirecting(site, ZIP)
+    put(site, "a.zip", 3)
+    away(site, "a.zip")
+    read_from(site, "a.zip", "one, two")
+    same(site.stop(), 0)
 
 
-def that_makes_no_sense(place):
+def that_makes_no_sense(site):
     """It is set aside and written anew."""
-    kept_elsewhere(place)
-    replace(place.path(MAP), "{")
+    kept_elsewhere(site)
+    replace(site.path(MAP), "{")
     for _ in range(2):
-        openviking_runs(place)
-        place.start()
-        seen(place, **{"a.zip": "xxx"})
-        same(place.stop(), 0)
+        openviking_runs(site)
+        site.start()
+        seen(site, **{"a.zip": "xxx"})
+        same(site.stop(), 0)
 
 
-def under_another_name(place):
+def under_another_name(site):
     """The place is the same, and OpenViking looks for its name."""
-    kept_elsewhere(place)
-    replace(place.conf, content_of(place.conf).decode().replace('"one"', '"uno"'))
-    place.knarr("backup", "rename", "one", "uno", name="knarrd")
-    place.start()
-    seen(place, **{"a.zip": "xxx"})
-    same(place.stop(), 0)
-    same(entries_of(place)["entries"], {"a.zip": {"targets": ["uno", "two"]}})
+    kept_elsewhere(site)
+    replace(site.conf, content_of(site.conf).decode().replace('"one"', '"uno"'))
+    site.knarr("backup", "rename", "one", "uno", name="knarrd")
+    site.start()
+    seen(site, **{"a.zip": "xxx"})
+    same(site.stop(), 0)
+    same(entries_of(site)["entries"], {"a.zip": {"targets": ["uno", "two"]}})
 
 
-def told_later(place):
+def told_later(site):
     """A target keeps the file long after the other one, and no client changes anything since."""
-    redirecting(place, ZIP, knarr=QUICK)
-    place.say("one.control", "link fail retry io")
-    put(place, "a.zip", 3)
-    has_only(place, "primary")
-    until(lambda: os.path.exists(place.path(MAP)), "the map is written")
-    same(entries_of(place)["entries"], {"a.zip": {"targets": ["two"]}})
-    place.say("one.control", "")
-    until(lambda: entries_of(place)["entries"] == {"a.zip": {"targets": ["one", "two"]}}, "the map has both targets")
+    redirecting(site, ZIP, knarr=QUICK)
+    site.steer("one.control", "link fail retry io")
+    put(site, "a.zip", 3)
+    has_only(site, "primary")
+    until(lambda: os.path.exists(site.path(MAP)), "the map is written")
+    same(entries_of(site)["entries"], {"a.zip": {"targets": ["two"]}})
+    site.steer("one.control", "")
+    until(lambda: entries_of(site)["entries"] == {"a.zip": {"targets": ["one", "two"]}}, "the map has both targets")
 
 
 stories = [

@@ -48,10 +48,10 @@ def count(proxy):
     return sum(proxy.failed.values())
 
 
-def in_bucket(place, service, **more):
-    place.configure([], agfs={"backend": "s3", "s3": store(service, **more)["s3"]})
-    place.start()
-    place.write(ROOT + "before", "so the directory is known")
+def in_bucket(site, service, **more):
+    site.configure([], agfs={"backend": "s3", "s3": store(service, **more)["s3"]})
+    site.start()
+    site.write(ROOT + "before", "so the directory is known")
 
 
 # ---- failures that may pass ------------------------------------------------------------------
@@ -63,28 +63,28 @@ PASSING = [
 ]
 
 
-def passing(place, service):
+def passing(site, service):
     """Each is asked again at once: with the primary there, whoever waits for the write does not hear of it."""
     with Proxy(service) as proxy:
-        in_bucket(place, proxy)
+        in_bucket(site, proxy)
         for i, answer in enumerate(PASSING):
-            proxy.judge = times(2, is_of("f%d" % i), answer)
-            place.write(ROOT + "f%d" % i, "%d" % i)
+            proxy.choose_fault = times(2, is_of("f%d" % i), answer)
+            site.write(ROOT + "f%d" % i, "%d" % i)
             same((content(service, "f%d" % i), count(proxy)), (b"%d" % i, 2 * i + 2), answer)
 
 
-def spoilt(place, service):
+def spoilt(site, service):
     """What is sent and comes damaged is refused by the service, and sent again: a small file, and a part of a large one."""
     with Proxy(service) as proxy:
-        in_bucket(place, proxy, s3={"part_bytes": 5 * MIB})
+        in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
         for name, part, size in (("small", "/small", 5), ("large", "partNumber=2&", 12 * MIB)):
             source = os.urandom(size)
-            proxy.judge = times(1, lambda method, path: method == "PUT" and part in path, "spoil")
-            place.knarr("put", "-", ROOT + name, stdin=source)
+            proxy.choose_fault = times(1, lambda method, path: method == "PUT" and part in path, "spoil")
+            site.knarr("put", "-", ROOT + name, stdin=source)
             same((content(service, name) == source, proxy.failed.pop("spoil", 0)), (True, 1), name)
 
 
-def held(place, service):
+def held(site, service):
     """A request that moves nothing for longer than configured is given up, and made anew: who waits for the file has it
     while the first one is still held."""
     is_written, let_go = threading.Event(), []
@@ -95,44 +95,44 @@ def held(place, service):
         return error(503, "SlowDown")
 
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3={"stall_ms": 1000})])
-        place.start()
-        place.write(ROOT + "before", "x", "--wait")
-        proxy.judge = times(1, is_of("a"), hold)
-        place.write(ROOT + "a", "precious", "--wait")
+        site.configure([store(proxy, s3={"stall_ms": 1000})])
+        site.start()
+        site.write(ROOT + "before", "x", "--wait")
+        proxy.choose_fault = times(1, is_of("a"), hold)
+        site.write(ROOT + "a", "precious", "--wait")
         same((count(proxy), let_go, content(service, "a")), (1, [], b"precious"))
         is_written.set()
 
 
-def unheard(place, service):
+def unheard(site, service):
     """The service did it, and its answer was lost: asked again, it says what is there, which is not sent another time."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "before", "x", "--wait")
-        proxy.judge = times(1, is_of("a"), "silence")
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "before", "x", "--wait")
+        proxy.choose_fault = times(1, is_of("a"), "silence")
         proxy.count()
-        place.write(ROOT + "a", "precious", "--wait")
+        site.write(ROOT + "a", "precious", "--wait")
         asked = proxy.count()
         same((sum(n for request, n in asked.items() if is_of("a")(*request.split())), content(service, "a")),
              (2, b"precious"), asked)
 
 
-def later(place, service):
+def later(site, service):
     """How long is what the service says."""
     with Proxy(service) as proxy:
-        in_bucket(place, proxy)
-        proxy.judge = times(1, is_of("a"), error(429, "TooManyRequests", ("Retry-After", "2")))
+        in_bucket(site, proxy)
+        proxy.choose_fault = times(1, is_of("a"), error(429, "TooManyRequests", ("Retry-After", "2")))
         began = time.monotonic()
-        place.write(ROOT + "a", "x")
+        site.write(ROOT + "a", "x")
         same(time.monotonic() - began >= 2, True)
-        proxy.judge = times(1, is_of("a"), error(503, "SlowDown", ("Retry-After", formatdate(time.time() + 24, usegmt=True))))
+        proxy.choose_fault = times(1, is_of("a"), error(503, "SlowDown", ("Retry-After", formatdate(time.time() + 24, usegmt=True))))
         began = time.monotonic()
-        place.write(ROOT + "a", "y")
+        site.write(ROOT + "a", "y")
         same(time.monotonic() - began >= 21, True)
 
 
-def too_much(place, service):
+def too_much(site, service):
     """A service that takes three writes at once, and refuses the others, has to refuse few: less is asked of it at once.
     When it takes more, it gets more."""
     state = {"under way": 0}
@@ -153,26 +153,26 @@ def too_much(place, service):
             state["under way"] -= 1
         return answer
 
-    os.makedirs(place.path("many"))
+    os.makedirs(site.path("many"))
     for i in range(400):
-        with open(place.path("many", str(i)), "w") as file:
+        with open(site.path("many", str(i)), "w") as file:
             file.write("x")
     with Proxy(service) as proxy:
-        place.configure([store(proxy)], sync_type="async")
-        place.start()
-        place.write(ROOT + "before", "x", "--wait")
-        proxy.judge = judge
+        site.configure([store(proxy)], sync_type="async")
+        site.start()
+        site.write(ROOT + "before", "x", "--wait")
+        proxy.choose_fault = judge
         found = []
         for name, limit, takes in (("few", 3, 0.02), ("more", 1000, 0.2)):  # so long that a busy machine fills it, too
             state.update({"limit": limit, "most": 0, "refused": 0, "takes": takes})
-            place.knarr("put", "-r", place.path("many"), ROOT + name)
-            place.in_sync()
+            site.knarr("put", "-r", site.path("many"), ROOT + name)
+            site.in_sync()
             found.append((state["refused"], state["most"]))
         (refused, _), (_, most) = found
         same((refused < 400, most > 12), (True, True), found)  # with 16 at once, whatever it says: 1,800
 
 
-def at_work(place, service):
+def at_work(site, service):
     """Who copies a large object, or joins its parts, may be silent for longer than others, by its size."""
     def slowly(ask):
         answer = ask()
@@ -180,33 +180,33 @@ def at_work(place, service):
         return answer
 
     with Proxy(service) as proxy:
-        in_bucket(place, proxy, s3={"stall_ms": 1000})
-        proxy.judge = lambda method, path: slowly if is_of("copy")(method, path) or (
+        in_bucket(site, proxy, s3={"stall_ms": 1000})
+        proxy.choose_fault = lambda method, path: slowly if is_of("copy")(method, path) or (
             method == "POST" and "uploadId" in path) else None
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 64 * MIB)
-        place.knarr("mv", ROOT + "large", ROOT + "copy")
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 64 * MIB)
+        site.knarr("mv", ROOT + "large", ROOT + "copy")
         same((objects(service), count(proxy)), ({"": 0, "before": 25, "copy": 64 * MIB}, 2))
 
 
-def within(place, service):
+def within(site, service):
     """A 200 that failed all the same: of a copy, of an upload's end, and of some objects among many."""
     with Proxy(service) as proxy:
-        in_bucket(place, proxy, s3={"part_bytes": 5 * MIB})
-        proxy.judge = times(1, lambda method, path: method == "POST" and "uploadId" in path, error(200, "InternalError"))
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 6 * MIB)
-        proxy.judge = times(1, is_of("d/copy"), error(200, "InternalError"))
-        place.knarr("mkdir", ROOT + "d")
-        place.knarr("mv", ROOT + "large", ROOT + "d/copy")
+        in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
+        proxy.choose_fault = times(1, lambda method, path: method == "POST" and "uploadId" in path, error(200, "InternalError"))
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 6 * MIB)
+        proxy.choose_fault = times(1, is_of("d/copy"), error(200, "InternalError"))
+        site.knarr("mkdir", ROOT + "d")
+        site.knarr("mv", ROOT + "large", ROOT + "d/copy")
         same(objects(service), {"": 0, "before": 25, "d/": 0, "d/copy": 6 * MIB})
         undeleted = "<DeleteResult><Error><Key>k</Key><Code>InternalError</Code></Error></DeleteResult>"
-        proxy.judge = times(1, lambda method, path: method == "POST" and "delete" in path,
-                            (200, [], (XML + undeleted).encode()))
-        place.run("rm", "-r", ROOT + "d")  # may fail, and then is done again
-        place.knarr("rm", "-r", ROOT + "d")
+        proxy.choose_fault = times(1, lambda method, path: method == "POST" and "delete" in path,
+                                   (200, [], (XML + undeleted).encode()))
+        site.run("rm", "-r", ROOT + "d")  # may fail, and then is done again
+        site.knarr("rm", "-r", ROOT + "d")
         same((objects(service), count(proxy)), ({"": 0, "before": 25}, 3))
 
 
-def unsaid(place, service):
+def unsaid(site, service):
     """A success that does not say what was done is none: it is cut, or empty, or of something in front of the service."""
     def blank_first(ask):
         status, headers, body = ask()
@@ -216,120 +216,120 @@ def unsaid(place, service):
         return method == "POST" and "uploadId" in path
 
     with Proxy(service) as proxy:
-        in_bucket(place, proxy, s3={"part_bytes": 5 * MIB})
-        proxy.judge = times(2, is_of("a"), (200, [("Content-Type", "text/html")], b"<html>Please log in</html>"))
-        place.write(ROOT + "a", "precious")
-        proxy.judge = times(1, is_of("b"), (200, [], (XML + "<CopyObjectResult><ETag>").encode()))
-        place.knarr("mv", ROOT + "a", ROOT + "b")
+        in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
+        proxy.choose_fault = times(2, is_of("a"), (200, [("Content-Type", "text/html")], b"<html>Please log in</html>"))
+        site.write(ROOT + "a", "precious")
+        proxy.choose_fault = times(1, is_of("b"), (200, [], (XML + "<CopyObjectResult><ETag>").encode()))
+        site.knarr("mv", ROOT + "a", ROOT + "b")
         same((content(service, "b"), count(proxy)), (b"precious", 3))
         for i, matches in enumerate((lambda _, path: "partNumber=2" in path, completes)):
-            proxy.judge = times(1, matches, (200, [], (XML + "\n\n").encode()))
-            place.knarr("put", "-", ROOT + "large", stdin=b"%d" % i * 6 * MIB)
+            proxy.choose_fault = times(1, matches, (200, [], (XML + "\n\n").encode()))
+            site.knarr("put", "-", ROOT + "large", stdin=b"%d" % i * 6 * MIB)
             same((content(service, "large") == b"%d" % i * 6 * MIB, count(proxy)), (True, 4 + i))
         proxy.count()
-        proxy.judge = lambda method, path: blank_first if completes(method, path) else None
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 6 * MIB)
+        proxy.choose_fault = lambda method, path: blank_first if completes(method, path) else None
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 6 * MIB)
         same(sum(times for request, times in proxy.count().items() if completes(*request.split())), 1)
 
 
-def refused_for_a_while(place, service, answer, reason):
+def refused_for_a_while(site, service, answer, reason):
     """Why is told, and when the service has come round, what was written goes there."""
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: lambda ask: answer()
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "a", "kept")
-        has(until(lambda: place.status("store").get("reason"), "a reason"), reason)
-        proxy.judge = lambda method, path: None
-        place.in_sync()
+        proxy.choose_fault = lambda method, path: lambda ask: answer()
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "a", "kept")
+        has(until(lambda: site.status("store").get("reason"), "a reason"), reason)
+        proxy.choose_fault = lambda method, path: None
+        site.in_sync()
         same(content(service, "a"), b"kept")
 
 
-def told_region(place, service):
-    refused_for_a_while(place, service,
+def told_region(site, service):
+    refused_for_a_while(site, service,
                         lambda: error(400, "AuthorizationHeaderMalformed", more="<Region>eu-west-1</Region>"),
                         'is in the region "eu-west-1"')
 
 
-def redirected(place, service):
+def redirected(site, service):
     """A HEAD has no body: where the bucket is, is in a header of the redirection."""
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: lambda ask: (301, [("x-amz-bucket-region", "eu-west-1")], b"")
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "a", "kept")
-        has(until(lambda: place.status("store").get("reason"), "a reason"), 'is in the region "eu-west-1"')
+        proxy.choose_fault = lambda method, path: lambda ask: (301, [("x-amz-bucket-region", "eu-west-1")], b"")
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "a", "kept")
+        has(until(lambda: site.status("store").get("reason"), "a reason"), 'is in the region "eu-west-1"')
 
 
-def wordless(place, service):
+def wordless(site, service):
     """A HEAD that is answered 400 says nothing of the file: when the keys are good again, it is done."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "a", "x", "--wait")
-        proxy.judge = lambda method, path: (lambda ask: (400, [], b"")) if method == "HEAD" else None
-        place.run("chmod", "600", ROOT + "a")
-        until(lambda: "answers 400 to HEAD" in place.said(), "it was told")  # the next try may need no HEAD
-        same(place.status("store")["dead"], 0)
-        proxy.judge = lambda method, path: None
-        place.in_sync()
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "a", "x", "--wait")
+        proxy.choose_fault = lambda method, path: (lambda ask: (400, [], b"")) if method == "HEAD" else None
+        site.run("chmod", "600", ROOT + "a")
+        until(lambda: "answers 400 to HEAD" in site.logged(), "it was told")  # the next try may need no HEAD
+        same(site.status("store")["dead"], 0)
+        proxy.choose_fault = lambda method, path: None
+        site.in_sync()
 
 
-def no_clock(place, service):
+def no_clock(site, service):
     """The service refuses the time of each request, and tells the very time that it was signed with."""
     def answer():
         now = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime())
         return error(403, "RequestTimeTooSkewed", ("Date", now))
 
-    refused_for_a_while(place, service, answer, "answers 403 RequestTimeTooSkewed")
+    refused_for_a_while(site, service, answer, "answers 403 RequestTimeTooSkewed")
 
 
-def other_clock(place, service):
+def other_clock(site, service):
     """The service refuses what was signed an hour ago; what time it has is in its refusal."""
-    place.configure([store(service)])
+    site.configure([store(service)])
     for jump in ("-1h", "+1h"):
-        clock_story.start(place, jump)
-        place.write(ROOT + "a", jump, "--wait")
+        clock_story.start(site, jump)
+        site.write(ROOT + "a", jump, "--wait")
         same(content(service, "a"), jump.encode())
-        same(place.stop(), 0)
+        same(site.stop(), 0)
 
 
-def expired(place, service):
+def expired(site, service):
     """Keys that ended before the machine said they would are asked for again."""
     with Proxy(service) as proxy, HTTPServer(("127.0.0.1", 0), Machine) as machine:
-        start_with_keys_of(machine, place, proxy, service.temporary_keys(), 3600)
-        place.write(ROOT + "a", "x", "--wait")
+        start_with_keys_of(machine, site, proxy, service.temporary_keys(), 3600)
+        site.write(ROOT + "a", "x", "--wait")
         before = machine.times
-        proxy.judge = lambda method, path: (lambda ask: error(400, "ExpiredToken")) if machine.times == before else None
-        place.write(ROOT + "a", "y", "--wait")
+        proxy.choose_fault = lambda method, path: (lambda ask: error(400, "ExpiredToken")) if machine.times == before else None
+        site.write(ROOT + "a", "y", "--wait")
         same((content(service, "a"), before < machine.times <= before + 2), (b"y", True))
         machine.shutdown()
 
 
-def renewed(place, service):
+def renewed(site, service):
     """Whoever renews the keys in a credentials file need not tell the server."""
     def say(key, secret):
-        with open(place.path("credentials.new"), "w") as file:
+        with open(site.path("credentials.new"), "w") as file:
             file.write("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n" % (key, secret))
-        os.rename(place.path("credentials.new"), place.path("credentials"))
+        os.rename(site.path("credentials.new"), site.path("credentials"))
     settings = store(service)
     del settings["s3"]["access_key"], settings["s3"]["secret_key"]
     say("ended", "ended")
-    place.server_environment = {"AWS_SHARED_CREDENTIALS_FILE": place.path("credentials")}
-    place.configure([settings])
-    place.start()
-    place.run("write", ROOT + "a", "--content", "kept")  # it may be told that no backup has it yet
-    has(until(lambda: place.status("store").get("reason"), "a reason"), "InvalidAccessKeyId")
+    site.server_environment = {"AWS_SHARED_CREDENTIALS_FILE": site.path("credentials")}
+    site.configure([settings])
+    site.start()
+    site.run("write", ROOT + "a", "--content", "kept")  # it may be told that no backup has it yet
+    has(until(lambda: site.status("store").get("reason"), "a reason"), "InvalidAccessKeyId")
     say(service.key, service.secret)
-    place.in_sync()
+    site.in_sync()
     same(content(service, "a"), b"kept")
 
 
 # ---- what doctor says --------------------------------------------------------------------------
 
 
-def examined(place, label):
-    done = place.run("doctor", "--json", name="knarrd")
+def examined(site, label):
+    done = site.run("doctor", "--json", name="knarrd")
     return next(check for check in json.loads(done.stdout)["checks"] if check["label"] == label)
 
 
@@ -344,13 +344,13 @@ RIGHTS = {
 }
 
 
-def rights(place, service):
+def rights(site, service):
     """Each that the keys need: without it, its name is told, and nobody is sent to chmod a bucket."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
+        site.configure([store(proxy)])
         for right, (label, needs) in RIGHTS.items():
-            proxy.judge = lambda method, path: needs(method, path) and (lambda ask: error(403, "AccessDenied"))
-            check = examined(place, "Backup store" + label)
+            proxy.choose_fault = lambda method, path: needs(method, path) and (lambda ask: error(403, "AccessDenied"))
+            check = examined(site, "Backup store" + label)
             has(check["detail"], "the keys need the right s3:" + right)
             has(check["fix"], "the keys")
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "users", "buckets.md")) as file:
@@ -370,28 +370,28 @@ def careless(proxy, service, overlooks):
     return forget
 
 
-def half_conditional(place, service):
+def half_conditional(site, service):
     """A service that keeps new objects from replacing others, but not newer versions."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
-        has(examined(place, "Backup store service")["detail"], "checksums, conditional writes")
+        site.configure([store(proxy)])
+        has(examined(site, "Backup store service")["detail"], "checksums, conditional writes")
         proxy.forward = careless(proxy, service, lambda headers, body: "If-Match" in headers)
-        has(examined(place, "Backup store service")["detail"], "no conditional writes")
+        has(examined(site, "Backup store service")["detail"], "no conditional writes")
 
 
-def takes_damage(place, service):
+def takes_damage(site, service):
     """A service that does not compare what came with its hash."""
     def is_damaged(headers, body):
         return headers["x-amz-content-sha256"] != hashlib.sha256(body).hexdigest()
 
     with Proxy(service) as proxy:
         proxy.forward = careless(proxy, service, is_damaged)
-        place.configure([store(proxy)])
-        check = examined(place, "Backup store service")
+        site.configure([store(proxy)])
+        check = examined(site, "Backup store service")
         same((check["status"], check["detail"]), ("WARN", "the service accepts damaged uploads"))
 
 
-def tells_another_time(place, service):
+def tells_another_time(site, service):
     """A service whose clock is an hour ahead, or behind; two minutes are not passed over either, and half of one is."""
     def turned(seconds):
         def ask_and_turn(ask):
@@ -401,10 +401,10 @@ def tells_another_time(place, service):
         return lambda method, path: ask_and_turn
 
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
+        site.configure([store(proxy)])
         for seconds, status in ((3600, "WARN"), (-3600, "WARN"), (120, "WARN"), (-120, "WARN"), (30, "PASS")):
-            proxy.judge = turned(seconds)
-            check = examined(place, "Backup store service")
+            proxy.choose_fault = turned(seconds)
+            check = examined(site, "Backup store service")
             found = int(re.search(r"its clock is (-?\d+) s ahead of ours", check["detail"]).group(1))
             same((check["status"], abs(found - seconds) < 20), (status, True), check)
 
@@ -412,7 +412,7 @@ def tells_another_time(place, service):
 # ---- answers that are odd ---------------------------------------------------------------------
 
 
-def empty_pages(place, service):
+def empty_pages(site, service):
     """A page of a listing may have nothing in it, and more behind it."""
     def after_an_empty_one(method, path):
         query = path.partition("?")[2]
@@ -425,50 +425,50 @@ def empty_pages(place, service):
         return all_the_same if "continuation-token=more" in query else lambda _: EMPTY_PAGE
 
     with Proxy(service) as proxy:
-        in_bucket(place, proxy)
+        in_bucket(site, proxy)
         for name in ("d/a", "d/b", "e/c"):
-            place.write(ROOT + name, name)
+            site.write(ROOT + name, name)
         service.ask("DELETE", "/knarr/openviking/default/resources/d/")  # only what is in it says that it is there
-        place.stop()
-        place.start()
-        proxy.judge = after_an_empty_one
-        same(place.knarr("ls", "-r", ROOT).split(), ["before", "d/", "d/a", "d/b", "e/", "e/c"])
-        same(json.loads(place.knarr("stat", ROOT + "d", "--json"))["isDir"], True)
-        place.knarr("mv", ROOT + "d", ROOT + "f")
-        place.knarr("rm", "-r", ROOT + "e")
+        site.stop()
+        site.start()
+        proxy.choose_fault = after_an_empty_one
+        same(site.knarr("ls", "-r", ROOT).split(), ["before", "d/", "d/a", "d/b", "e/", "e/c"])
+        same(json.loads(site.knarr("stat", ROOT + "d", "--json"))["isDir"], True)
+        site.knarr("mv", ROOT + "d", ROOT + "f")
+        site.knarr("rm", "-r", ROOT + "e")
         same(objects(service), {"": 0, "before": 25, "f/a": 3, "f/b": 3})
 
 
-def their_names(place, service):
+def their_names(site, service):
     """OpenViking writes control characters as they are, which XML cannot have: such objects are found all the same."""
     names = ["a b", "plain", "tab\there", "x\x01y\nz"]
     for name in names:
         same(service.ask("PUT", urllib.parse.quote("/knarr/openviking/default/resources/d/" + name), body=name.encode())[0], 200)
-    in_bucket(place, service)
-    same([entry["name"] for entry in json.loads(place.knarr("ls", ROOT + "d", "--json"))], names)
-    place.knarr("mv", ROOT + "d", ROOT + "e")
+    in_bucket(site, service)
+    same([entry["name"] for entry in json.loads(site.knarr("ls", ROOT + "d", "--json"))], names)
+    site.knarr("mv", ROOT + "d", ROOT + "e")
     for name in names:
-        same(place.knarr("read", ROOT + "e/" + name), name)
-        same(json.loads(place.knarr("stat", ROOT + "e/" + name, "--json"))["size"], len(name))
-    has(place.refused("read", ROOT + "e/\x01"), "NOT_FOUND")
+        same(site.knarr("read", ROOT + "e/" + name), name)
+        same(json.loads(site.knarr("stat", ROOT + "e/" + name, "--json"))["size"], len(name))
+    has(site.refused("read", ROOT + "e/\x01"), "NOT_FOUND")
     same(objects(service, "openviking/default/resources/e/"), {name: len(name) for name in names})
-    place.write(ROOT + "e/tab\there", "ours")
-    place.knarr("rm", ROOT + "e/x\x01y\nz")
-    same(place.knarr("ls", ROOT + "e").split("\n"), ["a b", "plain", "tab\there", ""])
-    same(place.knarr("read", ROOT + "e/tab\there"), "ours")
-    place.knarr("rm", "-r", ROOT + "e")
+    site.write(ROOT + "e/tab\there", "ours")
+    site.knarr("rm", ROOT + "e/x\x01y\nz")
+    same(site.knarr("ls", ROOT + "e").split("\n"), ["a b", "plain", "tab\there", ""])
+    same(site.knarr("read", ROOT + "e/tab\there"), "ours")
+    site.knarr("rm", "-r", ROOT + "e")
     same(objects(service), {"": 0, "before": 25})
 
 
-def no_end(place, service):
+def no_end(site, service):
     with Proxy(service) as proxy:
-        in_bucket(place, proxy)
-        place.write(ROOT + "d/a", "x")
-        proxy.judge = lambda method, path: "list-type" in path and (lambda ask: EMPTY_PAGE)
-        has(place.refused("rm", "-r", ROOT + "d"), "has no end")
+        in_bucket(site, proxy)
+        site.write(ROOT + "d/a", "x")
+        proxy.choose_fault = lambda method, path: "list-type" in path and (lambda ask: EMPTY_PAGE)
+        has(site.refused("rm", "-r", ROOT + "d"), "has no end")
 
 
-def other_lengths(place, service):
+def other_lengths(site, service):
     """More comes of a file than there is of it, says the service; or less, and that is all."""
     def more(ask):
         status, headers, body = ask()
@@ -479,17 +479,17 @@ def other_lengths(place, service):
         return status, [(name, "4" if name.lower() == "content-length" else value) for name, value in headers], body[:4]
 
     with Proxy(service) as proxy:
-        place.configure([store(proxy, operations=READS)])
-        place.start()
-        place.write(ROOT + "a", "hello", "--wait")
-        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * (3 << 20))
-        same(len(place.knarr("read", ROOT + "large")), 3 << 20)  # now ranges are asked for
+        site.configure([store(proxy, operations=READS)])
+        site.start()
+        site.write(ROOT + "a", "hello", "--wait")
+        site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * (3 << 20))
+        same(len(site.knarr("read", ROOT + "large")), 3 << 20)  # now ranges are asked for
         for i, lie in enumerate((more, less)):
-            proxy.judge = times(1 << 30, is_of("a", "GET"), lie)
-            until(lambda: same(place.knarr("read", ROOT + "a"), "hello") or count(proxy) > i, "the store is asked")
+            proxy.choose_fault = times(1 << 30, is_of("a", "GET"), lie)
+            until(lambda: same(site.knarr("read", ROOT + "a"), "hello") or count(proxy) > i, "the store is asked")
 
 
-def encrypted_there(place, service):
+def encrypted_there(site, service):
     """The tag of what a service encrypts with a key is no MD5, nor made of some: in parts or not, it is read."""
     def seal(ask):
         status, headers, body = ask()
@@ -497,28 +497,28 @@ def encrypted_there(place, service):
                         for name, value in headers] + [("x-amz-server-side-encryption", "aws:kms")], body
 
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: seal if method in ("GET", "HEAD") and is_of("file", method)(method, path) else None
-        in_bucket(place, proxy, s3={"part_bytes": 5 * MIB})
+        proxy.choose_fault = lambda method, path: seal if method in ("GET", "HEAD") and is_of("file", method)(method, path) else None
+        in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
         for size in (1, 12 * MIB):
-            place.knarr("put", "-", ROOT + "file", stdin=b"x" * size)
-            same(len(place.knarr("read", ROOT + "file")), size)
+            site.knarr("put", "-", ROOT + "file", stdin=b"x" * size)
+            same(len(site.knarr("read", ROOT + "file")), size)
 
 
-def listed_late(place, service):
+def listed_late(site, service):
     """An object that a listing did not have when its directory was copied: it moves, too."""
     def put_one(ask):
         same(service.ask("PUT", "/knarr/openviking/default/resources/d/late", body=b"late")[0], 200)
         return ask()
 
     with Proxy(service) as proxy:
-        in_bucket(place, proxy)
-        place.write(ROOT + "d/a", "a")
-        proxy.judge = times(1, lambda method, path: method == "PUT" and "/d/.knarr" in path, put_one)
-        place.knarr("mv", ROOT + "d", ROOT + "e")
+        in_bucket(site, proxy)
+        site.write(ROOT + "d/a", "a")
+        proxy.choose_fault = times(1, lambda method, path: method == "PUT" and "/d/.knarr" in path, put_one)
+        site.knarr("mv", ROOT + "d", ROOT + "e")
         same(objects(service), {"": 0, "before": 25, "e/": 0, "e/a": 1, "e/late": 4})
 
 
-def removed_late(place, service):
+def removed_late(site, service):
     """A removal that the service carries out long after its connection was lost does not take away a newer file, if the
     service heeds conditions; none here does, so the proxy looks. What another program wrote is removed all the same."""
     held = []
@@ -533,31 +533,31 @@ def removed_late(place, service):
         return error(500, "InternalError")
 
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: (heed if held else hold) if is_of("a", "DELETE")(method, path) else None
-        in_bucket(place, proxy)
-        place.write(ROOT + "a", "old")
-        place.knarr("rm", ROOT + "a")
-        place.write(ROOT + "a", "new")
+        proxy.choose_fault = lambda method, path: (heed if held else hold) if is_of("a", "DELETE")(method, path) else None
+        in_bucket(site, proxy)
+        site.write(ROOT + "a", "old")
+        site.knarr("rm", ROOT + "a")
+        site.write(ROOT + "a", "new")
         same((heed(held[0])[0], content(service, "a")), (412, b"new"))
         same(service.ask("PUT", "/knarr/openviking/default/resources/a", body=b"theirs")[0], 200)
-        place.knarr("rm", ROOT + "a")
+        site.knarr("rm", ROOT + "a")
         same(objects(service), {"": 0, "before": 25})
 
 
-def half_cleared(place, service):
+def half_cleared(site, service):
     """What was a directory at a file's path goes, also if the service would not delete it at first."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "d/x", "x", "--wait")
-        proxy.judge = times(7, lambda method, path: method == "DELETE" and path.endswith("/d/x"), error(503, "SlowDown"))
-        place.knarr("rm", "-r", ROOT + "d")
-        place.write(ROOT + "d", "a file")
-        place.in_sync()
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "d/x", "x", "--wait")
+        proxy.choose_fault = times(7, lambda method, path: method == "DELETE" and path.endswith("/d/x"), error(503, "SlowDown"))
+        site.knarr("rm", "-r", ROOT + "d")
+        site.write(ROOT + "d", "a file")
+        site.in_sync()
         same((objects(service), count(proxy)), ({"": 0, "d": 6}, 7))
 
 
-def abandoned(place, service):
+def abandoned(site, service):
     """Uploads that were begun a day ago, with a note and without, are ended, and no others, nor one that got a part
     today; also if a page has only one of them, and again some hours later."""
     def long_ago(method, path):
@@ -587,19 +587,19 @@ def abandoned(place, service):
             service.ask("PUT", "/knarr/openviking/.knarr-uploads/old-" + name.decode(),
                         body=b"1 2 3 4\n%s\nopenviking/default/%s\n" % (upload, name))
     with Proxy(service) as proxy:
-        proxy.judge = long_ago
-        place.configure([store(proxy)])
-        clock_story.start(place)
-        place.write(ROOT + "a", "x", "--wait")
+        proxy.choose_fault = long_ago
+        site.configure([store(proxy)])
+        clock_story.start(site)
+        site.write(ROOT + "a", "x", "--wait")
         until(only_new, "only the new one is left")
         until(lambda: not objects(service, "openviking/.knarr-uploads/"), "nor is there a note")
         begin("old3")
-        clock_story.turn(place, "+7h")
-        place.write(ROOT + "a", "y", "--wait")
+        clock_story.turn(site, "+7h")
+        site.write(ROOT + "a", "y", "--wait")
         until(only_new, "it is alone again")
 
 
-def complete_long_ago(place, service):
+def complete_long_ago(site, service):
     """A note that a crash left of an upload that is complete: it goes, and nobody aborts the upload. Swift would take the
     bytes from the object, if it had been killed, too, before it was done."""
     def long_ago(ask):
@@ -613,46 +613,46 @@ def complete_long_ago(place, service):
         return [name for name in objects(service, NOTES) if "-blocks" not in name]
 
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        clock_story.start(place)
-        proxy.judge = lambda method, path: (lambda ask: (204, [], b"")) if method == "DELETE" and is_note(path) else None
-        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 11 * MIB)
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        clock_story.start(site)
+        proxy.choose_fault = lambda method, path: (lambda ask: (204, [], b"")) if method == "DELETE" and is_note(path) else None
+        site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 11 * MIB)
         until(lambda: any(request.startswith("DELETE") and is_note(request) for request in proxy.asked), "it would have gone")
         same(len(notes()), 1)
-        proxy.judge = lambda method, path: long_ago if method == "GET" and (
+        proxy.choose_fault = lambda method, path: long_ago if method == "GET" and (
             "uploadId" in path or "prefix=openviking%2F.knarr-uploads" in path) else None
-        clock_story.turn(place, "+7h")
-        place.write(ROOT + "a", "x", "--wait")
+        clock_story.turn(site, "+7h")
+        site.write(ROOT + "a", "x", "--wait")
         until(lambda: not notes(), "the note is gone")
         same([request for request in proxy.asked if request.startswith("DELETE") and "uploadId" in request], [])
 
 
-def hashes_left(place, service):
+def hashes_left(site, service):
     """The hashes beside a large file go within a week after it, if a day has passed; those of others stay."""
     def long_ago(ask):
         status, headers, body = ask()
         return status, headers, re.sub(rb"(?s)(<Key>[^<]*-blocks<.*?<LastModified>)20..", rb"\g<1>2001", body)
 
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: long_ago if "knarr-uploads" in path and "list-type" in path else None
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        clock_story.start(place)
+        proxy.choose_fault = lambda method, path: long_ago if "knarr-uploads" in path and "list-type" in path else None
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        clock_story.start(site)
         for name in ("stays", "gone", "replaced"):
-            place.knarr("put", "-", ROOT + name, "--wait", stdin=b"x" * 6 * MIB)
+            site.knarr("put", "-", ROOT + name, "--wait", stdin=b"x" * 6 * MIB)
         until(lambda: len(objects(service, NOTES)) == 3, "each has its hashes")
-        place.knarr("rm", ROOT + "gone")
-        place.write(ROOT + "replaced", "small")
+        site.knarr("rm", ROOT + "gone")
+        site.write(ROOT + "replaced", "small")
         for i in range(1, 29):
             proxy.count()
-            clock_story.turn(place, "+%dh" % (6 * i))
-            place.write(ROOT + "a", str(i), "--wait")
+            clock_story.turn(site, "+%dh" % (6 * i))
+            site.write(ROOT + "a", str(i), "--wait")
             until(lambda: any("uploads=" in request for request in proxy.count()), "somebody has looked")
         until(lambda: len(objects(service, NOTES)) == 1, "one is left")
         same([hashlib.sha256(b"openviking/default/resources/stays").hexdigest()[:32] + "-blocks"],
              list(objects(service, NOTES)))
 
 
-def parts_in_pages(place, service):
+def parts_in_pages(site, service):
     """An upload goes on from all of its parts, however few a listing tells at once."""
     listed = []
 
@@ -666,18 +666,18 @@ def parts_in_pages(place, service):
         return ask if method == "GET" and "uploadId" in query else None
 
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: "cut" if method == "POST" and "uploadId" in path else by_twos(method, path)
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        place.start()
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 28 * MIB)
+        proxy.choose_fault = lambda method, path: "cut" if method == "POST" and "uploadId" in path else by_twos(method, path)
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        site.start()
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 28 * MIB)
         until(lambda: listed, "it is tried again")
-        proxy.judge = by_twos
-        place.in_sync()
+        proxy.choose_fault = by_twos
+        site.in_sync()
         same([times for request, times in proxy.count().items() if "partNumber" in request], [1] * 6)
         same(objects(service), {"": 0, "large": 28 * MIB})
 
 
-def parts_at_once(place, service):
+def parts_at_once(site, service):
     """What a large file waits for is the store, not the primary: several of its parts are under way."""
     under_way, most = set(), [0]
 
@@ -692,21 +692,21 @@ def parts_at_once(place, service):
         return ask_slowly if "partNumber" in path else None
 
     with Proxy(service) as proxy:
-        proxy.judge = note
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        place.start()
-        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 40 * MIB)
+        proxy.choose_fault = note
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        site.start()
+        site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 40 * MIB)
         same(most[0], 4)
 
 
-def renamed_there(place, service):
+def renamed_there(site, service):
     """Swift compares what is to be copied with another tag than the one that it tells."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        place.start()
-        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 11 * MIB)
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        site.start()
+        site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 11 * MIB)
         proxy.count()
-        place.knarr("mv", ROOT + "large", ROOT + "other", "--wait")
+        site.knarr("mv", ROOT + "large", ROOT + "other", "--wait")
         same([request for request in proxy.count() if "partNumber" in request], [])
         same(objects(service), {"": 0, "other": 11 * MIB})
 

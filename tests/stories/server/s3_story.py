@@ -63,21 +63,21 @@ def hashes(service, name):
     return service.ask("GET", beside(service, name))[2]
 
 
-def guide(place, service):
+def guide(site, service):
     """The guide's two backups: a directory and an object store."""
-    place.configure([backup("local-az2", place.path("az2")), store(service, "object-store")])
-    place.start()
-    place.write(ROOT + "a.txt", "hello", "--wait")
-    place.knarr("put", "-", ROOT + "large", "--wait", stdin=os.urandom(1) * 20 * MIB)
+    site.configure([backup("local-az2", site.path("az2")), store(service, "object-store")])
+    site.start()
+    site.write(ROOT + "a.txt", "hello", "--wait")
+    site.knarr("put", "-", ROOT + "large", "--wait", stdin=os.urandom(1) * 20 * MIB)
     same(content(service, "a.txt"), b"hello")
     same(objects(service), {"": 0, "a.txt": 5, "large": 20 * MIB})
-    place.write(ROOT + "a.txt", " again", "--mode", "append")
-    place.knarr("mkdir", ROOT + "d")
-    place.knarr("mv", ROOT + "large", ROOT + "d/moved")
-    place.in_sync()
+    site.write(ROOT + "a.txt", " again", "--mode", "append")
+    site.knarr("mkdir", ROOT + "d")
+    site.knarr("mv", ROOT + "large", ROOT + "d/moved")
+    site.in_sync()
     same(objects(service), {"": 0, "a.txt": 11, "d/": 0, "d/moved": 20 * MIB})
-    place.knarr("rm", "-r", ROOT + "d")
-    place.in_sync()
+    site.knarr("rm", "-r", ROOT + "d")
+    site.in_sync()
     same(objects(service), {"": 0, "a.txt": 11})
 
 
@@ -87,84 +87,84 @@ NAMES = ["a b", "\u00fcml\u00e4ut \u4f60\u597d", "+@!&='\"<>", "!41 !zz !3f", "t
          "50%"]  # "?" and "#" are in no URI; the backends' contract has them
 
 
-def every_name(place, service):
+def every_name(site, service):
     """Comes back from the store as it was."""
-    place.configure([store(service, operations=READS)])
-    place.start()
-    os.makedirs(place.path("source"))
+    site.configure([store(service, operations=READS)])
+    site.start()
+    os.makedirs(site.path("source"))
     for name in NAMES:
-        with open(place.path("source", name), "w") as file:
+        with open(site.path("source", name), "w") as file:
             file.write(name)
-    place.knarr("put", "-r", place.path("source"), ROOT + "names")
-    place.in_sync()
-    place.knarr("get", "-r", ROOT + "names", place.path("got"))
+    site.knarr("put", "-r", site.path("source"), ROOT + "names")
+    site.in_sync()
+    site.knarr("get", "-r", ROOT + "names", site.path("got"))
     for name in NAMES:
-        same(content_of(place.path("got", name)), name.encode())
-    same(place.stop(), 0)
+        same(content_of(site.path("got", name)), name.encode())
+    same(site.stop(), 0)
     found = objects(service, "openviking/default/resources/names/")
     same(len(found), len(NAMES) + 1)
     same("!2B!40!&='\"<>" in found, True, found)  # as OpenViking writes it
 
 
-def sealed(place, service):
+def sealed(site, service):
     """Encrypted like any other place; and read again, also in parts, and when the primary's copy is damaged."""
-    configure(place, store(service), store(service, "plain", "plain", encryption={"enabled": False}))
-    place.start()
+    configure(site, store(service), store(service, "plain", "plain", encryption={"enabled": False}))
+    site.start()
     for name, size in (("small", 5), ("staged", 200000), ("large", 20 * MIB)):
-        put(place, name, size, "x", "--wait")
-        same(unseal(key_of(place), "/default/resources/" + name, content(service, name)), b"x" * size)
+        put(site, name, size, "x", "--wait")
+        same(unseal(key_of(site), "/default/resources/" + name, content(service, name)), b"x" * size)
         same(content(service, name, "plain/default/resources/"), b"x" * size)
-        damage(place.path("data/viking/default/resources", name), 100)
-        place.knarr("get", ROOT + name, place.path("got"))
-        same(content_of(place.path("got")), b"x" * size)
+        damage(site.path("data/viking/default/resources", name), 100)
+        site.knarr("get", ROOT + name, site.path("got"))
+        same(content_of(site.path("got")), b"x" * size)
 
 
-def redirected(place, service):
+def redirected(site, service):
     """Kept in the store alone, and read from there."""
-    place.configure([store(service)], agfs={"redirects": [
+    site.configure([store(service)], agfs={"redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["store"]}]})
-    place.start()
-    put(place, "a.zip", 3 * MIB, "x")
-    until(lambda: not os.path.exists(place.path("data/viking/default/resources/a.zip")), "it left the primary")
-    place.knarr("get", ROOT + "a.zip", place.path("got"))
-    same(content_of(place.path("got")), b"x" * 3 * MIB)
-    place.write(ROOT + "a.zip", "more", "--mode", "append")
-    same(place.knarr("read", ROOT + "a.zip", "--offset", str(3 * MIB - 1), "--limit", "9"), "xmore")
+    site.start()
+    put(site, "a.zip", 3 * MIB, "x")
+    until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "it left the primary")
+    site.knarr("get", ROOT + "a.zip", site.path("got"))
+    same(content_of(site.path("got")), b"x" * 3 * MIB)
+    site.write(ROOT + "a.zip", "more", "--mode", "append")
+    same(site.knarr("read", ROOT + "a.zip", "--offset", str(3 * MIB - 1), "--limit", "9"), "xmore")
 
 
-def gone_and_back(place, service):
+def gone_and_back(site, service):
     """While the store does not answer, nobody waits for it; when it does, it gets what it lacks."""
-    place.configure([store(service, s3={"stall_ms": 1000})])
-    place.start()
-    place.write(ROOT + "before", "1", "--wait")
+    site.configure([store(service, s3={"stall_ms": 1000})])
+    site.start()
+    site.write(ROOT + "before", "1", "--wait")
     service.kill("client.rgw")
     for i in range(50):
-        place.write(ROOT + "f%d" % i, "while it was away")
-    until(lambda: place.status("store")["state"] != "in_sync", "it is told")
+        site.write(ROOT + "f%d" % i, "while it was away")
+    until(lambda: site.status("store")["state"] != "in_sync", "it is told")
     service.start_gateway(rgw_max_concurrent_requests=2)  # and refuses most with SlowDown
-    place.in_sync()
+    site.in_sync()
     same(len(objects(service)), 52)
 
 
-def frozen(place, service):
+def frozen(site, service):
     """A store that takes a request and does not answer: later, the newest version is there."""
-    place.configure([store(service, s3={"stall_ms": 1000})])
-    place.start()
-    place.write(ROOT + "a", "old", "--wait")
+    site.configure([store(service, s3={"stall_ms": 1000})])
+    site.start()
+    site.write(ROOT + "a", "old", "--wait")
     service.signal("osd.0", signal.SIGSTOP)
     for i in range(20):
-        place.write(ROOT + "a", "version %d" % i)
+        site.write(ROOT + "a", "version %d" % i)
         time.sleep(0.1)
     time.sleep(2)
     service.signal("osd.0", signal.SIGCONT)
-    place.write(ROOT + "a", "the newest")
-    place.in_sync()
+    site.write(ROOT + "a", "the newest")
+    site.in_sync()
     for _ in range(20):  # and stays
         same(content(service, "a"), b"the newest")
         time.sleep(0.1)
 
 
-def late(place, service):
+def late(site, service):
     """A request whose connection was lost, and that the store takes seconds later, behind a newer one."""
     with Proxy(service) as proxy:
         lost = []
@@ -174,12 +174,12 @@ def late(place, service):
                 return None
             lost.append(path)
             return "late"
-        proxy.judge = judge
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "a", "old")
+        proxy.choose_fault = judge
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "a", "old")
         until(lambda: lost, "it was sent")
-        place.write(ROOT + "a", "newest", "--wait")
+        site.write(ROOT + "a", "newest", "--wait")
         time.sleep(proxy.late_seconds + 1)
         until(lambda: content(service, "a") == b"newest", "the newest is there again")
 
@@ -188,15 +188,15 @@ def late(place, service):
                 return None
             lost.append(path)
             return "late"
-        proxy.judge = judge_removal
-        place.knarr("rm", ROOT + "a", "--wait")
-        place.write(ROOT + "a", "anew", "--wait")
+        proxy.choose_fault = judge_removal
+        site.knarr("rm", ROOT + "a", "--wait")
+        site.write(ROOT + "a", "anew", "--wait")
         same(len(lost), 2)
         time.sleep(proxy.late_seconds + 1)
         until(lambda: objects(service).get("a") == 4, "it is there again")
 
 
-def much_too_late(place, service):
+def much_too_late(site, service):
     """When nobody looks any more: the service itself refuses what is older than what it has."""
     with Proxy(service) as proxy:
         proxy.late_seconds = 8
@@ -207,42 +207,42 @@ def much_too_late(place, service):
                 return None
             lost.append(path)
             return "late" if len(lost) == 1 else None
-        proxy.judge = judge
-        place.configure([store(proxy)])
-        place.start()
-        place.write(ROOT + "a", "old")
+        proxy.choose_fault = judge
+        site.configure([store(proxy)])
+        site.start()
+        site.write(ROOT + "a", "old")
         until(lambda: lost, "it was sent")
-        place.write(ROOT + "a", "newest", "--wait")
+        site.write(ROOT + "a", "newest", "--wait")
         time.sleep(proxy.late_seconds + 1)
         same(content(service, "a"), b"newest")
 
 
-def corrupt(place, service):
+def corrupt(site, service):
     """What comes from the store, and is not what was put there, is no answer."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, operations=READS)])
-        place.start()
-        place.write(ROOT + "a", "hello", "--wait")
-        proxy.judge = lambda method, path: "corrupt" if method == "GET" and path.endswith("/a") else None
+        site.configure([store(proxy, operations=READS)])
+        site.start()
+        site.write(ROOT + "a", "hello", "--wait")
+        proxy.choose_fault = lambda method, path: "corrupt" if method == "GET" and path.endswith("/a") else None
         for _ in range(5):
-            same(place.knarr("read", ROOT + "a"), "hello")
+            same(site.knarr("read", ROOT + "a"), "hello")
         same(proxy.failed["corrupt"] > 0, True)
 
 
-def corrupt_piece(place, service):
+def corrupt_piece(site, service):
     """Of a large file without hashes they are compared with what was put there when the last one came; and it is read
     anew."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, operations=READS, s3={"part_bytes": 5 * MIB})])
-        place.start()
+        site.configure([store(proxy, operations=READS, s3={"part_bytes": 5 * MIB})])
+        site.start()
         for name, size in (("one-part", 4 * MIB), ("parts", 12 * MIB + 1)):
             source = os.urandom(size)
-            place.knarr("put", "-", ROOT + name, "--wait", stdin=source)
+            site.knarr("put", "-", ROOT + name, "--wait", stdin=source)
             if name == "parts":
                 hashes(service, name)
                 service.ask("DELETE", beside(service, name))
-            place.knarr("get", ROOT + name, place.path("got"))
-            same(content_of(place.path("got")) == source, True)
+            site.knarr("get", ROOT + name, site.path("got"))
+            same(content_of(site.path("got")) == source, True)
             pieces = []
 
             def judge(method, path):
@@ -250,10 +250,10 @@ def corrupt_piece(place, service):
                     return None
                 pieces.append(path)
                 return "corrupt" if len(pieces) == 3 else None
-            proxy.judge = judge
-            place.knarr("get", ROOT + name, place.path("got"))
-            same((content_of(place.path("got")) == source, len(pieces) >= 3), (True, True))
-            proxy.judge = lambda method, path: None
+            proxy.choose_fault = judge
+            site.knarr("get", ROOT + name, site.path("got"))
+            same((content_of(site.path("got")) == source, len(pieces) >= 3), (True, True))
+            proxy.choose_fault = lambda method, path: None
 
 
 def spoils(offset):
@@ -269,90 +269,90 @@ def spoils(offset):
 PIECES = ((0, 1000), (256 * 1024 - 10, 20), (MIB, MIB), (2 * MIB + 1, 400000), (-5, 5))
 
 
-def lone_piece(place, service):
+def lone_piece(site, service):
     """Some bytes of a file are compared with what was put there, wherever they are: of one that was moved there, and of
     large ones in parts and in one go, whose hashes are beside them."""
     with Proxy(service) as proxy:
         for name, size, part in (("moved", 4 * MIB + 1, 8), ("in-parts", 12 * MIB + 1, 5), ("in-one-go", 12 * MIB, 16)):
-            place.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": part * MIB})["s3"]})
-            place.start()
+            site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": part * MIB})["s3"]})
+            site.start()
             source = os.urandom(size)
             first = "before" if name == "moved" else name
-            place.knarr("put", "-", ROOT + first, stdin=source)
+            site.knarr("put", "-", ROOT + first, stdin=source)
             if name == "moved":
-                place.knarr("chmod", "600", ROOT + first)
-                place.knarr("mv", ROOT + first, ROOT + name)
+                site.knarr("chmod", "600", ROOT + first)
+                site.knarr("mv", ROOT + first, ROOT + name)
             if name != "moved":
                 hashes(service, name)
             for begin, length in PIECES:
                 offset = begin % size
                 piece = ("read", ROOT + name, "--offset", str(offset), "--limit", str(length))
-                same(place.run(*piece).stdout == source[offset:offset + length], True, "%s from %d" % (name, offset))
+                same(site.run(*piece).stdout == source[offset:offset + length], True, "%s from %d" % (name, offset))
                 spoil = spoils(offset + length // 2)
-                proxy.judge = lambda method, path: spoil if method == "GET" and path.endswith(name) else None
-                has(place.refused(*piece), "is not what is there")
-                proxy.judge = lambda method, path: None
-            same(place.stop(), 0)
+                proxy.choose_fault = lambda method, path: spoil if method == "GET" and path.endswith(name) else None
+                has(site.refused(*piece), "is not what is there")
+                proxy.choose_fault = lambda method, path: None
+            same(site.stop(), 0)
 
 
-def other_hashes(place, service):
+def other_hashes(site, service):
     """If those beside a file came damaged, are not there, are too many or of another version, it is read all the same."""
     with Proxy(service) as proxy:
-        place.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": 5 * MIB})["s3"]})
-        place.start()
+        site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": 5 * MIB})["s3"]})
+        site.start()
         before = b"none"
         for change in ("none", "of another version", "too many", "missing", "corrupt"):
             source = os.urandom(12 * MIB)
-            place.knarr("put", "-", ROOT + "a", stdin=source)
+            site.knarr("put", "-", ROOT + "a", stdin=source)
             now = hashes(service, "a")
             others = {"of another version": before, "too many": now * 9}
             if change in others:
                 same(service.ask("PUT", beside(service, "a"), body=others[change])[0], 200)
             elif change == "missing":
                 service.ask("DELETE", beside(service, "a"))
-            proxy.judge = lambda method, path: "corrupt" if change == "corrupt" and path.endswith("-blocks") else None
+            proxy.choose_fault = lambda method, path: "corrupt" if change == "corrupt" and path.endswith("-blocks") else None
             proxy.count()
             for offset in (5 * MIB + 1, 12 * MIB - 5):
                 piece = ("read", ROOT + "a", "--offset", str(offset), "--limit", "5")
-                same(place.run(*piece).stdout == source[offset:offset + 5], True, "%s from %d" % (change, offset))
+                same(site.run(*piece).stdout == source[offset:offset + 5], True, "%s from %d" % (change, offset))
             same(proxy.count()["GET " + beside(service, "a")], 1)
             before = now
 
 
-def no_hashes_of_stages(place, service):
+def no_hashes_of_stages(site, service):
     """Nor where there is no prefix, and a key begins with a name."""
     settings = store(service, prefix="", s3={"part_bytes": 5 * MIB})["s3"]
-    place.configure([], agfs={"backend": "s3", "s3": settings})
-    place.start()
-    place.knarr("put", "-", ROOT + "a", stdin=os.urandom(12 * MIB))
+    site.configure([], agfs={"backend": "s3", "s3": settings})
+    site.start()
+    site.knarr("put", "-", ROOT + "a", stdin=os.urandom(12 * MIB))
     until(lambda: objects(service, "default/resources/") and objects(service, ".knarr-uploads/"), "it has hashes")
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     same(len([name for name in objects(service, ".knarr-uploads/") if name.endswith("-blocks")]), 1)
 
 
-def half_renamed(place, service):
+def half_renamed(site, service):
     """kill -9 when what was copied to the new name is going from the old one."""
     with Proxy(service) as proxy:
-        place.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
-        place.start()
+        site.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        site.start()
         for name in "abc":
-            place.write(ROOT + "d/" + name, name)
-        proxy.judge = lambda method, path: "silence" if method == "POST" and "delete" in path else None
-        threading.Thread(target=place.run, args=("mv", ROOT + "d", ROOT + "e")).start()
+            site.write(ROOT + "d/" + name, name)
+        proxy.choose_fault = lambda method, path: "silence" if method == "POST" and "delete" in path else None
+        threading.Thread(target=site.run, args=("mv", ROOT + "d", ROOT + "e")).start()
         until(lambda: proxy.failed["silence"], "some of it went")
-        place.stop(signal.SIGKILL)
-        proxy.judge = lambda method, path: None
-        place.start()
-        same(place.knarr("ls", "-r", ROOT).split(), ["e/", "e/a", "e/b", "e/c"])
+        site.stop(signal.SIGKILL)
+        proxy.choose_fault = lambda method, path: None
+        site.start()
+        same(site.knarr("ls", "-r", ROOT).split(), ["e/", "e/a", "e/b", "e/c"])
 
 
-def renamed_with_a_break(place, service):
+def renamed_with_a_break(site, service):
     """The store fails when the first file has gone from the old name, for longer than anybody asks again."""
     with Proxy(service) as proxy:
-        place.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"disable_batch_delete": True})["s3"]})
-        place.start()
+        site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"disable_batch_delete": True})["s3"]})
+        site.start()
         for name in "abc":
-            place.write(ROOT + "d/" + name, name)
+            site.write(ROOT + "d/" + name, name)
         away = []
 
         def judge(method, path):
@@ -360,109 +360,109 @@ def renamed_with_a_break(place, service):
                 away.append(time.monotonic())
                 return None
             return "refuse" if away and time.monotonic() < away[0] + 8 else None
-        proxy.judge = judge
-        place.knarr("mv", ROOT + "d", ROOT + "e")
-        same(place.knarr("ls", "-r", ROOT).split(), ["e/", "e/a", "e/b", "e/c"])
+        proxy.choose_fault = judge
+        site.knarr("mv", ROOT + "d", ROOT + "e")
+        same(site.knarr("ls", "-r", ROOT).split(), ["e/", "e/a", "e/b", "e/c"])
 
 
-def other_ways(place, service):
+def other_ways(site, service):
     """To say that a directory is there, and to delete; all as OpenViking has them."""
     ways = {"none": {"directory_marker_mode": "none"}, "nonempty": {"directory_marker_mode": "nonempty"},
             "singly": {"disable_batch_delete": True}}
     with Proxy(service) as proxy:
-        place.configure([store(proxy, name, name, s3=way) for name, way in ways.items()])
-        place.start()
+        site.configure([store(proxy, name, name, s3=way) for name, way in ways.items()])
+        site.start()
         for name in ("d/a", "d/b", "e/c"):
-            place.write(ROOT + name, name)
-        place.knarr("mkdir", ROOT + "empty")
-        place.knarr("mv", ROOT + "d", ROOT + "f")
-        place.in_sync()
+            site.write(ROOT + name, name)
+        site.knarr("mkdir", ROOT + "empty")
+        site.knarr("mv", ROOT + "d", ROOT + "f")
+        site.in_sync()
         files, directories = {"f/a": 3, "f/b": 3, "e/c": 3}, ("", "e/", "empty/", "f/")
         for name, marker in (("none", None), ("nonempty", 1), ("singly", 0)):
             same(objects(service, name + "/default/resources/"),
                  {**files, **({} if marker is None else dict.fromkeys(directories, marker))}, name)
         proxy.count()
-        place.knarr("rm", "-r", ROOT + "f", "--wait")
+        site.knarr("rm", "-r", ROOT + "f", "--wait")
         same(sum(times for request, times in proxy.count().items() if "delete" in request), 0)  # a row for each file
         for name in ways:
             same([key for key in objects(service, name + "/default/resources/") if key.startswith("f")], [], name)
 
 
-def other_names(place, service):
+def other_names(site, service):
     """Which characters are escaped in a key is as configured; also without TLS, for which the address need not ask."""
     plain = {"endpoint": "127.0.0.1:%d" % service.port, "use_ssl": False}
     ways = {"default": ({}, "a!2Bb"), "another": ({"normalize_encoding_chars": "b"}, "a+!62"),
             "none": ({"normalize_encoding_chars": ""}, "a+b")}
-    place.configure([store(service, name, name, s3={**plain, **way}) for name, (way, _) in ways.items()])
-    place.start()
-    place.write(ROOT + "a+b", "x")
-    place.in_sync()
+    site.configure([store(service, name, name, s3={**plain, **way}) for name, (way, _) in ways.items()])
+    site.start()
+    site.write(ROOT + "a+b", "x")
+    site.in_sync()
     for name, (_, key) in ways.items():
         same(objects(service, name + "/default/resources/"), {"": 0, key: 1}, name)
-    has(place.knarr("verify"), *("%s: 1 file, no findings" % name for name in ways))
+    has(site.knarr("verify"), *("%s: 1 file, no findings" % name for name in ways))
 
 
-def keys_of_the_tools(place, service):
+def keys_of_the_tools(site, service):
     """Of the environment, and of the file where the AWS tools have them; with the token that belongs to them."""
     settings = store(service)
     del settings["s3"]["access_key"], settings["s3"]["secret_key"]
     key, secret, token = service.temporary_keys()
-    with open(place.path("credentials"), "w") as file:
+    with open(site.path("credentials"), "w") as file:
         file.write("[default]\naws_access_key_id = wrong\naws_secret_access_key = wrong\n[knarr]\n"
                    "aws_access_key_id = %s\naws_secret_access_key = %s\naws_session_token = %s\n" % (key, secret, token))
     for environment in ({"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": token},
-                        {"AWS_SHARED_CREDENTIALS_FILE": place.path("credentials"), "AWS_PROFILE": "knarr"}):
-        place.server_environment = environment
-        place.configure([settings])
-        place.start()
-        place.write(ROOT + "a", next(iter(environment)), "--wait")
+                        {"AWS_SHARED_CREDENTIALS_FILE": site.path("credentials"), "AWS_PROFILE": "knarr"}):
+        site.server_environment = environment
+        site.configure([settings])
+        site.start()
+        site.write(ROOT + "a", next(iter(environment)), "--wait")
         same(content(service, "a"), next(iter(environment)).encode())
-        same(place.stop(), 0)
+        same(site.stop(), 0)
 
 
-def keys_for_a_while(place, service):
+def keys_for_a_while(site, service):
     """As the store's token service gives them out."""
     key, secret, token = service.temporary_keys()
     keys = {"access_key": key, "secret_key": secret, "session_token": token}
-    place.configure([store(service, s3=keys)])
-    place.start()
-    place.write(ROOT + "a", "for a while", "--wait")
+    site.configure([store(service, s3=keys)])
+    site.start()
+    site.write(ROOT + "a", "for a while", "--wait")
     same(content(service, "a"), b"for a while")
-    same(place.stop(), 0)
-    place.configure([store(service, s3={**keys, "session_token": token[::-1]})])
-    place.start()
-    place.write(ROOT + "a", "kept")
-    until(lambda: place.status("store").get("reason"), "a reason")
-    has(place.status("store")["reason"], "403 AccessDenied")
+    same(site.stop(), 0)
+    site.configure([store(service, s3={**keys, "session_token": token[::-1]})])
+    site.start()
+    site.write(ROOT + "a", "kept")
+    until(lambda: site.status("store").get("reason"), "a reason")
+    has(site.status("store")["reason"], "403 AccessDenied")
     same(content(service, "a"), b"for a while")
 
 
-def wrong_settings(place, service):
+def wrong_settings(site, service):
     """Each is said, with what would be right, and nothing is lost meanwhile."""
     for wrong, said in (({"secret_key": "wrong"}, ("403", "SignatureDoesNotMatch")),
                         ({"bucket": "nobodys"}, ("NoSuchBucket",)),
                         ({"endpoint": "http://127.0.0.1:1"}, ("connect",))):
-        place.configure([store(service, s3=wrong)])
-        place.start()
-        place.write(ROOT + "a", "kept")
+        site.configure([store(service, s3=wrong)])
+        site.start()
+        site.write(ROOT + "a", "kept")
         # At first, the status may still have the reason from the last start.
-        until(lambda: all(part in place.status("store").get("reason", "") for part in said), "the reason has %s" % (said,))
-        same(place.stop(), 0)
-    place.configure([store(service)])
-    place.start()
-    place.in_sync()
+        until(lambda: all(part in site.status("store").get("reason", "") for part in said), "the reason has %s" % (said,))
+        same(site.stop(), 0)
+    site.configure([store(service)])
+    site.start()
+    site.in_sync()
     same(content(service, "a"), b"kept")
 
 
-def resumed(place, service):
+def resumed(site, service):
     """A large upload goes on after kill -9 with the parts that are there, and none is left behind."""
     size = 300 * MIB
-    place.configure([store(service, s3={"part_bytes": 5 * MIB})])
-    place.start()
-    with open(place.path("source"), "wb") as file:
+    site.configure([store(service, s3={"part_bytes": 5 * MIB})])
+    site.start()
+    with open(site.path("source"), "wb") as file:
         for i in range(size // MIB):
             file.write(b"%08d" % i * (MIB // 8))
-    place.knarr("put", place.path("source"), ROOT + "large")
+    site.knarr("put", site.path("source"), ROOT + "large")
 
     def parts():
         status, _, uploads = service.ask("GET", "/" + service.bucket, "uploads=")
@@ -474,42 +474,42 @@ def resumed(place, service):
         return listed.count(b"<PartNumber>")
 
     until(lambda: parts() >= 10, "ten parts are there")
-    place.stop(signal.SIGKILL)
+    site.stop(signal.SIGKILL)
     there = parts()
     assert 10 <= there < 60, there
-    place.start()
-    place.in_sync()
-    same(hashlib.sha256(content(service, "large")).digest(), hashlib.sha256(content_of(place.path("source"))).digest())
+    site.start()
+    site.in_sync()
+    same(hashlib.sha256(content(service, "large")).digest(), hashlib.sha256(content_of(site.path("source"))).digest())
     same(parts(), 0)
     same(notes(service), [])
 
 
-def not_sent_again(place, proxy, service):
+def not_sent_again(site, proxy, service):
     """The next server finds that the large file is there."""
-    proxy.judge = lambda method, path: None
+    proxy.choose_fault = lambda method, path: None
     proxy.count()
-    place.start()
-    place.in_sync()
+    site.start()
+    site.in_sync()
     same([request for request in proxy.count() if "partNumber" in request], [])
     same(content(service, "large") == b"x" * 23 * MIB, True)
 
 
-def completed(place, service):
+def completed(site, service):
     """What was there before kill -9, but for the answer, is not sent again."""
     with Proxy(service) as proxy:
-        proxy.judge = lambda method, path: "silence" if method == "POST" and "uploadId" in path else None
-        place.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
-        place.start()
-        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
+        proxy.choose_fault = lambda method, path: "silence" if method == "POST" and "uploadId" in path else None
+        site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+        site.start()
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
         until(lambda: proxy.failed["silence"], "all of it is there")
-        place.stop(signal.SIGKILL)
-        not_sent_again(place, proxy, service)
+        site.stop(signal.SIGKILL)
+        not_sent_again(site, proxy, service)
 
 
-def same_as(place, service, prefix="openviking/"):
+def same_as(site, service, prefix="openviking/"):
     """The bucket has what the primary has, byte for byte, and nothing else."""
     there = objects(service, prefix)
-    wanted = {os.fsdecode(path): bytes_ for path, bytes_ in tree(place.path("data/viking")).items()}
+    wanted = {os.fsdecode(path): bytes_ for path, bytes_ in tree(site.path("data/viking")).items()}
     found = {name.rstrip("/") for name in there
              if name and not name.startswith((".knarr", "backend_meta.json"))}
     same(found, set(wanted))
@@ -518,34 +518,34 @@ def same_as(place, service, prefix="openviking/"):
             same(content(service, path, prefix) == bytes_, True, path)
 
 
-def faults(place, service):
+def faults(site, service):
     """Whatever the network does to a request or its answer, in the end both have the same."""
     chance = random.Random(SEED)
     with Proxy(service) as proxy:
-        place.configure([store(proxy, operations=READS, s3={"stall_ms": 2000, "part_bytes": 5 * MIB}),
-                         backup("b1", place.path("b1"))])
-        place.start()
-        proxy.judge = lambda method, path: chance.choice(FAULTS) if chance.random() < 0.1 else None
+        site.configure([store(proxy, operations=READS, s3={"stall_ms": 2000, "part_bytes": 5 * MIB}),
+                        backup("b1", site.path("b1"))])
+        site.start()
+        proxy.choose_fault = lambda method, path: chance.choice(FAULTS) if chance.random() < 0.1 else None
         for i in range(4):
-            place.knarr("put", "-", ROOT + "large/%d" % i, stdin=chance.randbytes(23 * MIB))
-        place.in_sync()
-        same_as(place, service)
-        place.knarr("rm", "-r", ROOT + "large")
-        clients = place.workload("--threads", "8")
+            site.knarr("put", "-", ROOT + "large/%d" % i, stdin=chance.randbytes(23 * MIB))
+        site.in_sync()
+        same_as(site, service)
+        site.knarr("rm", "-r", ROOT + "large")
+        clients = site.workload("--threads", "8")
         time.sleep(15)
         until(lambda: set(proxy.failed) == set(FAULTS), "each fault has happened")
-        proxy.judge = lambda method, path: None
-        place.judge(clients)
-        same_as(place, service)
+        proxy.choose_fault = lambda method, path: None
+        site.check_history(clients)
+        same_as(site, service)
 
 
-def encrypted_connection(place):
+def encrypted_connection(site):
     """TLS, with a certificate that only ca_file knows, and for no other host than the one with the bucket in its name;
     headers of one's own."""
     def run(*words):
         subprocess.run(words, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-    certificate, key = place.path("cert.pem"), place.path("key.pem")
+    certificate, key = site.path("cert.pem"), site.path("key.pem")
     run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=localhost", "-addext",
         "subjectAltName=DNS:knarr.localhost", "-keyout", key, "-out", certificate)
     port, = free_ports(1)
@@ -555,105 +555,105 @@ def encrypted_connection(place):
                                             "ssl_private_key=%s" % (service.port, port, certificate, key))
         settings = {"endpoint": "localhost:%d" % port, "use_path_style": False, "auto_detect_content_type": True,
                     "headers": {"x-amz-storage-class": "STANDARD", "Cache-Control": "no-store"}}
-        place.configure([store(service, s3=settings)])
-        place.start()
-        place.write(ROOT + "a.json", "{}")
-        until(lambda: place.status("store").get("reason"), "a reason")
-        has(place.status("store")["reason"], "certificate")
-        same(place.stop(), 0)
-        place.configure([store(service, s3={**settings, "ca_file": certificate})])
-        place.start()
-        place.in_sync()
+        site.configure([store(service, s3=settings)])
+        site.start()
+        site.write(ROOT + "a.json", "{}")
+        until(lambda: site.status("store").get("reason"), "a reason")
+        has(site.status("store")["reason"], "certificate")
+        same(site.stop(), 0)
+        site.configure([store(service, s3={**settings, "ca_file": certificate})])
+        site.start()
+        site.in_sync()
         _, headers, body = service.ask("GET", "/knarr/openviking/default/resources/a.json")
         same((body, headers["Content-Type"], headers["Cache-Control"]), (b"{}", "application/json", "no-store"))
 
 
-def primary(place, service):
+def primary(site, service):
     """The journal stays here; what was answered is in the store, also after kill -9, and goes to the backups from there."""
     agfs = {"backend": "s3", "s3": store(service)["s3"], "redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
-    place.configure([backup("b1", place.path("b1"))], agfs=agfs)
-    place.start()
-    place.write(ROOT + "a", "hello")
+    site.configure([backup("b1", site.path("b1"))], agfs=agfs)
+    site.start()
+    site.write(ROOT + "a", "hello")
     same(content(service, "a"), b"hello")
-    put(place, "large", 20 * MIB, "x")
-    put(place, "b.zip", 3, "z")
-    place.knarr("mkdir", ROOT + "d")
-    place.knarr("mv", ROOT + "large", ROOT + "d/large")
-    place.write(ROOT + "a", " again", "--mode", "append")
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.in_sync()
+    put(site, "large", 20 * MIB, "x")
+    put(site, "b.zip", 3, "z")
+    site.knarr("mkdir", ROOT + "d")
+    site.knarr("mv", ROOT + "large", ROOT + "d/large")
+    site.write(ROOT + "a", " again", "--mode", "append")
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.in_sync()
     until(lambda: "b.zip" not in objects(service), "it left the primary")
-    same(place.knarr("ls", "-r", ROOT).split(), ["a", "b.zip", "d/", "d/large"])
-    same((place.knarr("read", ROOT + "a"), place.knarr("read", ROOT + "b.zip")), ("hello again", "zzz"))
-    same(tree(place.path("b1/default/resources")),
+    same(site.knarr("ls", "-r", ROOT).split(), ["a", "b.zip", "d/", "d/large"])
+    same((site.knarr("read", ROOT + "a"), site.knarr("read", ROOT + "b.zip")), ("hello again", "zzz"))
+    same(tree(site.path("b1/default/resources")),
          {b"a": b"hello again", b"b.zip": b"zzz", b"d": None, b"d/large": b"x" * 20 * MIB})
-    has(place.run("doctor", name="knarrd").stdout.decode(), "Primary speed", "MiB/s up", "0 unfinished",
+    has(site.run("doctor", name="knarrd").stdout.decode(), "Primary speed", "MiB/s up", "0 unfinished",
         "Primary service", "in parts, checksums, conditional writes; its clock is 0 s ahead")
 
 
-def by_two_addresses(place, service):
+def by_two_addresses(site, service):
     """Before the first start, and at it: nobody would notice that one copy is missing."""
     other = store(service, "other", s3={"endpoint": service.url.replace("127.0.0.1", "localhost")})
-    place.configure([store(service), other])
-    done = place.run("doctor", name="knarrd")
+    site.configure([store(service), other])
+    done = site.run("doctor", name="knarrd")
     same(done.returncode, 1)
     has(done.stdout.decode(), "'store' and 'other' have the same location")
     same(objects(service, "openviking/"), {})
-    place.configure([store(service), {**other, "s3": {**other["s3"], "prefix": "elsewhere"}}])
-    same(place.run("doctor", name="knarrd").returncode, 0)
+    site.configure([store(service), {**other, "s3": {**other["s3"], "prefix": "elsewhere"}}])
+    same(site.run("doctor", name="knarrd").returncode, 0)
 
 
-def interchange(place, service):
+def interchange(site, service):
     """A primary in a bucket is taken over, with a file that OpenViking redirected to _backups, and exported."""
     state = ("_system/.multiwrite.global.json", "default/resources/.sync_log.json", "default/_system/partitions/manifest.json")
-    place.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
-    place.start()
-    place.write(ROOT + "a", "hello", "--wait")
-    same(place.stop(), 0)
+    site.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
+    site.start()
+    site.write(ROOT + "a", "hello", "--wait")
+    same(site.stop(), 0)
     large = os.urandom(20 << 20)
-    os.makedirs(place.path("data/_backups/b1/default/resources"))
-    with open(place.path("data/_backups/b1/default/resources/b"), "wb") as file:
+    os.makedirs(site.path("data/_backups/b1/default/resources"))
+    with open(site.path("data/_backups/b1/default/resources/b"), "wb") as file:
         file.write(large)
     for key, text in {**dict.fromkeys(state, "{}"), "default/resources/a": "theirs",
                       "default/resources/.redirect.json": '{"entries":{"b":{"targets":["b1"]}}}'}.items():
         same(service.ask("PUT", "/knarr/openviking/" + key, body=text.encode())[0], 200)
-    has(place.refused("export"), "Start knarr")
-    place.start()
-    place.in_sync()
-    same(content_of(place.path("b1/default/resources/a")), b"theirs")
-    assert content_of(place.path("b1/default/resources/b")) == large
-    same(place.stop(), 0)
+    has(site.refused("export"), "Start knarr")
+    site.start()
+    site.in_sync()
+    same(content_of(site.path("b1/default/resources/a")), b"theirs")
+    assert content_of(site.path("b1/default/resources/b")) == large
+    same(site.stop(), 0)
     same([service.ask("GET", "/knarr/openviking/" + key)[0] for key in state], [404] * 3)
-    place.knarr("export")
+    site.knarr("export")
 
 
 KILLS = 12
 
 
-def killed_backup(place, service):
+def killed_backup(site, service):
     """kill -9 of the server at any time, with the store as a backup."""
-    place.configure([store(service), backup("b1", place.path("b1"))])
-    place.start()
-    clients = place.workload("--threads", "6")
+    site.configure([store(service), backup("b1", site.path("b1"))])
+    site.start()
+    clients = site.workload("--threads", "6")
     for i in range(KILLS):
         time.sleep(0.3 + i % 4 * 0.2)
-        place.killed()
-    place.judge(clients)
-    same_as(place, service)
+        site.kill_and_restart()
+    site.check_history(clients)
+    same_as(site, service)
 
 
-def killed_primary(place, service):
+def killed_primary(site, service):
     """And as the primary, whose content is compared with what clients were told."""
-    place.configure([backup("b1", place.path("b1"))], agfs={"backend": "s3", "s3": store(service)["s3"]})
-    place.start()
-    clients = place.workload("--threads", "6")
+    site.configure([backup("b1", site.path("b1"))], agfs={"backend": "s3", "s3": store(service)["s3"]})
+    site.start()
+    clients = site.workload("--threads", "6")
     for i in range(KILLS):
         time.sleep(0.5 + i % 4 * 0.3)
-        place.killed()
+        site.kill_and_restart()
 
-    place.judge(clients, lambda: service.fetch("openviking/", place.path("data/viking")))
+    site.check_history(clients, lambda: service.fetch("openviking/", site.path("data/viking")))
 
 
 VERBS = ("HEAD", "LIST", "GET", "PUT", "POST", "DELETE")
@@ -680,12 +680,12 @@ def is_over(asked):
         not staged or any(path.startswith("DELETE") for path in staged))
 
 
-def asked(place, proxy, command):
+def asked(site, proxy, command):
     """"2 HEAD, PUT", and "-" if nothing was asked.  Without the requests that come by the clock:
     the lease of the primary, the markers, the manifest, and the primary's highest change."""
     proxy.count()
-    place.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
-    place.in_sync()
+    site.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
+    site.in_sync()
     if "large" in command:
         until(lambda: is_over(list(proxy.asked)), "its hashes are beside it, and no stage is left")
         time.sleep(0.5)
@@ -697,70 +697,70 @@ def asked(place, proxy, command):
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"
 
 
-def requests(place, service):
+def requests(site, service):
     """As many as docs/reference/performance.md tells: with the primary in the store, and with a backup there."""
-    with open(place.path("large"), "w") as file:
+    with open(site.path("large"), "w") as file:
         file.truncate(20 * MIB)
     with Proxy(service) as proxy:
         found = []
         for items, agfs in (([], {"backend": "s3", "s3": store(proxy)["s3"]}), ([store(proxy, prefix="backup")], {})):
-            place.configure(items, agfs=agfs)
-            place.start()
+            site.configure(items, agfs=agfs)
+            site.start()
             for name in ("made", "seen"):  # so the directory is known
-                place.write(ROOT + name, "before", "--wait")
-            found.append([asked(place, proxy, command) for command in OPERATIONS.values()])
-            same(place.stop(), 0)
-            shutil.rmtree(place.path("data"))  # a workspace keeps its primary
+                site.write(ROOT + name, "before", "--wait")
+            found.append([asked(site, proxy, command) for command in OPERATIONS.values()])
+            same(site.stop(), 0)
+            shutil.rmtree(site.path("data"))  # a workspace keeps its primary
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "reference", "performance.md")) as file:
         told = [line.split(" | ")[:3] for line in file if line.startswith("| ")]
     same([row for row in zip(OPERATIONS, *found) if ["| " + row[0], *row[1:]] not in told], [])
 
 
-def requests_for_none(place, service):
+def requests_for_none(site, service):
     """The store is the primary, and is asked no more if a backup does not get the file."""
     with Proxy(service) as proxy:
-        place.configure([backup("rest", place.path("rest"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])],
-                        agfs={"backend": "s3", "s3": store(proxy)["s3"]})
-        place.start()
+        site.configure([backup("rest", site.path("rest"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])],
+                       agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        site.start()
         for name in ("made", "seen"):  # so the directory is known
-            place.write(ROOT + name, "before", "--wait")
-        same(asked(place, proxy, "write @a.tmp --content x"), "PUT")
+            site.write(ROOT + name, "before", "--wait")
+        same(asked(site, proxy, "write @a.tmp --content x"), "PUT")
 
 
-def in_its_place(place, service):
+def in_its_place(site, service):
     """A directory that was there is not remembered when a file is in its place."""
-    place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
-    place.start()
+    site.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
+    site.start()
     for leave in (("mv", ROOT + "d", ROOT + "e"), ("rm", "-r", ROOT + "d")):
-        place.knarr("mkdir", ROOT + "d")
+        site.knarr("mkdir", ROOT + "d")
         for name in "ab":
-            place.write(ROOT + "d/" + name, "x")
-        place.knarr(*leave)
-        place.write(ROOT + "d", "a file")
-        has(place.refused("write", ROOT + "d/c", "--content", "x"), "Not a directory")
+            site.write(ROOT + "d/" + name, "x")
+        site.knarr(*leave)
+        site.write(ROOT + "d", "a file")
+        has(site.refused("write", ROOT + "d/c", "--content", "x"), "Not a directory")
         same(content(service, "d"), b"a file")
-        place.knarr("rm", ROOT + "d")
+        site.knarr("rm", ROOT + "d")
 
 
-def whole(place, service):
+def whole(site, service):
     """A first piece is asked for as if it were all, which costs a store less; not for a while, once it was not."""
     with Proxy(service) as proxy:
-        place.configure([store(proxy, operations=READS)])
-        place.start()
-        put(place, "small", 5, "s", "--wait")
-        put(place, "large", 3 * MIB, "x", "--wait")
+        site.configure([store(proxy, operations=READS)])
+        site.start()
+        put(site, "small", 5, "s", "--wait")
+        put(site, "large", 3 * MIB, "x", "--wait")
         answers = []
 
         def watch(ask):
             answer = ask()
             answers.append(answer[0])
             return answer
-        proxy.judge = lambda method, path: watch if method == "GET" and path.endswith(("small", "large")) else None
+        proxy.choose_fault = lambda method, path: watch if method == "GET" and path.endswith(("small", "large")) else None
 
         def statuses(name, size):
             answers.clear()
-            place.knarr("get", ROOT + name, place.path("got"))
-            same(len(content_of(place.path("got"))), size)
+            site.knarr("get", ROOT + name, site.path("got"))
+            same(len(content_of(site.path("got"))), size)
             return answers[:]
         same(statuses("small", 5), [200])
         found = statuses("large", 3 * MIB)
@@ -805,50 +805,50 @@ class Machine(BaseHTTPRequestHandler):
         pass
 
 
-def start_with_keys_of(machine, place, service, keys, seconds):
+def start_with_keys_of(machine, site, service, keys, seconds):
     """Nobody configured any, and these end so soon; others are asked for 300 s before."""
     machine.keys, machine.seconds, machine.times = keys, seconds, 0
     machine.silence_seconds, machine.silences, machine.is_silent = 0, 0, False
     threading.Thread(target=machine.serve_forever, daemon=True).start()
-    place.server_environment = {"AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:%d" % machine.server_port}
+    site.server_environment = {"AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:%d" % machine.server_port}
     settings = store(service)
     del settings["s3"]["access_key"], settings["s3"]["secret_key"]
-    place.configure([settings])
-    place.start()
+    site.configure([settings])
+    site.start()
 
 
-def role_of_the_machine(place, service):
+def role_of_the_machine(site, service):
     """Nobody configured keys; they are asked for, and asked for again before they end."""
     with HTTPServer(("127.0.0.1", 0), Machine) as machine:
-        start_with_keys_of(machine, place, service, service.temporary_keys(), 301)
+        start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
 
         def written():
-            place.write(ROOT + "a", "x", "--wait")
+            site.write(ROOT + "a", "x", "--wait")
             return machine.times
         until(lambda: written() >= 3, "they are asked for again")
         same(len(objects(service)), 2)
         machine.shutdown()
 
 
-def silent_machine(place, service):
+def silent_machine(site, service):
     """Keys are good until they end, also while nobody answers who is asked for others; and nothing waits for that."""
     with HTTPServer(("127.0.0.1", 0), Machine) as machine:
-        start_with_keys_of(machine, place, service, service.temporary_keys(), 301)
-        place.write(ROOT + "a", "x", "--wait")
+        start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
+        site.write(ROOT + "a", "x", "--wait")
         machine.silence_seconds = 0.9
 
         def written_meanwhile():
-            place.write(ROOT + "a", "y", "--wait")
+            site.write(ROOT + "a", "y", "--wait")
             silence = machine.silences
             if not machine.is_silent:
                 return False
-            place.write(ROOT + "a", "z", "--wait")
+            site.write(ROOT + "a", "z", "--wait")
             return machine.is_silent and machine.silences == silence
         until(written_meanwhile, "a file is written while the machine is asked")
         machine.silence_seconds, before = 0, machine.times
 
         def renewed():
-            place.write(ROOT + "a", "new", "--wait")
+            site.write(ROOT + "a", "new", "--wait")
             return machine.times > before
         until(renewed, "it is asked again")
         machine.shutdown()
@@ -860,9 +860,9 @@ def with_tokens():
 
 
 def on(kind, story):
-    def tell(place):
+    def tell(site):
         with kind() as service:
-            story(place, service)
+            story(site, service)
     return tell
 
 

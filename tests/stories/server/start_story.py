@@ -32,69 +32,69 @@ GUIDE = """{
 }"""
 
 
-def fails(place, code, *parts):
+def fails(site, code, *parts):
     """The server ends by itself with this status and these words on standard error."""
-    server = place.spawn()
-    same(server.wait(TIMEOUT_SECONDS), code, place.last_words())
-    has(place.last_words(), *parts)
+    server = site.spawn()
+    same(server.wait(TIMEOUT_SECONDS), code, site.log_tail())
+    has(site.log_tail(), *parts)
 
 
 # ---- the guide ------------------------------------------------------------------------------
 
 
-def guide(place):
-    place.write_conf(GUIDE)
-    said = place.knarr("doctor", name="openviking-server")
+def guide(site):
+    site.write_conf(GUIDE)
+    said = site.knarr("doctor", name="openviking-server")
     is_port_taken = "Address already in use" in said  # other programs may use the default port
     has(said, "is on the primary's disk", "%d warning(s)" % (1 + is_port_taken))
-    place.start("openviking-server")
-    place.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
-                "multi-write check", "--wait", name="openviking")
-    same(place.knarr("read", "viking://resources/multiwrite-check.txt", name="openviking"),
+    site.start("openviking-server")
+    site.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
+               "multi-write check", "--wait", name="openviking")
+    same(site.knarr("read", "viking://resources/multiwrite-check.txt", name="openviking"),
          "multi-write check")
     # "If you use a local backup, you can also inspect the backup directory directly."
-    same(content_of(place.path("data/backup/default/resources/multiwrite-check.txt")),
+    same(content_of(site.path("data/backup/default/resources/multiwrite-check.txt")),
          b"multi-write check")
     # "... are internal files and are hidden from ordinary directory listings."
-    same(place.knarr("ls", "-a", "viking://resources").split(), ["multiwrite-check.txt"])
-    same(place.status("local-backup")["state"], "idle")
-    place.stop(signal.SIGKILL)
-    place.start("openviking-server")
-    same(place.knarr("read", "viking://resources/multiwrite-check.txt", name="openviking"),
+    same(site.knarr("ls", "-a", "viking://resources").split(), ["multiwrite-check.txt"])
+    same(site.status("local-backup")["state"], "idle")
+    site.stop(signal.SIGKILL)
+    site.start("openviking-server")
+    same(site.knarr("read", "viking://resources/multiwrite-check.txt", name="openviking"),
          "multi-write check")
 
 
-def guide_history(place):
+def guide_history(site):
     """Other than in the guide, a new backup gets the older files, too."""
-    place.configure([])
-    place.start()
-    place.write("viking://resources/old", "old")
-    same(place.stop(), 0)
-    place.configure()
-    place.start()
-    place.write("viking://resources/new", "new", "--wait")
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"old": b"old", b"new": b"new"})
+    site.configure([])
+    site.start()
+    site.write("viking://resources/old", "old")
+    same(site.stop(), 0)
+    site.configure()
+    site.start()
+    site.write("viking://resources/new", "new", "--wait")
+    site.in_sync()
+    same(tree(site.path("b1/default/resources")), {b"old": b"old", b"new": b"new"})
 
 
-def guide_recovers(place):
+def guide_recovers(site):
     """The configuration examples of the guide for sync mode and for a cache load as printed."""
     conf = json.loads(GUIDE)
     backups = conf["storage"]["agfs"]["backups"]
     backups.update(sync_type="sync", write_ack_count=1, write_ack_timeout_ms=5000)
     backups["items"].append({"name": "cache-backend", "backend": "memfs",
                              "operations": [{"operation": "write", "priority": 1}]})
-    place.write_conf(json.dumps(conf))
-    place.start()
-    place.write("viking://resources/a", "a")
-    place.in_sync()
+    site.write_conf(json.dumps(conf))
+    site.start()
+    site.write("viking://resources/a", "a")
+    site.in_sync()
 
 
 # ---- refusing to start ------------------------------------------------------------------------
 
 
-def all_problems(place):
-    place.write_conf("""{
+def all_problems(site):
+    site.write_conf("""{
  "storage": {
   "workspace": "./data",
   "agfs": {
@@ -114,347 +114,347 @@ def all_problems(place):
  "encrypton": {}
 }
 """)
-    fails(place, 2, ":5: storage.agfs.backnd", "'backend'", ":6: storage.agfs.knarr.durability",
+    fails(site, 2, ":5: storage.agfs.backnd", "'backend'", ":6: storage.agfs.knarr.durability",
           "'power'", "journal_segment_bytes", ":8: storage.agfs.backups.sync_type", "'async'",
           ":12: storage.agfs.backups.items[1]", ":13: storage.agfs.backups.items[2]",
           "encrypton", "'encryption'")
-    assert not os.path.exists(place.path("data"))
+    assert not os.path.exists(site.path("data"))
 
 
-def no_file(place):
-    fails(place, 2, "ov.conf")
+def no_file(site):
+    fails(site, 2, "ov.conf")
 
 
-def other_file(place):
+def other_file(site):
     """A problem begins with the file that it is in, whoever named it."""
-    place.conf = place.path("other.conf")
-    place.write_conf('{\n"encrypton": {}\n}')
+    site.conf = site.path("other.conf")
+    site.write_conf('{\n"encrypton": {}\n}')
     for name in ("knarr", "knarrd"):
-        has(place.run("doctor", name=name).stdout.decode(), " " + place.conf + ":2: encrypton")
+        has(site.run("doctor", name=name).stdout.decode(), " " + site.conf + ":2: encrypton")
     for name in ("knarrd", "openviking-server"):
-        done = place.run(name=name)
-        same((done.returncode, done.stderr.decode().startswith(place.conf + ":2: encrypton")),
+        done = site.run(name=name)
+        same((done.returncode, done.stderr.decode().startswith(site.conf + ":2: encrypton")),
              (2, True), done.stderr)
-    has(place.refused("ls", code=2), "knarr: " + place.conf + ":2: encrypton")
+    has(site.refused("ls", code=2), "knarr: " + site.conf + ":2: encrypton")
 
 
-def second_instance(place):
-    place.configure()
-    server = place.start()
-    second = place.spawn()
+def second_instance(site):
+    site.configure()
+    server = site.start()
+    second = site.spawn()
     same(second.wait(TIMEOUT_SECONDS), 1)
-    has(place.said(), "another process (pid %d) is using" % server.pid)
-    place.servers.remove(second)
+    has(site.logged(), "another process (pid %d) is using" % server.pid)
+    site.servers.remove(second)
     second.stdout.close()
-    place.write("viking://resources/a", "still served")
+    site.write("viking://resources/a", "still served")
 
 
 # ---- identity ---------------------------------------------------------------------------------
 
 
-def with_one_write(place, items):
-    place.configure(items)
-    place.start()
-    place.write("viking://resources/a", "one", "--wait")
-    same(place.stop(), 0)
+def with_one_write(site, items):
+    site.configure(items)
+    site.start()
+    site.write("viking://resources/a", "one", "--wait")
+    same(site.stop(), 0)
 
 
-def renamed(place):
-    with_one_write(place, [backup("old", place.path("b"))])
-    place.configure([backup("new", place.path("b"))])
-    same(place.run("backup", "rename", "old", "new").returncode, 0)
-    place.start()
-    place.write("viking://resources/b", "two", "--wait")
-    same(tree(place.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
+def renamed(site):
+    with_one_write(site, [backup("old", site.path("b"))])
+    site.configure([backup("new", site.path("b"))])
+    same(site.run("backup", "rename", "old", "new").returncode, 0)
+    site.start()
+    site.write("viking://resources/b", "two", "--wait")
+    same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
 
 
-def renamed_while_down(place):
+def renamed_while_down(site):
     """The first start cannot tell whose place it is; the second one can, and owes it what it lacked."""
     def configure(name, then):
-        place.configure([flaky(name, place.path("b"), place.say("control", then))])
-        place.start()
+        site.configure([flaky(name, site.path("b"), site.steer("control", then))])
+        site.start()
 
     configure("old", "")
-    place.say("control", "change down")
-    place.write("viking://resources/a", "one")
-    same(place.stop(), 0)
+    site.steer("control", "change down")
+    site.write("viking://resources/a", "one")
+    same(site.stop(), 0)
     configure("new", "open fail retry io")
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     configure("new", "")
-    until(lambda: tree(place.path("b/default/resources")) == {b"a": b"one"}, "it has all")
+    until(lambda: tree(site.path("b/default/resources")) == {b"a": b"one"}, "it has all")
 
 
-def catalog_set_aside(place):
+def catalog_set_aside(site):
     """As doctor and the server advise when it is damaged: what backups lack is found again."""
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)])
-    place.start()
-    place.write("viking://resources/a", "one", "--wait")
-    place.say("control", "change down")
-    place.write("viking://resources/a", "two")
-    place.write("viking://resources/b", "new")
-    same(place.stop(), 0)
-    place.say("control", "")
+    control = site.steer("control", "")
+    site.configure([flaky("b1", site.path("b1"), control)])
+    site.start()
+    site.write("viking://resources/a", "one", "--wait")
+    site.steer("control", "change down")
+    site.write("viking://resources/a", "two")
+    site.write("viking://resources/b", "new")
+    same(site.stop(), 0)
+    site.steer("control", "")
     for name in ("catalog.db", "catalog.db-wal"):
-        if os.path.exists(place.path("data/.knarr", name)):
-            os.rename(place.path("data/.knarr", name), place.path(name + ".damaged"))
-    place.start()
-    same(place.knarr("read", "viking://resources/a"), "two")
-    until(lambda: tree(place.path("b1/default/resources")) == {b"a": b"two", b"b": b"new"},
+        if os.path.exists(site.path("data/.knarr", name)):
+            os.rename(site.path("data/.knarr", name), site.path(name + ".damaged"))
+    site.start()
+    same(site.knarr("read", "viking://resources/a"), "two")
+    until(lambda: tree(site.path("b1/default/resources")) == {b"a": b"two", b"b": b"new"},
           "the backup is made equal")
 
 
-def left_out(place):
+def left_out(site):
     """Out of the configuration and back: it was never told to be anything but this backup."""
-    both = [backup("b1", place.path("b1")), backup("b2", place.path("b2"))]
-    with_one_write(place, both)
-    place.configure(both[:1])
-    place.start()
-    place.write("viking://resources/a", "two")
-    place.write("viking://resources/b", "new", "--wait")
-    same(place.stop(), 0)
-    place.configure(both)
-    place.start()
-    until(lambda: tree(place.path("b2/default/resources")) == {b"a": b"two", b"b": b"new"},
+    both = [backup("b1", site.path("b1")), backup("b2", site.path("b2"))]
+    with_one_write(site, both)
+    site.configure(both[:1])
+    site.start()
+    site.write("viking://resources/a", "two")
+    site.write("viking://resources/b", "new", "--wait")
+    same(site.stop(), 0)
+    site.configure(both)
+    site.start()
+    until(lambda: tree(site.path("b2/default/resources")) == {b"a": b"two", b"b": b"new"},
           "it is made equal")
 
 
-def rename_mistakes(place):
-    with_one_write(place, [backup("b", place.path("b"))])
+def rename_mistakes(site):
+    with_one_write(site, [backup("b", site.path("b"))])
     for words, why in ((("nobody", "b"), b"no backup was ever called 'nobody'"),
                        (("b", "c"), b"the configuration has no backup 'c'"),
                        (("b", "primary"), b"the configuration has no backup 'primary'"),
                        (("b", "b"), b"there is a backup 'b' already")):
-        done = place.run("backup", "rename", *words, name="knarrd")
+        done = site.run("backup", "rename", *words, name="knarrd")
         same((done.returncode, why in done.stderr), (1, True), done.stderr)
-    same(place.run("backup", "rename", "b", name="knarrd").returncode, 2)
-    same(place.run("accept", name="knarrd").returncode, 2)
-    same(place.run("backup", "accept", "nobody", name="knarrd").returncode, 1)
-    place.start()
-    done = place.run("backup", "accept", "b", name="knarrd")
+    same(site.run("backup", "rename", "b", name="knarrd").returncode, 2)
+    same(site.run("accept", name="knarrd").returncode, 2)
+    same(site.run("backup", "accept", "nobody", name="knarrd").returncode, 1)
+    site.start()
+    done = site.run("backup", "accept", "b", name="knarrd")
     same((done.returncode, b"another process (pid" in done.stderr), (1, True), done.stderr)
 
 
 # ---- running, stopping --------------------------------------------------------------------------
 
 
-def no_such_command(place):
+def no_such_command(site):
     """Status 2, and the commands of the group.  The help of a group is no error."""
-    place.configure()
-    has(place.refused("sync", code=2), "knarr sync status", "knarr sync wait")
-    has(place.knarr("help", "sync"), "sync status", "sync wait")
+    site.configure()
+    has(site.refused("sync", code=2), "knarr sync status", "knarr sync wait")
+    has(site.knarr("help", "sync"), "sync status", "sync wait")
     for words in (("snyc",), ("help", "snyc")):
-        has(place.refused(*words, code=2), "'snyc' is not a command", "--help")
-    has(place.knarr("help"), "sync retry")
-    has(place.knarr("help", "sync", "retry"), "Usage: knarr sync retry")
+        has(site.refused(*words, code=2), "'snyc' is not a command", "--help")
+    has(site.knarr("help"), "sync retry")
+    has(site.knarr("help", "sync", "retry"), "Usage: knarr sync retry")
 
 
-def server_help(place):
+def server_help(site):
     for words in ("doctor", "accept NAME|primary", "backup rename OLD NEW", "--config"):
-        has(place.knarr("--help", name="knarrd"), words)
+        has(site.knarr("--help", name="knarrd"), words)
 
 
-def stops(place):
+def stops(site):
     """SIGTERM in the middle of many writes: every one answered is there afterwards."""
-    place.configure()
-    place.start()
-    clients = [place.begin("write", "viking://resources/f%d" % i, "--content", "c%d" % i)
+    site.configure()
+    site.start()
+    clients = [site.start_client("write", "viking://resources/f%d" % i, "--content", "c%d" % i)
                for i in range(40)]
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     answered = [i for i, client in enumerate(clients) if client.wait(TIMEOUT_SECONDS) == 0]
-    place.start()
+    site.start()
     for i in answered:
-        same(place.knarr("read", "viking://resources/f%d" % i), "c%d" % i)
-    place.in_sync()
+        same(site.knarr("read", "viking://resources/f%d" % i), "c%d" % i)
+    site.in_sync()
     for i in answered:
-        same(content_of(place.path("b1/default/resources/f%d" % i)), b"c%d" % i)
+        same(content_of(site.path("b1/default/resources/f%d" % i)), b"c%d" % i)
 
 
-def clean_start(place):
+def clean_start(site):
     """What kill -9 leaves to be done again, SIGTERM does not."""
     def starts():
         return [dict(word.split("=", 1) for word in line.split() if "=" in word)
-                for line in content_of(place.log.name).decode().splitlines()
+                for line in content_of(site.log.name).decode().splitlines()
                 if " recovered " in line]
 
-    place.configure(knarr={"checkpoint_interval_ms": 3600000})
+    site.configure(knarr={"checkpoint_interval_ms": 3600000})
     for how, redone in ((signal.SIGKILL, "0"), (signal.SIGTERM, "21"), (None, "0")):
-        place.start()
+        site.start()
         same(starts()[-1]["redone"], redone, how)
         for i in range(20):
-            place.write("viking://resources/f%d" % i, "content", "--wait")
-        place.write("viking://resources/large", "x" * 100000)
+            site.write("viking://resources/f%d" % i, "content", "--wait")
+        site.write("viking://resources/large", "x" * 100000)
         if how:
-            place.stop(how)
+            site.stop(how)
 
 
-def a_name_of_two_kinds(place):
+def a_name_of_two_kinds(site):
     """A start does all again, over what there is by now."""
-    place.configure(knarr={"checkpoint_interval_ms": 3600000})
-    place.start()
+    site.configure(knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
     for way in ("rm", "mv"):
-        place.write("viking://resources/%s" % way, "a file")
-    same(place.stop(), 0)  # behind a checkpoint: only what follows is done again
-    place.start()
+        site.write("viking://resources/%s" % way, "a file")
+    same(site.stop(), 0)  # behind a checkpoint: only what follows is done again
+    site.start()
     for way in ("rm", "mv"):
-        place.knarr(way, "viking://resources/%s" % way, *(["viking://resources/moved"] if way == "mv" else []))
-        place.write("viking://resources/%s/below" % way, "a directory by now")
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.in_sync()
-    same(tree(place.path("data/viking/default/resources")),
+        site.knarr(way, "viking://resources/%s" % way, *(["viking://resources/moved"] if way == "mv" else []))
+        site.write("viking://resources/%s/below" % way, "a directory by now")
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.in_sync()
+    same(tree(site.path("data/viking/default/resources")),
          {b"rm": None, b"rm/below": b"a directory by now", b"moved": b"a file",
           b"mv": None, b"mv/below": b"a directory by now"})
-    same(tree(place.path("b1/default/resources")), tree(place.path("data/viking/default/resources")))
+    same(tree(site.path("b1/default/resources")), tree(site.path("data/viking/default/resources")))
 
 
-def refused_stays_refused(place):
+def refused_stays_refused(site):
     """The primary fails after the journal has the promise: no start may keep it after all."""
-    place.configure()
-    place.server_environment = {"KNARR_FAULT": "call=rename path=bad do=ENOSPC"}
-    place.start()
-    place.write("viking://resources/good", "good")
-    has(place.refused("write", "viking://resources/bad", "--content", "bad"), "space")
-    place.stop(signal.SIGKILL)
-    place.server_environment = {}
-    place.start()
-    place.in_sync()
+    site.configure()
+    site.server_environment = {"KNARR_FAULT": "call=rename path=bad do=ENOSPC"}
+    site.start()
+    site.write("viking://resources/good", "good")
+    has(site.refused("write", "viking://resources/bad", "--content", "bad"), "space")
+    site.stop(signal.SIGKILL)
+    site.server_environment = {}
+    site.start()
+    site.in_sync()
     for where in ("data/viking", "b1"):
-        same(tree(place.path(where, "default/resources")), {b"good": b"good"})
+        same(tree(site.path(where, "default/resources")), {b"good": b"good"})
 
 
-def rename_is_finished(place):
+def rename_is_finished(site):
     """A directory's rename was promised; the server died before the primary did it, or after."""
     old, new = "viking://resources/old", "viking://resources/new"
-    place.configure()
+    site.configure()
     for how in ("kill", "kill-after"):
-        place.start()
-        place.write(old + "/f", how, "--wait")
-        same(place.stop(), 0)
-        place.server_environment = {"KNARR_FAULT": "call=rename path=/new do=" + how}
-        place.start()
-        place.refused("mv", old, new)
-        same(place.stop(signal.SIGKILL), -signal.SIGKILL)
-        place.server_environment = {}
-        place.start()
-        place.in_sync()
+        site.start()
+        site.write(old + "/f", how, "--wait")
+        same(site.stop(), 0)
+        site.server_environment = {"KNARR_FAULT": "call=rename path=/new do=" + how}
+        site.start()
+        site.refused("mv", old, new)
+        same(site.stop(signal.SIGKILL), -signal.SIGKILL)
+        site.server_environment = {}
+        site.start()
+        site.in_sync()
         for where in ("data/viking", "b1"):
-            same(tree(place.path(where, "default/resources")),
+            same(tree(site.path(where, "default/resources")),
                  {b"new": None, b"new/f": how.encode()}, where)
-        place.knarr("rm", "-r", new)
-        same(place.stop(), 0)
+        site.knarr("rm", "-r", new)
+        same(site.stop(), 0)
 
 
-def rename_is_not_repeated(place):
+def rename_is_not_repeated(site):
     """What took the old name after the rename stays where it is."""
-    place.configure()
-    place.start()
-    place.write("viking://resources/old/f", "first")
-    place.knarr("mv", "viking://resources/old", "viking://resources/new")
-    place.write("viking://resources/old/g", "second")
-    place.stop(signal.SIGKILL)
-    place.start()
-    place.in_sync()
+    site.configure()
+    site.start()
+    site.write("viking://resources/old/f", "first")
+    site.knarr("mv", "viking://resources/old", "viking://resources/new")
+    site.write("viking://resources/old/g", "second")
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.in_sync()
     for where in ("data/viking", "b1"):
-        same(tree(place.path(where, "default/resources")),
+        same(tree(site.path(where, "default/resources")),
              {b"new": None, b"new/f": b"first", b"old": None, b"old/g": b"second"}, where)
 
 
-def stops_with_backlog(place):
-    control = place.say("control", "change down")
-    place.configure([flaky("b1", place.path("b1"), control)])
-    place.start()
+def stops_with_backlog(site):
+    control = site.steer("control", "change down")
+    site.configure([flaky("b1", site.path("b1"), control)])
+    site.start()
     for i in range(50):
-        place.write("viking://resources/f%d" % i, "c%d" % i)
-    same(place.stop(), 0)
-    place.say("control", "")
-    place.start()
-    place.in_sync()
-    same(len(tree(place.path("b1/default/resources"))), 50)
+        site.write("viking://resources/f%d" % i, "c%d" % i)
+    same(site.stop(), 0)
+    site.steer("control", "")
+    site.start()
+    site.in_sync()
+    same(len(tree(site.path("b1/default/resources"))), 50)
 
 
-def stops_with_slow_backup(place):
+def stops_with_slow_backup(site):
     """A backup that takes its time does not hold up the end for longer than ten seconds."""
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)])
-    place.start()
-    place.say("control", "change slow 1000")
+    control = site.steer("control", "")
+    site.configure([flaky("b1", site.path("b1"), control)])
+    site.start()
+    site.steer("control", "change slow 1000")
     for i in range(30):
-        place.write("viking://resources/f%d" % i, "c")
-    same(place.stop(), 0)
-    place.say("control", "")
-    place.start()
-    place.in_sync()
-    same(len(tree(place.path("b1/default/resources"))), 30)
+        site.write("viking://resources/f%d" % i, "c")
+    same(site.stop(), 0)
+    site.steer("control", "")
+    site.start()
+    site.in_sync()
+    same(len(tree(site.path("b1/default/resources"))), 30)
 
 
-def says_ready(place):
-    place.configure()
-    server = place.spawn()
+def says_ready(site):
+    site.configure()
+    server = site.spawn()
     line = server.stdout.readline().decode()
     assert re.match(r"knarrd \S+ is ready at ipc://", line), line
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     for umask, others in ((0o077, 0), (0o022, 0), (0o002, 0), (0, 0), (0o007, 0o070)):  # the last: as the package's service
-        place.as_user = {"umask": umask}
-        place.start()
-        same(os.stat(place.path("data/.knarr/knarr.sock")).st_mode & 0o077, others, "umask %03o" % umask)
-        same(place.stop(), 0)
+        site.as_user = {"umask": umask}
+        site.start()
+        same(os.stat(site.path("data/.knarr/knarr.sock")).st_mode & 0o077, others, "umask %03o" % umask)
+        same(site.stop(), 0)
 
 
-def without_backups(place):
-    place.configure([])
-    place.start()
-    place.write("viking://resources/a", "alone", "--wait")
-    same(place.knarr("read", "viking://resources/a"), "alone")
-    has(place.knarr("sync", "status"), "there is no backup")
-    same(json.loads(place.knarr("sync", "status", "--json"))["backups"], [])
-    place.in_sync()
-    place.stop(signal.SIGKILL)
-    place.start()
-    same(place.knarr("read", "viking://resources/a"), "alone")
+def without_backups(site):
+    site.configure([])
+    site.start()
+    site.write("viking://resources/a", "alone", "--wait")
+    same(site.knarr("read", "viking://resources/a"), "alone")
+    has(site.knarr("sync", "status"), "there is no backup")
+    same(json.loads(site.knarr("sync", "status", "--json"))["backups"], [])
+    site.in_sync()
+    site.stop(signal.SIGKILL)
+    site.start()
+    same(site.knarr("read", "viking://resources/a"), "alone")
 
 
-def way_of_a_write(place):
+def way_of_a_write(site):
     """Each actor gets the messages of docs/contributors/architecture.md, in that order. A timer may add messages to one attempt."""
     def by_actor(messages):
         return sorted(messages, key=lambda message: message[0])
 
     def traced():
-        before = len(place.said())
-        place.write("viking://resources/a.txt", "x", "--wait")
-        return by_actor(re.findall(r" received actor=(\S+) message=(\S+)", place.said()[before:]))
+        before = len(site.logged())
+        site.write("viking://resources/a.txt", "x", "--wait")
+        return by_actor(re.findall(r" received actor=(\S+) message=(\S+)", site.logged()[before:]))
 
     with open(os.path.join(os.path.dirname(__file__), "../../../docs/contributors/architecture.md")) as file:
         rows = re.findall(r"^\| (\S+) \| ([A-Z_, ]+) \| \d", file.read(), re.M)
     documented = by_actor((actor, tag) for actor, tags in rows for tag in tags.split(", "))
-    place.configure(knarr={"log_level": "debug"})
-    place.start()
+    site.configure(knarr={"log_level": "debug"})
+    site.start()
     assert any(traced() == documented for _ in range(100)), traced()
 
 
-def tells_json(place):
-    place.configure(knarr={"log_format": "json", "log_level": "debug"})
-    place.start()
-    place.write("viking://resources/a", "a content that no log may show", "--wait")
-    same(place.stop(), 0)
-    lines = place.said().splitlines()
+def tells_json(site):
+    site.configure(knarr={"log_format": "json", "log_level": "debug"})
+    site.start()
+    site.write("viking://resources/a", "a content that no log may show", "--wait")
+    same(site.stop(), 0)
+    lines = site.logged().splitlines()
     assert lines and all(json.loads(line) for line in lines)
-    assert "a content that no log may show" not in place.said()
+    assert "a content that no log may show" not in site.logged()
 
 
-def restarts_unnoticed(place):
+def restarts_unnoticed(site):
     """A request that the server has not heard is said to the next one; the others are answered before it ends.
     A client repeats only a single message, so an upload of several pieces can fail."""
-    place.configure()
-    place.start()
-    clients = place.workload("--threads", "8")
+    site.configure()
+    site.start()
+    clients = site.workload("--threads", "8")
     for i in range(10):
         time.sleep(0.3)
-        same(place.stop(), 0)
+        same(site.stop(), 0)
         time.sleep(i % 3 * 2)  # longer than clients wait for a server that took no leave
-        place.start()
-    place.judge(clients)
-    count, failed = failed_operations(place.path("history"))
+        site.start()
+    site.check_history(clients)
+    count, failed = failed_operations(site.path("history"))
     same([one for one in failed if int(one.split()[5]) <= 1 << 20], [])
     assert count > 100, count
 

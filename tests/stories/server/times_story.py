@@ -14,7 +14,7 @@ from remote_story import FAR, Worker
 from restore_story import lose
 from s3_endpoint import Endpoint
 from s3_story import store
-from support import TIMEOUT_SECONDS, LeftOut, Place, backup, has, main, same
+from support import TIMEOUT_SECONDS, LeftOut, Site, backup, has, main, same
 from versions_story import keeping, moment
 
 S = 10 ** 9
@@ -24,95 +24,95 @@ BELOW = "/default/resources/d"
 PRIMARY = "data/viking" + BELOW
 
 
-def times_in(place, directory):
-    return {name: os.stat(place.path(directory, name)).st_mtime_ns for name in TIMES}
+def times_in(site, directory):
+    return {name: os.stat(site.path(directory, name)).st_mtime_ns for name in TIMES}
 
 
-def create(place, directory):
-    os.makedirs(place.path(directory))
+def create(site, directory):
+    os.makedirs(site.path(directory))
     for name, mtime_ns in TIMES.items():
-        with open(place.path(directory, name), "w") as file:
+        with open(site.path(directory, name), "w") as file:
             file.write(name)
         os.utime(file.name, ns=(mtime_ns, mtime_ns))
-    if times_in(place, directory) != TIMES:
+    if times_in(site, directory) != TIMES:
         raise LeftOut("the file system cannot store these times")
 
 
-def put(place):
-    create(place, "source")
-    place.knarr("put", "-r", place.path("source"), ROOT, "--wait")
+def put(site):
+    create(site, "source")
+    site.knarr("put", "-r", site.path("source"), ROOT, "--wait")
 
 
-def verify_and_restore(place, name):
-    has(place.knarr("verify"), "no findings")
-    same(place.stop(), 0)
-    lose(place, catalog=True)
-    place.knarr("restore", name)
-    same(times_in(place, PRIMARY), TIMES)
+def verify_and_restore(site, name):
+    has(site.knarr("verify"), "no findings")
+    same(site.stop(), 0)
+    lose(site, catalog=True)
+    site.knarr("restore", name)
+    same(times_in(site, PRIMARY), TIMES)
 
 
-def copies(place):
-    place.configure([backup("b1", place.path("b1")), FAR])
-    place.start()
-    Worker(place)
-    put(place)
-    place.knarr("get", "-r", ROOT, place.path("back"))
+def copies(site):
+    site.configure([backup("b1", site.path("b1")), FAR])
+    site.start()
+    Worker(site)
+    put(site)
+    site.knarr("get", "-r", ROOT, site.path("back"))
     for directory in PRIMARY, "b1" + BELOW, "far" + BELOW, "back":
-        same(times_in(place, directory), TIMES, directory)
-    has(place.knarr("verify"), "no findings")
+        same(times_in(site, directory), TIMES, directory)
+    has(site.knarr("verify"), "no findings")
 
 
-def existing(place):
-    create(place, PRIMARY)
-    place.configure()
-    place.start()
-    place.knarr("plan", "--apply", "--wait")
-    verify_and_restore(place, "b1")
+def existing(site):
+    create(site, PRIMARY)
+    site.configure()
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    verify_and_restore(site, "b1")
 
 
-def versions(place):
-    place.configure([keeping(place)])
-    place.start()
-    put(place)
-    before = moment(place)
-    place.knarr("rm", "-r", ROOT, "--wait")
-    place.knarr("restore", "b", "--at", before)
-    same(times_in(place, PRIMARY), TIMES)
+def versions(site):
+    site.configure([keeping(site)])
+    site.start()
+    put(site)
+    before = moment(site)
+    site.knarr("rm", "-r", ROOT, "--wait")
+    site.knarr("restore", "b", "--at", before)
+    same(times_in(site, PRIMARY), TIMES)
 
 
-def shown(place):
-    serve(place)
-    put(place)
-    client = knarr.Client(place.endpoint(), timeout=TIMEOUT_SECONDS)
+def shown(site):
+    serve(site)
+    put(site)
+    client = knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS)
     for name, mtime_ns in TIMES.items():
-        same(json.loads(place.knarr("stat", ROOT + "/" + name, "--json"))["mtime_ns"], mtime_ns)
+        same(json.loads(site.knarr("stat", ROOT + "/" + name, "--json"))["mtime_ns"], mtime_ns)
         same(client.stat(ROOT + "/" + name).mtime_ns, mtime_ns)
-        same(dav(place, "GET", "d/" + name).headers["Last-Modified"], email.utils.formatdate(mtime_ns // S, usegmt=True))
-    has(place.knarr("stat", ROOT + "/1965"), "1965-07-1")
-    listed = ask(place, "GET", "/api/v1/fs/ls", query={"uri": ROOT, "sort_by": "mtime"}).result()
+        same(dav(site, "GET", "d/" + name).headers["Last-Modified"], email.utils.formatdate(mtime_ns // S, usegmt=True))
+    has(site.knarr("stat", ROOT + "/1965"), "1965-07-1")
+    listed = ask(site, "GET", "/api/v1/fs/ls", query={"uri": ROOT, "sort_by": "mtime"}).result()
     same([entry["modTime"][:4] for entry in listed], list(TIMES))
-    dav(place, "PUT", "new", b"x", X_OC_Mtime="-5")
+    dav(site, "PUT", "new", b"x", X_OC_Mtime="-5")
     same(client.stat("viking://resources/new").mtime_ns // S, -5)
-    ovpack_story.put(place, ovpack_story.get(place, ROOT), ROOT + "/in").result()
-    same(times_in(place, PRIMARY + "/in/d"), {**TIMES, "2300": 2 ** 63 - 1})  # the limit of a manifest
+    ovpack_story.put(site, ovpack_story.get(site, ROOT), ROOT + "/in").result()
+    same(times_in(site, PRIMARY + "/in/d"), {**TIMES, "2300": 2 ** 63 - 1})  # the limit of a manifest
 
 
-def s3_api(place):
-    create(place, "data/viking/default/buckets/scans")
-    has(str(Endpoint(place).ask("GET", "/scans")), "1965-07-13T12:00:00", "1969-12-31T23:59:59")
+def s3_api(site):
+    create(site, "data/viking/default/buckets/scans")
+    has(str(Endpoint(site).ask("GET", "/scans")), "1965-07-13T12:00:00", "1969-12-31T23:59:59")
 
 
-def bucket(place):
-    os.mkdir(place.path("service"))
-    with contextlib.closing(Place(place.programs, place.path("service"))) as other:
+def bucket(site):
+    os.mkdir(site.path("service"))
+    with contextlib.closing(Site(site.programs, site.path("service"))) as other:
         service = Endpoint(other)
         service.ask("PUT", "/" + service.bucket)
-        place.configure([store(service)])
-        place.start()
-        put(place)
+        site.configure([store(service)])
+        site.start()
+        put(site)
         headers = service.ask("HEAD", "/%s/openviking%s/1965" % (service.bucket, BELOW))[1]
         same({name.lower(): value for name, value in headers.items()}["x-amz-meta-mtime"], "-141047999.750000000")
-        verify_and_restore(place, "store")
+        verify_and_restore(site, "store")
 
 
 if __name__ == "__main__":

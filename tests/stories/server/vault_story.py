@@ -14,17 +14,17 @@ from vault_server import VaultServer
 SECRET = "openviking-encrypted-root-key"
 
 
-def configure(place, vault, **more):
-    place.configure([backup("one", place.path("one"))])
-    with open(place.conf) as file:
+def configure(site, vault, **more):
+    site.configure([backup("one", site.path("one"))])
+    with open(site.conf) as file:
         conf = json.load(file)
     conf["encryption"] = {"enabled": True, "provider": "vault", "vault": {
         "address": vault.url, "token": vault.token, "kv_version": vault.kv_version, **more}}
-    place.write_conf(json.dumps(conf))
+    site.write_conf(json.dumps(conf))
 
 
-def refuses(place, *parts):
-    done = place.run(name="knarrd")
+def refuses(site, *parts):
+    done = site.run(name="knarrd")
     same(done.returncode, 1)
     has(done.stderr.decode(), *parts)
 
@@ -35,107 +35,107 @@ def root_of(vault, kept):
     return base64.b64decode(vault.transit("POST", "decrypt", "openviking-root-key", {"ciphertext": text})["plaintext"])
 
 
-def made_and_kept(place, kv_version):
+def made_and_kept(site, kv_version):
     """The first start makes the engine, its key, and the secret as OpenViking has it; the next ones read it."""
     vault = VaultServer(kv_version)
-    configure(place, vault)
-    place.start()
-    put(place, "a", 3, "x", "--wait")
+    configure(site, vault)
+    site.start()
+    put(site, "a", 3, "x", "--wait")
     key = root_of(vault, vault.secrets[SECRET][-1]["encrypted_root_key"])
-    same(unseal(key, "/default/resources/a", stored(place, "one", "a")), b"xxx")
-    same(stored(place, "one", "a")[5], 2)  # who keeps the key
-    same(place.stop(), 0)
-    place.start()
-    same(place.knarr("read", ROOT + "a"), "xxx")
+    same(unseal(key, "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(stored(site, "one", "a")[5], 2)  # who keeps the key
+    same(site.stop(), 0)
+    site.start()
+    same(site.knarr("read", ROOT + "a"), "xxx")
     same(len(vault.secrets[SECRET]), 1)
-    same(place.stop(), 0)
+    same(site.stop(), 0)
     vault.stop()
 
 
-def what_openviking_made(place):
+def what_openviking_made(site):
     """A secret that is there is used, and nothing is written."""
     vault = VaultServer(1, has_transit=True)
     root = bytes(range(32))
     text = vault.transit("POST", "encrypt", "openviking-root-key", {"plaintext": base64.b64encode(root).decode()})
     vault.secrets[SECRET] = [{"encrypted_root_key": base64.b64encode(text["ciphertext"].encode()).decode()}]
     vault.may_write = False
-    configure(place, vault)
-    place.start()
-    put(place, "a", 3, "x", "--wait")
-    same(unseal(root, "/default/resources/a", stored(place, "one", "a")), b"xxx")
-    same(place.stop(), 0)
+    configure(site, vault)
+    site.start()
+    put(site, "a", 3, "x", "--wait")
+    same(unseal(root, "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(site.stop(), 0)
     vault.stop()
 
 
-def no_new_key(place):
+def no_new_key(site):
     """Whatever Vault says, files are never sealed with a key that it does not have."""
     vault = VaultServer(2)
-    configure(place, vault)
+    configure(site, vault)
     vault.may_write = False
-    refuses(place, "answers 403 to /v1/secret/data/" + SECRET, "permission denied")
+    refuses(site, "answers 403 to /v1/secret/data/" + SECRET, "permission denied")
     vault.may_write = True
-    place.start()
-    put(place, "a", 3, "x", "--wait")
-    same(place.stop(), 0)
+    site.start()
+    put(site, "a", 3, "x", "--wait")
+    same(site.stop(), 0)
     vault.is_sealed = True
-    refuses(place, "answers 503", "Vault is sealed")
+    refuses(site, "answers 503", "Vault is sealed")
     vault.is_sealed = False
     kept = vault.secrets[SECRET]
     vault.secrets[SECRET] = kept + [None]  # deleted
-    refuses(place, "is missing, and what is stored at", "is encrypted")
-    has(place.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
+    refuses(site, "is missing, and what is stored at", "is encrypted")
+    has(site.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
     vault.secrets[SECRET] = kept + [{"encrypted_root_key": "!"}]
-    refuses(place, "there is no encrypted root key in secret/" + SECRET)
+    refuses(site, "there is no encrypted root key in secret/" + SECRET)
     vault.secrets[SECRET] = kept
     vault.keys = {}
-    refuses(place, "answers 400 to /v1/transit/decrypt/openviking-root-key", "encryption key not found")
-    configure(place, vault, token="hvs.wrong")
-    refuses(place, "answers 403", "permission denied")
+    refuses(site, "answers 400 to /v1/transit/decrypt/openviking-root-key", "encryption key not found")
+    configure(site, vault, token="hvs.wrong")
+    refuses(site, "answers 403", "permission denied")
     vault.stop()
-    refuses(place, vault.url, "connect")
+    refuses(site, vault.url, "connect")
     same(len(kept), 1)
 
 
-def rotated(place):
+def rotated(site):
     """A new key, with the old one beside it in the same secret, until no file needs it."""
     vault = VaultServer(2)
-    configure(place, vault)
-    place.start()
-    put(place, "a", 3, "x", "--wait")
-    has(place.run("key", "rotate", name="knarrd").stdout.decode(), "new root key", "Vault at " + vault.url)
+    configure(site, vault)
+    site.start()
+    put(site, "a", 3, "x", "--wait")
+    has(site.run("key", "rotate", name="knarrd").stdout.decode(), "new root key", "Vault at " + vault.url)
     was, now = vault.secrets[SECRET]
     same(now["knarr_retired"], [was["encrypted_root_key"]])
     assert root_of(vault, now["encrypted_root_key"]) != root_of(vault, was["encrypted_root_key"])
-    has(place.knarr("reload", code=1), "encryption.key")  # it takes a restart
-    same(place.stop(), 0)
-    place.start()
-    same(place.knarr("read", ROOT + "a"), "xxx")
-    has(place.knarr("key", "audit"), "1 files", "(retired)")
-    place.knarr("plan", "--apply", "--wait")
-    assert "retired" not in place.knarr("key", "audit")
-    same(unseal(root_of(vault, now["encrypted_root_key"]), "/default/resources/a", stored(place, "one", "a")), b"xxx")
-    same(place.stop(), 0)
+    has(site.knarr("reload", code=1), "encryption.key")  # it takes a restart
+    same(site.stop(), 0)
+    site.start()
+    same(site.knarr("read", ROOT + "a"), "xxx")
+    has(site.knarr("key", "audit"), "1 files", "(retired)")
+    site.knarr("plan", "--apply", "--wait")
+    assert "retired" not in site.knarr("key", "audit")
+    same(unseal(root_of(vault, now["encrypted_root_key"]), "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(site.stop(), 0)
     vault.stop()
 
 
-def told_nowhere(place):
+def told_nowhere(site):
     """The token and the key are in no log, and Vault may be away while the server runs; a reload then changes nothing."""
     vault = VaultServer(2)
-    configure(place, vault)
-    place.start()
+    configure(site, vault)
+    site.start()
     vault.stop()
-    put(place, "a", 3, "x", "--wait")
-    has(place.knarr("reload", code=2), vault.url)
-    same(place.knarr("read", ROOT + "a"), "xxx")
-    finds_nothing(place, "data", what=vault.token)
-    with open(place.path("log")) as log:
+    put(site, "a", 3, "x", "--wait")
+    has(site.knarr("reload", code=2), vault.url)
+    same(site.knarr("read", ROOT + "a"), "xxx")
+    finds_nothing(site, "data", what=vault.token)
+    with open(site.path("log")) as log:
         assert vault.token not in log.read()
-    has(place.run("doctor", name="knarrd").stdout.decode(), "Root key", vault.url)
+    has(site.run("doctor", name="knarrd").stdout.decode(), "Root key", vault.url)
 
 
 main([
-    ("the root key is made in Vault as OpenViking makes it, and read again", lambda place: made_and_kept(place, 2)),
-    ("where its KV engine has version 1, too", lambda place: made_and_kept(place, 1)),
+    ("the root key is made in Vault as OpenViking makes it, and read again", lambda site: made_and_kept(site, 2)),
+    ("where its KV engine has version 1, too", lambda site: made_and_kept(site, 1)),
     ("a root key that OpenViking made is used", what_openviking_made),
     ("without the key that Vault has, nothing starts, and no other one is made", no_new_key),
     ("a new root key takes over from one that is kept until nobody needs it", rotated),

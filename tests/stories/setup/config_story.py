@@ -20,253 +20,253 @@ PACKAGED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../pa
 SAME_DISK = "is on the primary's disk"
 
 
-def packaged(place):
-    place.write_conf(content_of(PACKAGED).decode().replace("/var/lib/knarr", "${HOME}/data").replace('"knarr": {', '"knarr": { "http": false,'))
-    return content_of(place.conf)
+def packaged(site):
+    site.write_conf(content_of(PACKAGED).decode().replace("/var/lib/knarr", "${HOME}/data").replace('"knarr": {', '"knarr": { "http": false,'))
+    return content_of(site.conf)
 
 
-def warnings(place, *words):
-    return place.refused(*words, code=0)
+def warnings(site, *words):
+    return site.refused(*words, code=0)
 
 
-def unchanged(place, *words, code=1):
-    before = content_of(place.conf)
-    said = place.refused(*words, code=code)
-    same(content_of(place.conf), before, said)
+def unchanged(site, *words, code=1):
+    before = content_of(site.conf)
+    said = site.refused(*words, code=code)
+    same(content_of(site.conf), before, said)
     return said
 
 
-def disk(place):
-    before = packaged(place)
-    os.rename(place.conf, place.path("real.conf"))
-    os.symlink(place.path("real.conf"), place.conf)
-    os.chmod(place.conf, 0o640)
-    has(warnings(place, "backup", "add", "disk", "early", "early"), "no server is running")
-    place.start()
-    place.write("a", "a")
-    has(place.knarr("backup", "add", "disk", "usb", '$HOME "x"'), "30 days")
-    place.knarr("sync", "wait")
+def disk(site):
+    before = packaged(site)
+    os.rename(site.conf, site.path("real.conf"))
+    os.symlink(site.path("real.conf"), site.conf)
+    os.chmod(site.conf, 0o640)
+    has(warnings(site, "backup", "add", "disk", "early", "early"), "no server is running")
+    site.start()
+    site.write("a", "a")
+    has(site.knarr("backup", "add", "disk", "usb", '$HOME "x"'), "30 days")
+    site.knarr("sync", "wait")
     for name, directory in ("early", "early"), ("usb", '$HOME "x"'):
-        place.knarr("backup", "remove", name)
-        same(content_of(place.path(directory, "default/resources/a")), b"a")
-    has(place.knarr("status"), "there is no backup")
-    same((content_of(place.conf), os.path.islink(place.conf), os.stat(place.conf).st_mode & 0o777), (before, True, 0o640))
-    place.knarr("backup", "add", "disk", "early", "early")
-    has(place.refused("backup", "add", "disk", "usb", "another"), "cannot use the backup yet", "knarr accept usb")
+        site.knarr("backup", "remove", name)
+        same(content_of(site.path(directory, "default/resources/a")), b"a")
+    has(site.knarr("status"), "there is no backup")
+    same((content_of(site.conf), os.path.islink(site.conf), os.stat(site.conf).st_mode & 0o777), (before, True, 0o640))
+    site.knarr("backup", "add", "disk", "early", "early")
+    has(site.refused("backup", "add", "disk", "usb", "another"), "cannot use the backup yet", "knarr accept usb")
 
 
-def wrong_places(place):
-    place.configure()
-    place.start()
-    place.write("a", "a", "--wait")
-    os.mkdir(place.path("photos"))
-    open(place.path("photos/a.jpg"), "w").close()
+def wrong_places(site):
+    site.configure()
+    site.start()
+    site.write("a", "a", "--wait")
+    os.mkdir(site.path("photos"))
+    open(site.path("photos/a.jpg"), "w").close()
     for name, directory, reason in (("b1", "new", "exists"), ("x", "photos", "has files"), ("x", "data/viking/x", "inside"),
                                     ("x", "b1", "b1"), ("primary", "new", "reserved"), ("x", "photos/a.jpg", "a.jpg")):
-        has(unchanged(place, "backup", "add", "disk", name, directory), reason)
+        has(unchanged(site, "backup", "add", "disk", name, directory), reason)
     for more in (), ("--lost",):
-        has(unchanged(place, "backup", "remove", "b2", *more), "no backup 'b2'")
-    same(place.stop(), 0)
-    shutil.copytree(place.path("data/viking"), place.path("twin"))
-    has(unchanged(place, "backup", "add", "disk", "x", "twin"), "is the primary")
-    shutil.rmtree(place.path("data"))
-    place.configure([])
-    place.start()
-    has(unchanged(place, "backup", "add", "disk", "b1", "b1"), "another server")
+        has(unchanged(site, "backup", "remove", "b2", *more), "no backup 'b2'")
+    same(site.stop(), 0)
+    shutil.copytree(site.path("data/viking"), site.path("twin"))
+    has(unchanged(site, "backup", "add", "disk", "x", "twin"), "is the primary")
+    shutil.rmtree(site.path("data"))
+    site.configure([])
+    site.start()
+    has(unchanged(site, "backup", "add", "disk", "b1", "b1"), "another server")
 
 
-def same_disk(place):
-    place.configure([])
-    place.start()
-    with tempfile.TemporaryDirectory(dir="/var/tmp" if place.directory.startswith("/dev/shm") else "/dev/shm") as other:
+def same_disk(site):
+    site.configure([])
+    site.start()
+    with tempfile.TemporaryDirectory(dir="/var/tmp" if site.directory.startswith("/dev/shm") else "/dev/shm") as other:
         for name, directory in ("far", other), ("near", "near"):
             for words in ("backup", "add", "disk", name, directory), ("reload",):
-                same(warnings(place, *words).count(SAME_DISK), int(name == "near"), words[0])
-            place.in_sync()
-            same(place.knarr("status").count(SAME_DISK), int(name == "near"))
-        same(place.stop(), 0)
+                same(warnings(site, *words).count(SAME_DISK), int(name == "near"), words[0])
+            site.in_sync()
+            same(site.knarr("status").count(SAME_DISK), int(name == "near"))
+        same(site.stop(), 0)
 
 
-def with_sudo(place):
+def with_sudo(site):
     needs_root()
-    packaged(place)
-    place.nobody()
-    os.chown(place.conf, 0, 65534)
-    os.chmod(place.conf, 0o640)
-    os.mkdir(place.path("mnt"))
-    place.start()
+    packaged(site)
+    site.run_as_nobody()
+    os.chown(site.conf, 0, 65534)
+    os.chmod(site.conf, 0o640)
+    os.mkdir(site.path("mnt"))
+    site.start()
     words = "backup", "add", "disk", "usb", "mnt/usb/knarr"
-    has(place.run(*words, **place.as_user).stderr.decode(), "with sudo")
-    same(place.run(*words, umask=0o077).returncode, 0)
-    place.write("a", "a", "--acks", "1")
-    same((os.stat(place.conf)[4:6], os.stat(place.path("mnt/usb/knarr")).st_uid), ((0, 65534), 65534))
+    has(site.run(*words, **site.as_user).stderr.decode(), "with sudo")
+    same(site.run(*words, umask=0o077).returncode, 0)
+    site.write("a", "a", "--acks", "1")
+    same((os.stat(site.conf)[4:6], os.stat(site.path("mnt/usb/knarr")).st_uid), ((0, 65534), 65534))
 
 
-def at_once(place):
-    place.configure([])
-    place.start()
-    commands = [place.begin("config", "set", "storage.agfs.backups.items[]", json.dumps(backup(name, place.path(name)))) for name in "abcdef"]
-    refused = place.begin("config", "set", "knarr.durability", "process")
+def at_once(site):
+    site.configure([])
+    site.start()
+    commands = [site.start_client("config", "set", "storage.agfs.backups.items[]", json.dumps(backup(name, site.path(name)))) for name in "abcdef"]
+    refused = site.start_client("config", "set", "knarr.durability", "process")
     same([command.wait() for command in (*commands, refused)], [0] * 6 + [1])
-    same(sorted(item["name"] for item in json.loads(content_of(place.conf))["storage"]["agfs"]["backups"]["items"]), list("abcdef"))
-    has(place.knarr("reload"), "nothing is different")
+    same(sorted(item["name"] for item in json.loads(content_of(site.conf))["storage"]["agfs"]["backups"]["items"]), list("abcdef"))
+    has(site.knarr("reload"), "nothing is different")
 
 
-def settings(place):
-    place.configure([backup("a", place.path("a")), backup("a.b", place.path("b"))])
-    place.start()
-    before = content_of(place.conf)
-    place.knarr("config", "set", "backup.a.b.keep_days", "7", "server.root_api_key", "-", stdin=b'$HOME"\n')
-    until(lambda: place.status("a.b")["keep_days"] == 7, "the backup has opened with its new setting")
-    same(json.loads(content_of(place.conf))["server"], {"root_api_key": '$HOME"'})
-    assert b"$" not in content_of(place.conf)
-    place.knarr("config", "unset", "storage.agfs.backups.items['a.b'].keep_days", "server.root_api_key")
-    same(content_of(place.conf), before)
+def settings(site):
+    site.configure([backup("a", site.path("a")), backup("a.b", site.path("b"))])
+    site.start()
+    before = content_of(site.conf)
+    site.knarr("config", "set", "backup.a.b.keep_days", "7", "server.root_api_key", "-", stdin=b'$HOME"\n')
+    until(lambda: site.status("a.b")["keep_days"] == 7, "the backup has opened with its new setting")
+    same(json.loads(content_of(site.conf))["server"], {"root_api_key": '$HOME"'})
+    assert b"$" not in content_of(site.conf)
+    site.knarr("config", "unset", "storage.agfs.backups.items['a.b'].keep_days", "server.root_api_key")
+    same(content_of(site.conf), before)
     for key, value, reason in (("knarr.log_levl", "info", "log_level"), ("backup.c.keep_days", "1", "no 'c'"), ("server.port", "x", "port"),
-                               ("knarr.endpoint", "ipc://" + place.path("s"), "needs a restart"), ("a..b", "1", "not a setting"),
+                               ("knarr.endpoint", "ipc://" + site.path("s"), "needs a restart"), ("a..b", "1", "not a setting"),
                                ("server.root_api_key", "-", "standard input"), ("server.prot", "1", "port"), ("log_level", "info", "log_level")):
-        has(unchanged(place, "config", "set", key, value), reason)
-    has(place.knarr("complete", "knarr backup add "), "disk", "s3", "region")
-    same(place.knarr("complete", "knarr backup remove a."), "a.b\n")
+        has(unchanged(site, "config", "set", key, value), reason)
+    has(site.knarr("complete", "knarr backup add "), "disk", "s3", "region")
+    same(site.knarr("complete", "knarr backup remove a."), "a.b\n")
 
 
-def advice(place):
-    place.configure()
-    place.start()
-    has(warnings(place, "config", "set", "backup.b1.excludes[]", '{"type": "FilePathPolicy", "paths": ["s3://a-b"]}'), "plan --apply")
-    place.configure()
-    has(warnings(place, "reload"), "plan --apply")
-    os.chmod(place.conf, 0o644)
-    said = warnings(place, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
-    same(("every user" in said, "plan --apply" in said, "/token" in said + place.said()), (True, False, False), said)
-    place.knarr("sync", "pause", "b1")
-    place.knarr("backup", "remove", "b1")
-    has(place.refused("backup", "add", "disk", "b1", "b1"), "knarr sync resume b1")
-    shutil.copy(place.conf, place.path("copy.conf"))
+def advice(site):
+    site.configure()
+    site.start()
+    has(warnings(site, "config", "set", "backup.b1.excludes[]", '{"type": "FilePathPolicy", "paths": ["s3://a-b"]}'), "plan --apply")
+    site.configure()
+    has(warnings(site, "reload"), "plan --apply")
+    os.chmod(site.conf, 0o644)
+    said = warnings(site, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
+    same(("every user" in said, "plan --apply" in said, "/token" in said + site.logged()), (True, False, False), said)
+    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "remove", "b1")
+    has(site.refused("backup", "add", "disk", "b1", "b1"), "knarr sync resume b1")
+    shutil.copy(site.conf, site.path("copy.conf"))
     for conf in "copy.conf", "ov.conf":
-        same("saw no change" in warnings(place, "--config", conf, "backup", "add", "disk", "b2", "b2"), conf == "copy.conf")
+        same("saw no change" in warnings(site, "--config", conf, "backup", "add", "disk", "b2", "b2"), conf == "copy.conf")
 
 
-def region(place):
-    packaged(place)
-    place.start()
+def region(site):
+    packaged(site)
+    site.start()
     with socket.create_server(("", 0)) as taken:
         words = "backup", "add", "region", "eu", "--port", str(taken.getsockname()[1])
-        has(unchanged(place, *words), "is as before")
-    has(unchanged(place, *words, "--host", "a b", code=2), "address")
-    line = place.knarr(*words, "--host", "localhost").strip()
-    has(place.knarr("backup", "add", "region", "us", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
+        has(unchanged(site, *words), "is as before")
+    has(unchanged(site, *words, "--host", "a b", code=2), "address")
+    line = site.knarr(*words, "--host", "localhost").strip()
+    has(site.knarr("backup", "add", "region", "us", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
     assert line.startswith("knarr1:eu@") and "\n" not in line, line
 
 
-def redirected(place, *targets):
-    place.configure([backup(name, place.path(name)) for name in ("one", "two", "rest")],
-                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": targets}]})
-    place.start()
-    place.write("a.zip", "zip", "--wait")
-    place.knarr("plan", "--apply", "--wait")
-    until(lambda: not os.path.exists(place.path("data/viking/default/resources/a.zip")), "the file has left the primary")
-    place.knarr(*shlex.split(unchanged(place, "backup", "remove", "one").split(": knarr ")[-1]))
+def redirected(site, *targets):
+    site.configure([backup(name, site.path(name)) for name in ("one", "two", "rest")],
+                   agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": targets}]})
+    site.start()
+    site.write("a.zip", "zip", "--wait")
+    site.knarr("plan", "--apply", "--wait")
+    until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
+    site.knarr(*shlex.split(unchanged(site, "backup", "remove", "one").split(": knarr ")[-1]))
 
 
-def only_keeper(place):
-    redirected(place, "one")
-    has(unchanged(place, "backup", "remove", "one"), "1 redirected file", "a.zip", "--lost")
-    same(place.stop(), 0)
+def only_keeper(site):
+    redirected(site, "one")
+    has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "a.zip", "--lost")
+    same(site.stop(), 0)
     for words in ("backup", "remove", "one"), ("config", "unset", "backup.one"):
-        has(unchanged(place, *words), "1 redirected file")
-    place.knarr("backup", "remove", "two")
-    place.start()
-    place.knarr("plan", "--apply", "--wait")
-    place.knarr("backup", "remove", "one")
-    same(place.knarr("read", "a.zip"), "zip")
+        has(unchanged(site, *words), "1 redirected file")
+    site.knarr("backup", "remove", "two")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    site.knarr("backup", "remove", "one")
+    same(site.knarr("read", "a.zip"), "zip")
 
 
-def two_keepers(place):
-    redirected(place, "one", "two")
-    has(unchanged(place, "config", "unset", "backup.one", "backup.two"), "1 redirected file")
-    place.knarr("backup", "remove", "one")
-    has(unchanged(place, "backup", "remove", "two"), "1 redirected file")
-    same(place.knarr("read", "a.zip"), "zip")
+def two_keepers(site):
+    redirected(site, "one", "two")
+    has(unchanged(site, "config", "unset", "backup.one", "backup.two"), "1 redirected file")
+    site.knarr("backup", "remove", "one")
+    has(unchanged(site, "backup", "remove", "two"), "1 redirected file")
+    same(site.knarr("read", "a.zip"), "zip")
 
 
-def other_keeper_is_gone(place):
-    redirected(place, "one", "two")
-    place.knarr("sync", "pause", "two")
-    has(unchanged(place, "backup", "remove", "one"), "1 redirected file", "down or paused")
-    os.rename(place.path("two"), place.path("gone"))
-    place.knarr("sync", "resume", "two")
-    until(lambda: place.status("two")["state"] == "down", "the disk is missed")
-    has(unchanged(place, "backup", "remove", "one"), "1 redirected file", "down or paused")
-    place.knarr("backup", "remove", "two")
-    has(unchanged(place, "config", "set", "backup.one", '{"name": "one", "backend": "memory"}'), "1 redirected file")
-    same(place.knarr("read", "a.zip"), "zip")
+def other_keeper_is_gone(site):
+    redirected(site, "one", "two")
+    site.knarr("sync", "pause", "two")
+    has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "down or paused")
+    os.rename(site.path("two"), site.path("gone"))
+    site.knarr("sync", "resume", "two")
+    until(lambda: site.status("two")["state"] == "down", "the disk is missed")
+    has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "down or paused")
+    site.knarr("backup", "remove", "two")
+    has(unchanged(site, "config", "set", "backup.one", '{"name": "one", "backend": "memory"}'), "1 redirected file")
+    same(site.knarr("read", "a.zip"), "zip")
 
 
-def lost_keeper(place):
-    redirected(place, "one")
-    place.configure([backup("rest", place.path("rest"))])
-    has(place.refused("reload"), "knarr backup remove one --lost")
-    same(place.knarr("read", "a.zip"), "zip")
-    place.knarr("backup", "remove", "one", "--lost")
-    has(place.refused("read", "a.zip"), "kept by one")
-    has(place.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
-    place.knarr("backup", "add", "disk", "one", "one")
-    until(lambda: place.run("read", "a.zip").stdout == b"zip", "the file is back")
-    until(lambda: place.run("status", "--check").returncode == 0, "all is well")
+def lost_keeper(site):
+    redirected(site, "one")
+    site.configure([backup("rest", site.path("rest"))])
+    has(site.refused("reload"), "knarr backup remove one --lost")
+    same(site.knarr("read", "a.zip"), "zip")
+    site.knarr("backup", "remove", "one", "--lost")
+    has(site.refused("read", "a.zip"), "kept by one")
+    has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
+    site.knarr("backup", "add", "disk", "one", "one")
+    until(lambda: site.run("read", "a.zip").stdout == b"zip", "the file is back")
+    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
-def start_without_keeper(place):
-    redirected(place, "one")
-    same(place.stop(), 0)
-    place.configure([backup("rest", place.path("rest"))])
-    place.start()
-    has(place.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
-    has(place.knarr("drill", code=1), "a.zip")
-    place.knarr("rm", "a.zip")
-    until(lambda: place.run("status", "--check").returncode == 0, "all is well")
+def start_without_keeper(site):
+    redirected(site, "one")
+    same(site.stop(), 0)
+    site.configure([backup("rest", site.path("rest"))])
+    site.start()
+    has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
+    has(site.knarr("drill", code=1), "a.zip")
+    site.knarr("rm", "a.zip")
+    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
-def worker_keeper(place):
-    place.configure([], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": place.path("keys")})
-    line = place.knarr("backup", "add", "region", "eu").strip()
-    place.start()
-    place.knarr("join", line, "--dir", "eu", "--config", place.path("eu.conf"), name="knarr-worker")
-    with subprocess.Popen([os.path.join(place.programs, "knarr-worker"), "--config", place.path("eu.conf")],
-                          stdout=place.log, stderr=place.log) as worker:
+def worker_keeper(site):
+    site.configure([], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("keys")})
+    line = site.knarr("backup", "add", "region", "eu").strip()
+    site.start()
+    site.knarr("join", line, "--dir", "eu", "--config", site.path("eu.conf"), name="knarr-worker")
+    with subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
+                          stdout=site.log, stderr=site.log) as worker:
         try:
-            place.knarr("config", "set", "storage.agfs.redirects[]", '{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["eu"]}')
-            place.write("a.zip", "zip", "--wait")
-            until(lambda: not os.path.exists(place.path("data/viking/default/resources/a.zip")), "the file has left the primary")
-            place.knarr("config", "unset", "storage.agfs.redirects")
-            place.knarr("backup", "add", "region", "us")
-            has(unchanged(place, "backup", "remove", "eu"), "1 redirected file")
+            site.knarr("config", "set", "storage.agfs.redirects[]", '{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["eu"]}')
+            site.write("a.zip", "zip", "--wait")
+            until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
+            site.knarr("config", "unset", "storage.agfs.redirects")
+            site.knarr("backup", "add", "region", "us")
+            has(unchanged(site, "backup", "remove", "eu"), "1 redirected file")
         finally:
             worker.terminate()
 
 
-def first_keys(place):
+def first_keys(site):
     def status(**headers):
         connection = http.client.HTTPConnection("127.0.0.1", port)
         connection.request("GET", "/webdav/resources/a.txt", headers=headers)
         return connection.getresponse().status
 
     port, = free_ports(1)
-    place.knarr("init", "--dir", "data", "--port", str(port))
-    unchanged(place, "access", "add", "ann")
-    place.start()
-    place.write("a.txt", "a")
-    unchanged(place, "share", "missing.txt")
-    link = place.knarr("share", "a.txt").strip()
+    site.knarr("init", "--dir", "data", "--port", str(port))
+    unchanged(site, "access", "add", "ann")
+    site.start()
+    site.write("a.txt", "a")
+    unchanged(site, "share", "missing.txt")
+    link = site.knarr("share", "a.txt").strip()
     same(status(), 200)
-    done = place.run("access", "add", "ann")
+    done = site.run("access", "add", "ann")
     has(done.stderr.decode(), "ask everybody for a key")
     same((status(), status(Authorization="Bearer " + done.stdout.decode().strip())), (401, 200))
     same(urllib.request.urlopen(link).read(), b"a")
-    place.knarr("config", "unset", "s3_api")
-    has(place.knarr("access", "add", "app", "--bucket", "*"), "AWS_SECRET_ACCESS_KEY=")
-    place.knarr(*shlex.split(unchanged(place, "share", "a.txt").split(": knarr ")[-1]))
-    same(urllib.request.urlopen(place.knarr("share", "a.txt", "--access-key", "app").strip()).read(), b"a")
+    site.knarr("config", "unset", "s3_api")
+    has(site.knarr("access", "add", "app", "--bucket", "*"), "AWS_SECRET_ACCESS_KEY=")
+    site.knarr(*shlex.split(unchanged(site, "share", "a.txt").split(": knarr ")[-1]))
+    same(urllib.request.urlopen(site.knarr("share", "a.txt", "--access-key", "app").strip()).read(), b"a")
 
 
 stories = [

@@ -11,16 +11,16 @@ from terminal import Terminal
 from services import Swift
 
 
-def bucket(place):
+def bucket(site):
     with Swift() as service:
         def refused(name, secret):
-            done = place.run(*INIT, "--dir", "other", "--config", "other.conf", "--bucket", name, "--s3-endpoint",
-                             service.url, "--access-key", service.key, stdin=secret.encode() + b"\n")
-            same((done.returncode, os.path.exists(place.path("other.conf"))), (1, False), done.stderr)
+            done = site.run(*INIT, "--dir", "other", "--config", "other.conf", "--bucket", name, "--s3-endpoint",
+                            service.url, "--access-key", service.key, stdin=secret.encode() + b"\n")
+            same((done.returncode, os.path.exists(site.path("other.conf"))), (1, False), done.stderr)
             assert secret.encode() not in done.stdout + done.stderr
             return done.stderr.decode()
 
-        terminal = Terminal(place, ["knarr", *INIT])
+        terminal = Terminal(site, ["knarr", *INIT])
         terminal.answer("Directory", "")
         terminal.answer("second disk", "")
         for address, secret in (service.url, "wrong-secret"), ("", service.secret):
@@ -31,34 +31,34 @@ def bucket(place):
             terminal.answer("  Secret key", secret)
         status, said = terminal.end()
         same((status, service.secret in said, "wrong-secret" in said), (0, False, False), said)
-        same((os.stat(place.conf).st_mode & 0o777, service.secret.encode() in content_of(place.conf)), (0o600, True))
-        has(follow_advice(place, said)[1], "bucket (s3)")
-        same(place.stop(), 0)
+        same((os.stat(site.conf).st_mode & 0o777, service.secret.encode() in content_of(site.conf)), (0o600, True))
+        has(follow_advice(site, said)[1], "bucket (s3)")
+        same(site.stop(), 0)
         service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
         for prefix in "/first", "/photos", "":
             has(refused(service.bucket + prefix, service.secret), "has files")
         has(refused("no-such-bucket", service.secret), "NoSuchBucket")
 
 
-def added(place):
+def added(site):
     with Swift() as service:
         def add(bucket, secret):
-            done = place.run("backup", "add", "s3", "cloud", bucket, "--s3-endpoint", service.url, "--access-key", service.key,
-                             stdin=secret.encode() + b"\n")
+            done = site.run("backup", "add", "s3", "cloud", bucket, "--s3-endpoint", service.url, "--access-key", service.key,
+                            stdin=secret.encode() + b"\n")
             assert secret.encode() not in done.stdout + done.stderr
             return done.returncode, (done.stdout + done.stderr).decode()
 
-        place.configure([])
-        place.start()
-        before = content_of(place.conf)
+        site.configure([])
+        site.start()
+        before = content_of(site.conf)
         service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
         for name, secret, reason in ((service.bucket, "wrong-secret", "Signature"), ("no-such-bucket", service.secret, "NoSuchBucket"),
                                      (service.bucket + "/photos", service.secret, "has files")):
             status, said = add(name, secret)
-            same((status, reason in said, content_of(place.conf)), (1, True, before), said)
+            same((status, reason in said, content_of(site.conf)), (1, True, before), said)
         status, said = add("s3://%s/new" % service.bucket, service.secret)
-        same((status, "enable the bucket's versioning" in said, b"keep_days" in content_of(place.conf)), (0, True, False), said)
-        place.knarr("write", "a", "--content", "a", "--acks", "1")
+        same((status, "enable the bucket's versioning" in said, b"keep_days" in content_of(site.conf)), (0, True, False), said)
+        site.knarr("write", "a", "--content", "a", "--acks", "1")
 
 
 stories = [("init checks the bucket first, and shows no secret", bucket), ("backup add s3 does the same", added)]

@@ -14,35 +14,35 @@ from terminal import Terminal
 INIT = ["init", "--port", "0"]
 
 
-def create(place, path, text="mine"):
-    os.makedirs(os.path.dirname(place.path(path)), exist_ok=True)
-    with open(place.path(path), "w") as file:
+def create(site, path, text="mine"):
+    os.makedirs(os.path.dirname(site.path(path)), exist_ok=True)
+    with open(site.path(path), "w") as file:
         file.write(text)
 
 
-def follow_advice(place, said):
+def follow_advice(site, said):
     """Runs the three commands at the end of the output."""
     server, *commands = [shlex.split(line) for line in said.strip().splitlines()[-3:]]
     same((server[0], server[-1]), ("knarrd", "&"))
-    place.start()
-    return [place.knarr(*words[1:]) for words in commands]
+    site.start()
+    return [site.knarr(*words[1:]) for words in commands]
 
 
-def with_options(place):
-    place.conf = place.path("it's", "ov.conf")
-    os.makedirs(place.path("disk/lost+found"))
-    said = place.knarr(*INIT, "--dir", "$HOME \"files\"", "--disk", "~/disk", "--config", place.conf)
-    has(said, "Wrote " + place.conf, "Backup disk:", "PASS")
-    same([os.stat(path).st_mode & 0o777 for path in (place.conf, place.path("it's"))], [0o600, 0o700])
-    same(json.loads(content_of(place.conf))["storage"]["workspace"], place.path('$HOME "files"'))
-    has(follow_advice(place, said)[1], "disk (local)")
+def with_options(site):
+    site.conf = site.path("it's", "ov.conf")
+    os.makedirs(site.path("disk/lost+found"))
+    said = site.knarr(*INIT, "--dir", "$HOME \"files\"", "--disk", "~/disk", "--config", site.conf)
+    has(said, "Wrote " + site.conf, "Backup disk:", "PASS")
+    same([os.stat(path).st_mode & 0o777 for path in (site.conf, site.path("it's"))], [0o600, 0o700])
+    same(json.loads(content_of(site.conf))["storage"]["workspace"], site.path('$HOME "files"'))
+    has(follow_advice(site, said)[1], "disk (local)")
     for directory in '$HOME "files"/viking', "disk":
-        same(content_of(place.path(directory, "default/resources/hello.txt")), b"hello")
+        same(content_of(site.path(directory, "default/resources/hello.txt")), b"hello")
 
 
-def with_questions(place):
-    create(place, "photos/a.jpg")
-    terminal = Terminal(place, ["knarr", *INIT])
+def with_questions(site):
+    create(site, "photos/a.jpg")
+    terminal = Terminal(site, ["knarr", *INIT])
     terminal.answer("Directory for your files", "photos")
     terminal.expect("has files, such as 'a.jpg'")
     terminal.answer("[~/knarr]", "")
@@ -52,37 +52,37 @@ def with_questions(place):
     terminal.answer("S3 bucket", "")
     status, said = terminal.end()
     same(status, 0, said)
-    follow_advice(place, said)
-    same(content_of(place.path("disk/default/resources/hello.txt")), b"hello")
-    same(tree(place.path("photos")), {b"a.jpg": b"mine"})
-    before = place.knarr("versions", "hello.txt").split()[0]
-    place.knarr("rm", "hello.txt", "--wait")
-    has(place.knarr("sync", "status"), "5 B of versions, kept for 30 days")
-    has(place.knarr("restore", "--at", before), "restored 1 file")
+    follow_advice(site, said)
+    same(content_of(site.path("disk/default/resources/hello.txt")), b"hello")
+    same(tree(site.path("photos")), {b"a.jpg": b"mine"})
+    before = site.knarr("versions", "hello.txt").split()[0]
+    site.knarr("rm", "hello.txt", "--wait")
+    has(site.knarr("sync", "status"), "5 B of versions, kept for 30 days")
+    has(site.knarr("restore", "--at", before), "restored 1 file")
 
 
-def for_restore(place):
+def for_restore(site):
     words = (*INIT, "--dir", "files", "--disk", "disk")
-    follow_advice(place, place.knarr(*words))
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("files"))
-    os.remove(place.conf)
-    has(place.refused(*words), "add --for-restore")
-    place.knarr(*place.knarr(*words, "--for-restore").splitlines()[-1].split()[1:])
-    place.start()
-    same(place.knarr("cat", "hello.txt"), "hello")
+    follow_advice(site, site.knarr(*words))
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("files"))
+    os.remove(site.conf)
+    has(site.refused(*words), "add --for-restore")
+    site.knarr(*site.knarr(*words, "--for-restore").splitlines()[-1].split()[1:])
+    site.start()
+    same(site.knarr("cat", "hello.txt"), "hello")
 
 
-def without_backups(place):
-    said = place.knarr(*INIT, "--dir", "files")
+def without_backups(site):
+    said = site.knarr(*INIT, "--dir", "files")
     has(said, "no backup yet")
-    has(follow_advice(place, said)[1], "there is no backup")
+    has(follow_advice(site, said)[1], "there is no backup")
 
 
-def refusals(place):
-    create(place, "photos/a.jpg")
-    create(place, "old/.knarr-place")
-    before = tree(place.directory)
+def refusals(site):
+    create(site, "photos/a.jpg")
+    create(site, "old/.knarr-place")
+    before = tree(site.directory)
     for code, words, reason in [
             (2, [], "terminal"), (2, ["files"], "unexpected argument"), (2, ["--dir", ""], "empty"),
             (2, ["--dsik", "d"], "did you mean '--disk'"), (2, ["--dir", "d", "--region", "r"], "need --bucket"),
@@ -91,44 +91,44 @@ def refusals(place):
             (1, ["--dir", "d", "--disk", "d/viking"], "primary"), (1, ["--dir", b"\xff"], "UTF-8"),
             (1, ["--bucket", "b", "--s3-endpoint", "ftp://host"], "https://"),
             (1, ["--bucket", "b", "--access-key", "id"], "secret key")]:
-        said = place.refused(*INIT, *words, code=code)
+        said = site.refused(*INIT, *words, code=code)
         has(said, reason)
         same(len([line for line in said.splitlines() if not line.startswith("Usage:")]), 1, said)
-    same(tree(place.directory), before)
-    os.symlink("nowhere", place.conf)
-    has(place.refused(*INIT, "--dir", "d"), "replaces no configuration")
-    os.remove(place.conf)
-    create(place, "ov.conf")
-    has(place.refused(*INIT, "--dir", "d"), "replaces no configuration")
-    same(content_of(place.conf), b"mine")
+    same(tree(site.directory), before)
+    os.symlink("nowhere", site.conf)
+    has(site.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    os.remove(site.conf)
+    create(site, "ov.conf")
+    has(site.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    same(content_of(site.conf), b"mine")
 
 
-def appears_meanwhile(place):
-    terminal = Terminal(place, ["knarr", *INIT])
+def appears_meanwhile(site):
+    terminal = Terminal(site, ["knarr", *INIT])
     terminal.answer("Directory", "")
     terminal.answer("second disk", "")
-    create(place, "ov.conf")
+    create(site, "ov.conf")
     terminal.answer("S3 bucket", "")
-    same((terminal.end()[0], content_of(place.conf)), (1, b"mine"))
+    same((terminal.end()[0], content_of(site.conf)), (1, b"mine"))
 
 
-def interrupted(place):
-    terminal = Terminal(place, ["knarr", *INIT])
+def interrupted(site):
+    terminal = Terminal(site, ["knarr", *INIT])
     terminal.answer("Directory", "")
     terminal.expect("second disk")
     terminal.type("\x04")
     same(terminal.end()[0], 1)
-    terminal = Terminal(place, ["knarr", *INIT, "--bucket", "b", "--access-key", "id"])
+    terminal = Terminal(site, ["knarr", *INIT, "--bucket", "b", "--access-key", "id"])
     terminal.expect("Secret key")
     terminal.type("half\x03")
     status, said = terminal.end()
-    same((status, terminal.echoes, "half" in said, os.path.exists(place.conf)), (-signal.SIGINT, True, False, False))
+    same((status, terminal.echoes, "half" in said, os.path.exists(site.conf)), (-signal.SIGINT, True, False, False))
 
 
-def doctor_fails(place):
+def doctor_fails(site):
     """By the permissions, root may write to /proc.  Only the probe of doctor shows the truth."""
     needs_root()
-    said = place.knarr(*INIT, "--dir", "files", "--disk", "/proc/knarr", code=1)
+    said = site.knarr(*INIT, "--dir", "files", "--disk", "/proc/knarr", code=1)
     has(said, "FAIL", "knarr doctor")
     assert "knarrd &" not in said, said
 
