@@ -133,14 +133,20 @@ keep_content(struct job *job, bool is_moved, struct report *report)
     return backup_has(self, IS_NEAR) ? job_await_round(job, report) : DONE;
 }
 
+/* A new rule or key keeps the seq. The whole point may know the content under an earlier name. */
 static bool
 is_needed(const struct job *job)
 {
     const struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
+    const struct message_segment *saved = &self->whole.saved;
+    const bool content_leaves = row->excluded || !copy_has(&job->old.copy, row->hash);
+    const bool is_new_change = row->seq > job->old.copy.seq && !whole_has_passed(self, row->seq);
+    const bool may_be_renamed =
+        row->seq == job->old.copy.seq && saved->whole_ns > 0 && saved->whole_seq < row->seq;
 
-    return !self->anchor && job->item.copy.exists && row->seq > job->old.copy.seq &&
-        !copy_has(&job->old.copy, row->hash) && !whole_has_passed(self, row->seq) &&
+    return !self->anchor && job->item.copy.exists && content_leaves &&
+        (is_new_change || may_be_renamed) &&
         (backup_has(self, IS_NEAR) || row->kind != PUT || row->excluded);
 }
 

@@ -84,7 +84,7 @@ hear(void)
         heard.pull = m->pull.ticket;
         heard.offset = m->pull.offset;
     }
-    if (m->tag == PULL && m->pull.kind == PULL_PRESENCE)
+    if (m->tag == PULL && (m->pull.kind == PULL_PRESENCE || m->pull.kind == PULL_VERIFICATION))
         say((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket }, view_of(""));
     if (m->tag == ACCESSED) {
         heard.was_accessed = true;
@@ -595,7 +595,52 @@ an_append_with_other_attributes_brings_the_whole_file(void)
     end();
 }
 
+/* A failed row holds the whole point at row 1. Then the change 3 renames /a to /b, without a prior. */
+static void
+begin_with_rename_after_whole_point(void)
+{
+    struct message_item tombstone = row_at(4, "/a", REMOVE);
+
+    begin();
+    check(pulls(2, "/failed", "new"));
+    supply("bad");
+    while (heard.saved < 2)
+        hear();
+    check(!pulls(3, "/b", "old") && result_of(3) == DONE);
+    tombstone.seq = 3;
+    offer_row(tombstone, NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == DONE && shell("test ! -e a && test ! -e .knarr-prior"));
+}
+
+static void
+the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
+{
+    static const struct {
+        uint64_t seq;
+        bool is_excluded;
+        const char *content;
+    } rows[] = {
+        { 3, true, "old" },        /* a migration evicts the copy */
+        { 5, true, "old" },        /* a new mode brings the file under a new rule */
+        { 3, false, "other key" }, /* a new key changes the hash */
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct message_item row = row_at(5, "/b", PUT);
+
+        begin_with_rename_after_whole_point();
+        row.seq = rows[i].seq;
+        row.excluded = rows[i].is_excluded;
+        offer_row(row, rows[i].content,
+            (struct message_offer){ .evicts = row.seq == 3, .inlined = !row.excluded });
+        check(result_of(5) == DONE && shell("! grep -qsx old b && grep -qx old .knarr-prior/*"));
+        end();
+    }
+}
+
 static const struct test tests[] = {
+    { "the whole point keeps a renamed file through new rules and keys",
+        the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys },
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
     { "overlapping rows keep their order, and other rows overtake",
