@@ -1,61 +1,23 @@
 /*
  * apply - makes one path equal to its row.
  *
- * A client's change may replace any file at its path. Every other row is a comparison: the first
- * pass over a place that had files, a repair, new rules, a new key. A comparison destroys no bytes
- * that the backup cannot explain:
+ *     look the path up ──▶ identify the file there ──▶ dispose of that file ──▶ write or remove
  *
- *     the row          a right copy                an older copy of ours    any other file
- *     --------------   -------------------------   ----------------------   --------------
- *     a file           stays; gets mode and time   is replaced              is set aside
- *     a directory                                  is replaced              is set aside
- *     a tombstone                                  is removed               stays, as held
- *     excluded         goes after a proof of the   is removed               is set aside
- *                        primary's file
- *
- * The copy of an excluded file stays until the file changes, or until the operator migrates. A
- * directory goes only when it is empty. For a file, copies from before a restore are set aside.
+ * decide.h has the rules for the two middle steps. A directory goes only when it is empty. If a file
+ * needs the directory's path, copies from before a restore are set aside first.
  */
 #include "actors/backup/backup_internal.h"
 
 #include "backends/request.h"
-#include "base/mtime.h"
 
 #include <unistd.h>
 
-/* What lies at the path. */
-struct occupant {
-    enum { UNSEEN, NOTHING, A_FILE, A_DIRECTORY } kind;
-    struct entry entry;
+/* What a job has learned about its path. */
+struct inspection {
+    struct occupant occupant;
     struct attributes attributes;
-    struct verification proof;
-    struct copy found; /* by the proof */
-    bool is_right;
+    struct verification verification;
 };
-
-static bool
-is_comparison(const struct job *job)
-{
-    const struct message_segment *head = &job->backup->manifest.head;
-    const struct message_item *row = &job->item.row;
-
-    if (job->offer.checks || (job->old.copy.exists && row->seq <= job->old.copy.seq))
-        return true;
-    if (job->offer.evicts && row->kind != REMOVE && row->seq == job->old.row.seq &&
-        (job->old.row.state == ITEM_APPLIED || !job->old.copy.exists))
-        return true;
-    return head->compares &&
-        (row->position <= head->since || row->seq == 0 ||
-            (head->cursor < head->since && row->kind != REMOVE &&
-                (job->old.row.state == ITEM_ANNOUNCED || job->old.row.series != head->series)));
-}
-
-static bool
-was_applied(const struct job *job)
-{
-    return job->old.row.state == ITEM_APPLIED &&
-        job->old.row.series == job->backup->manifest.head.series;
-}
 
 static bool
 has_items_below(const struct job *job, enum item_query query)
@@ -66,10 +28,10 @@ has_items_below(const struct job *job, enum item_query query)
 /* ---- the path and its parents -------------------------------------------------------------- */
 
 static enum outcome
-look(struct job *job, struct occupant *here, struct report *report)
+look(struct job *job, struct inspection *here, struct report *report)
 {
-    const bool may_stay = is_comparison(job) || copy_has(&job->old.copy, job->item.row.hash) ||
-        job->old.row.state != ITEM_APPLIED;
+    const bool may_stay = row_is_comparison(&job->facts) ||
+        copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
     struct lookup lookup = { .path = job->item.path,
         .attributes = may_stay ? &here->attributes : NULL };
     enum outcome outcome = blocking_lookup(job_place(job), &lookup, report);
@@ -79,11 +41,13 @@ look(struct job *job, struct occupant *here, struct report *report)
         lookup.attributes = NULL;
         outcome = blocking_lookup(job_place(job), &lookup, report);
     }
-    here->entry = lookup.entry;
-    here->kind = outcome != DONE ? NOTHING : lookup.entry.is_directory ? A_DIRECTORY : A_FILE;
+    here->occupant.entry = lookup.entry;
+    here->occupant.kind = outcome != DONE ? NO_OCCUPANT
+        : lookup.entry.is_directory       ? A_DIRECTORY
+                                          : A_FILE;
     if (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_INVALID_PATH)
         return outcome;
-    if (here->kind != A_FILE)
+    if (here->occupant.kind != A_FILE)
         job->item.copy.exists = false;
     return DONE;
 }
@@ -94,7 +58,7 @@ needs_look(const struct job *job)
 {
     const struct message_item *row = &job->item.row;
 
-    if (backup_has(job->backup, IS_NEAR) || is_comparison(job) ||
+    if (backup_has(job->backup, IS_NEAR) || row_is_comparison(&job->facts) ||
         job->old.row.state != ITEM_APPLIED)
         return true;
     if (row->kind != PUT || row->excluded)
@@ -217,132 +181,93 @@ give_up_directory(struct job *job, struct report *report)
 
 /* ---- the file at the path ------------------------------------------------------------------ */
 
-static bool
-looks_like(const struct occupant *here, uint64_t size, uint64_t mtime_ns)
-{
-    return !entry_difference(&here->entry,
-        &(struct entry){ .size = size, .mtime_ns = copy_mtime_ns(mtime_ns), .has_no_mode = true });
-}
-
-/* The manifest vouches for a copy that only stays, or only gets another mode. */
-static bool
-is_vouched(const struct job *job, const struct occupant *here)
-{
-    const struct copy *copy = &job->old.copy;
-
-    return was_applied(job) && !job->offer.checks && copy_has(copy, job->item.row.hash) &&
-        copy->mtime_ns == job->item.row.mtime_ns &&
-        looks_like(here, copy->stored.size, copy->mtime_ns) &&
-        (copy->seq == job->item.row.seq || job->old.row.mode != job->item.row.mode);
-}
-
 /* A mode may forbid every read. Such a file stays if nothing shows a difference. */
 static enum outcome
-examine(struct job *job, struct occupant *here, struct report *report)
+examine(struct job *job, struct inspection *here, struct report *report)
 {
     const struct copy *copy = &job->old.copy;
-    const enum outcome outcome = content_verify(job, &here->proof, copy, &here->found, report);
+    const enum outcome outcome =
+        content_verify(job, &here->verification, copy, &here->occupant.copy, report);
 
-    here->is_right = outcome == DONE;
-    here->proof.entry = here->entry;
+    here->occupant.is_right = outcome == DONE;
+    here->verification.entry = here->occupant.entry;
     if (outcome != DONE && report->cause == CAUSE_PERMISSION_DENIED) {
-        if (copy->exists && looks_like(here, copy->stored.size, copy->mtime_ns))
-            here->found = *copy;
-        here->is_right = copy_has(&here->found, job->item.row.hash);
+        if (copy->exists && occupant_resembles(&here->occupant, copy->stored.size, copy->mtime_ns))
+            here->occupant.copy = *copy;
+        here->occupant.is_right = copy_has(&here->occupant.copy, job->item.row.hash);
         return DONE;
     }
     return is_wrong_copy(outcome, report) ? DONE : outcome;
 }
 
-static bool
-is_newer(const struct job *job, const struct occupant *here)
-{
-    const struct message_item *row = &job->item.row;
-    const bool may_be_torn =
-        job->old.row.state == ITEM_ANNOUNCED && job->old.row.position <= row->position;
-
-    return row->kind == PUT && !may_be_torn &&
-        mtime_is_before(row->mtime_ns, here->entry.mtime_ns) &&
-        !looks_like(here, here->entry.size, row->mtime_ns);
-}
-
-/* After a restore, a higher number alone does not show that a client has replaced the copy. */
-static bool
-is_replaced(const struct job *job, const struct occupant *here)
-{
-    const struct copy *copy = &job->old.copy;
-
-    return job->backup->anchor ||
-        (copy_has(&here->found, content_hash_view(copy->hash)) && copy->exists &&
-            copy->seq < job->item.row.seq && (was_applied(job) || !is_newer(job, here)));
-}
-
-/* After DONE, the file at the path may be destroyed. */
+/* Save the file at the path, if necessary. After DONE, the file may be destroyed. */
 static enum outcome
-give_up_file(struct job *job, struct occupant *here, struct report *report)
+give_up_file(struct job *job, struct inspection *here, struct report *report)
 {
-    const bool is_unexplained =
-        here->kind == A_FILE && is_comparison(job) && !here->is_right && !is_replaced(job, here);
-    const enum outcome outcome =
-        is_unexplained ? content_set_aside(job, &here->proof, is_newer(job, here), report) : DONE;
+    const enum disposal disposal = decide_disposal(&job->facts, &here->occupant);
+    enum outcome outcome = DONE;
 
+    if (disposal != DISPOSAL_DESTROY)
+        outcome = content_set_aside(job, &here->verification, disposal == DISPOSAL_SET_ASIDE_NEWER,
+            report);
     return outcome == DONE ? moved_protect(job, report) : outcome;
 }
 
 /* ---- the kinds of row ---------------------------------------------------------------------- */
 
-/* Equal attributes differ after encryption. Then the label decides. */
+/* Return true if the file has the row's attributes. If the bytes cannot tell, the label decides. */
 static bool
-has_attributes(const struct job *job, const struct occupant *here)
+has_attributes(const struct job *job, const struct inspection *here)
 {
     const struct message_item *row = &job->item.row;
+    const bool has_label = job->old.copy.exists && here->occupant.copy.label == row->label;
+    const bool may_differ_by_encryption = is_encrypting(&job->backup->args.backend.encrypted) &&
+        here->attributes.length == row->attributes.length && !job->offer.checks;
 
     if (view_equal(attributes_view(&here->attributes), row->attributes))
         return true;
-    return here->found.label == row->label &&
-        (here->attributes.are_unsupported ||
-            (is_encrypting(&job->backup->args.backend.encrypted) && !job->offer.checks &&
-                here->attributes.length == row->attributes.length)) &&
-        job->old.copy.exists;
+    return has_label && (here->attributes.are_unsupported || may_differ_by_encryption);
 }
 
 /* After a failed flush, a disk's cache may show bytes that the disk lacks. */
 static enum outcome
-keep_file(struct job *job, const struct occupant *here, struct report *report)
+keep_file(struct job *job, const struct inspection *here, struct report *report)
 {
     const struct message_item *row = &job->item.row;
-    const bool relabels =
-        !has_attributes(job, here) || !looks_like(here, here->entry.size, row->mtime_ns);
-    const bool is_doubtful = here->found.label == LABEL_UNKNOWN ||
+    const bool relabels = !has_attributes(job, here) ||
+        !occupant_resembles(&here->occupant, here->occupant.entry.size, row->mtime_ns);
+    const bool is_doubtful = here->occupant.copy.label == LABEL_UNKNOWN ||
         (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
-    struct change change = content_change(job, here->entry.size);
+    struct change change = content_change(job, here->occupant.entry.size);
 
     if (backup_has(job->backup, IS_NEAR) &&
         (is_doubtful || (relabels && here->attributes.are_unsupported)))
-        return content_rewrite(job, job->item.path, &here->found, report);
-    job->item.copy = here->found;
+        return content_rewrite(job, job->item.path, &here->occupant.copy, report);
+    job->item.copy = here->occupant.copy;
     change.kind = CHMOD;
     change.sets_attributes = relabels;
-    if (relabels || (here->entry.mode != row->mode && !here->entry.has_no_mode)) {
+    if (relabels || (here->occupant.entry.mode != row->mode && !here->occupant.entry.has_no_mode)) {
         const enum outcome outcome = job_change(job, change, report);
 
         if (outcome != DONE)
             return outcome;
     }
-    job->item.copy = item_copy(&job->item, here->found.stored);
+    job->item.copy = item_copy(&job->item, here->occupant.copy.stored);
     return DONE;
 }
 
 /* An append in place needs no prior. */
 static enum outcome
-bring_content(struct job *job, const struct occupant *here, struct report *report)
+bring_content(struct job *job, const struct inspection *here, struct report *report)
 {
+    const bool may_extend = job->offer.appended && here->occupant.kind == A_FILE &&
+        row_has_applied_predecessor(&job->facts) && !row_is_comparison(&job->facts);
     enum outcome outcome;
 
+    assert(job->is_replacing || here->occupant.kind == A_DIRECTORY); /* rule 4 */
     if (job->offer.inlined)
         return content_write_inlined(job, report);
-    if (job->offer.appended && here->kind == A_FILE && was_applied(job) && !is_comparison(job) &&
-        content_extend(job, &here->entry, &outcome, report))
+    if (may_extend && content_extend(job, &here->occupant.entry, &outcome, report))
         return outcome;
     outcome = job->offer.appended ? prior_keep_content(job, false, report) : DONE;
     if (outcome != DONE)
@@ -352,38 +277,40 @@ bring_content(struct job *job, const struct occupant *here, struct report *repor
 
 /* A comparison also finds files that have vanished from the primary. */
 static enum outcome
-ask_primary(struct job *job, const struct occupant *here, enum pull_kind kind,
+ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     struct report *report)
 {
     const enum outcome outcome = pull_ask(job, kind, report);
 
-    job->result.orphaned = here->kind == A_FILE && is_absent(outcome, report);
+    job->result.orphaned = here->occupant.kind == A_FILE && is_absent(outcome, report);
     return outcome;
 }
 
 static enum outcome
-apply_file(struct job *job, struct occupant *here, struct report *report)
+apply_file(struct job *job, struct inspection *here, struct report *report)
 {
-    const bool has_version = here->is_right && copy_has(&here->found, job->item.row.hash);
+    const bool has_version =
+        here->occupant.is_right && copy_has(&here->occupant.copy, job->item.row.hash);
     enum outcome outcome = DONE;
 
     if (job->item.row.hash.length == 0)
         return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
-    if (here->kind == A_FILE && is_comparison(job))
+    if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version)
         return keep_file(job, here, report);
-    if (here->is_right)
+    if (here->occupant.is_right)
         versions_note_right(job);
     if (outcome == DONE)
-        outcome = here->kind == A_DIRECTORY ? give_up_directory(job, report)
-                                            : give_up_file(job, here, report);
+        outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
+                                                     : give_up_file(job, here, report);
     if (outcome == DONE)
         outcome = check_parents(job, report);
     if (outcome != DONE)
         return outcome;
     outcome = bring_content(job, here, report);
-    job->result.rearranged = outcome == DONE && is_comparison(job);
+    assert(outcome != DONE || (job->item.copy.exists && job->item.copy.seq == job->item.row.seq));
+    job->result.rearranged = outcome == DONE && row_is_comparison(&job->facts);
     job->result.orphaned = job->item.copy.exists && is_absent(outcome, report);
     return outcome;
 }
@@ -402,24 +329,31 @@ has_content_elsewhere(const struct job *job)
     return found.length > 0;
 }
 
+static bool
+may_be_occupied(const struct job *job, const struct occupant *occupant)
+{
+    if (occupant->kind == NOT_LOOKED_UP)
+        return job->old.row.kind == MKDIR || has_items_below(job, ITEMS_BELOW);
+    return occupant->kind != NO_OCCUPANT;
+}
+
 static enum outcome
-apply_excluded(struct job *job, struct occupant *here, struct report *report)
+apply_excluded(struct job *job, struct inspection *here, struct report *report)
 {
     enum outcome outcome = DONE;
 
-    if (is_comparison(job) && !job->offer.evicts && here->kind != A_DIRECTORY) {
-        if (here->kind == A_FILE)
+    if (decide_disposal(&job->facts, &here->occupant) == DISPOSAL_NONE) {
+        if (here->occupant.kind == A_FILE)
             ask_primary(job, here, PULL_PRESENCE, report);
         return DONE;
     }
-    if (!job->backup->anchor && (here->is_right || has_content_elsewhere(job)))
+    if (!backup_is_volatile(job->backup) && (here->occupant.is_right || has_content_elsewhere(job)))
         outcome = ask_primary(job, here, PULL_VERIFICATION, report);
     if (outcome == DONE)
         outcome = give_up_file(job, here, report);
-    if (outcome != DONE || here->kind == NOTHING ||
-        (here->kind == UNSEEN && job->old.row.kind != MKDIR && !has_items_below(job, ITEMS_BELOW)))
+    if (outcome != DONE || !may_be_occupied(job, &here->occupant))
         return outcome;
-    job->result.rearranged = here->kind == A_FILE && is_comparison(job);
+    job->result.rearranged = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
     return remove_path(job, report);
 }
 
@@ -438,12 +372,12 @@ make_directory(struct job *job, struct report *report)
 }
 
 static enum outcome
-apply_directory(struct job *job, struct occupant *here, struct report *report)
+apply_directory(struct job *job, struct inspection *here, struct report *report)
 {
     enum outcome outcome;
 
     if (job->item.row.excluded ||
-        (here->kind == A_DIRECTORY && here->entry.mode == job->item.row.mode &&
+        (here->occupant.kind == A_DIRECTORY && here->occupant.entry.mode == job->item.row.mode &&
             backup_has(job->backup, RENAMES_WHOLE)))
         return DONE;
     outcome = give_up_file(job, here, report);
@@ -453,17 +387,16 @@ apply_directory(struct job *job, struct occupant *here, struct report *report)
 }
 
 static enum outcome
-apply_tombstone(struct job *job, struct occupant *here, struct report *report)
+apply_tombstone(struct job *job, struct inspection *here, struct report *report)
 {
+    const enum disposal disposal = decide_disposal(&job->facts, &here->occupant);
     enum outcome outcome;
 
-    job->result.orphaned = here->kind == A_FILE &&
-        (job->item.row.kind == NO_ROW || (is_comparison(job) && !is_replaced(job, here)));
-    if (job->result.orphaned)
-        job->result.size = here->entry.size;
-    if (job->result.orphaned || job->item.row.kind == NO_ROW ||
-        (here->kind == UNSEEN && job->old.row.excluded && job->old.row.kind == PUT &&
-            !job->old.copy.exists && !job->backup->manifest.head.compares))
+    if (disposal == DISPOSAL_HOLD) {
+        job->result.orphaned = true;
+        job->result.size = here->occupant.entry.size;
+    }
+    if (disposal != DISPOSAL_DESTROY)
         return DONE;
     outcome = moved_protect(job, report);
     return outcome == DONE ? remove_path(job, report) : outcome;
@@ -480,57 +413,67 @@ begin(struct job *job)
         prefixes_forget(&job->backup->prefixes, job->item.path);
 }
 
+/* Return true if the manifest does not describe the file, but a rename may need its content. */
 static bool
-needs_proof(const struct job *job, const struct occupant *here)
+is_unrecorded(const struct job *job, const struct occupant *occupant)
+{
+    const struct copy *copy = &job->old.copy;
+    const bool is_replaced_by_client =
+        occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
+    const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
+
+    return is_replaced_by_client && may_be_renamed &&
+        !(copy->exists && occupant_resembles(occupant, copy->stored.size, copy->mtime_ns));
+}
+
+/* Learn as much about the path as the row's decisions need. */
+static enum outcome
+inspect(struct job *job, struct inspection *here, struct report *report)
+{
+    enum outcome outcome = needs_look(job) ? look(job, here, report) : DONE;
+
+    switch (decide_identification(&job->facts, &here->occupant)) {
+    case IDENTIFY_NOT: break;
+    case IDENTIFY_BY_MANIFEST:
+        here->occupant.is_right = true;
+        here->occupant.copy = job->old.copy;
+        break;
+    case IDENTIFY_BY_HASH: outcome = examine(job, here, report); break;
+    }
+    if (outcome == DONE && is_unrecorded(job, &here->occupant))
+        outcome = moved_identify(job, &here->occupant.entry, report);
+    return outcome;
+}
+
+static enum outcome
+apply_by_kind(struct job *job, struct inspection *here, struct report *report)
 {
     const struct message_item *row = &job->item.row;
 
-    if (row->kind == NO_ROW || (row->excluded && !job->offer.evicts))
-        return false;
-    if (is_comparison(job))
-        return true;
-    return row->kind == PUT && !job->offer.inlined &&
-        (copy_has(&job->old.copy, row->hash) ||
-            (job->old.row.state != ITEM_APPLIED && looks_like(here, row->size, row->mtime_ns)));
-}
-
-static bool
-is_unrecorded(const struct job *job, const struct occupant *here)
-{
-    const struct copy *copy = &job->old.copy;
-
-    return here->kind == A_FILE && !here->is_right && !is_comparison(job) &&
-        !(copy->exists && looks_like(here, copy->stored.size, copy->mtime_ns));
+    if (row->kind == PUT && row->excluded)
+        return apply_excluded(job, here, report);
+    if (row->kind == PUT)
+        return apply_file(job, here, report);
+    if (row->kind == MKDIR)
+        return apply_directory(job, here, report);
+    return apply_tombstone(job, here, report);
 }
 
 enum outcome
 apply_row(struct job *job, struct report *report)
 {
-    const struct message_item *row = &job->item.row;
-    struct occupant here = { .proof.path = job->item.path };
+    struct inspection here = { .verification.path = job->item.path };
     enum outcome outcome;
 
     begin(job);
-    if (was_applied(job) && job->old.row.position == row->position && !job->offer.checks &&
-        job->old.row.excluded == row->excluded && (row->kind < REMOVE || !job->old.copy.exists) &&
-        row->kind != NO_ROW)
+    if (row_is_done(&job->facts))
         return DONE;
-    if (path_is_internal(row->path))
+    if (path_is_internal(job->item.row.path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
-    outcome = needs_look(job) ? look(job, &here, report) : DONE;
-    here.is_right = here.kind == A_FILE && is_vouched(job, &here);
-    if (here.is_right)
-        here.found = job->old.copy;
-    else if (here.kind == A_FILE && needs_proof(job, &here))
-        outcome = examine(job, &here, report);
-    if (outcome == DONE && (job->offer.moved || job->old.row.state == ITEM_ANNOUNCED) &&
-        is_unrecorded(job, &here))
-        outcome = moved_identify(job, &here.entry, report);
-    if (outcome == DONE && row->kind == PUT)
-        outcome = (row->excluded ? apply_excluded : apply_file)(job, &here, report);
-    else if (outcome == DONE)
-        outcome = (row->kind == MKDIR ? apply_directory : apply_tombstone)(job, &here, report);
-    verification_fini(&here.proof);
+    outcome = inspect(job, &here, report);
+    if (outcome == DONE)
+        outcome = apply_by_kind(job, &here, report);
+    verification_fini(&here.verification);
     return outcome;
 }
 
@@ -538,14 +481,16 @@ bool
 apply_is_simple(struct job *job)
 {
     const struct message_item *row = &job->item.row;
-    struct occupant here;
+    const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
+    const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
+    struct inspection here;
     struct report untold;
 
     begin(job);
-    if (row->excluded || row->kind == NO_ROW || (row->kind == PUT && !job->offer.inlined) ||
-        moved_is_possible(job) || is_comparison(job) || path_is_internal(row->path))
+    if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;
-    if (row->kind != MKDIR && (look(job, &here, &untold) != DONE || here.kind == A_DIRECTORY))
+    if (row->kind != MKDIR &&
+        (look(job, &here, &untold) != DONE || here.occupant.kind == A_DIRECTORY))
         return false;
     return row->kind == REMOVE || check_parents(job, &untold) == DONE;
 }

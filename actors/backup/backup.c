@@ -113,7 +113,7 @@ end_session(struct backup *self)
     free(self->retries.probed);
     self->retries = (struct retries){ .probed = NULL };
     self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &untold);
-    if (!self->anchor)
+    if (!backup_is_volatile(self))
         manifest_close(&self->manifest);
     self->phase = CLOSED;
 }
@@ -179,7 +179,7 @@ open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     enum outcome outcome = DONE;
 
     for (bool is_on_disk = true; !self->manifest.index && is_on_disk;) {
-        is_on_disk = !self->anchor && self->args.indexes[0] && self->index_faults < 2;
+        is_on_disk = !backup_is_volatile(self) && self->args.indexes[0] && self->index_faults < 2;
         if (is_on_disk) {
             disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
             disk->mkdirat(AT_FDCWD, path, 0700);

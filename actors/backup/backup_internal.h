@@ -8,6 +8,7 @@
  *     jobs.c      the rows under way, and their order
  *     rounds.c    segment, flush, PROGRESS
  *     apply.c     makes one path equal to its row
+ *     decide.c    destroy, keep or set aside? Pure functions, without this state
  *     content.c   proves, reuses and writes files
  *     pulls.c     content from the server, within the window and the rate
  *     moved.c     content that a renamed file still needs
@@ -20,6 +21,7 @@
  *     versions.c  times, proofs and the size of kept versions
  */
 #include "actors/backup/backup.h"
+#include "actors/backup/decide.h"
 #include "actors/backup/manifest.h"
 #include "backends/place/judge.h"
 #include "backends/place/prefixes.h"
@@ -29,6 +31,7 @@
 #include "base/path_locks.h"
 #include "base/rate.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <uthash.h>
 #include <utlist.h>
@@ -64,6 +67,7 @@ struct job {
     struct item old;            /* of the path, when the job began */
     struct message_offer offer; /* only the flags */
     struct message_task task;   /* only kind and content id */
+    struct row_facts facts;     /* points to the fields above */
     enum outcome (*run)(struct job *, struct report *);
     struct body body;
     struct mark floor; /* the cursor stays here until the job is durable */
@@ -214,6 +218,12 @@ static inline bool
 backup_has(const struct backup *self, enum backend_trait trait)
 {
     return self->args.kind->traits & trait;
+}
+
+static inline bool
+backup_is_volatile(const struct backup *self)
+{
+    return !backup_has(self, KEEPS_OVER_RESTART);
 }
 
 /* Rounds rely on a disk that does nothing else during its flush. */

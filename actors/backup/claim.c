@@ -233,8 +233,8 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     claim->fiber = fiber;
     claim->highest = 0;
     claim->read_ms = clock_ms();
-    claim->was_empty = self->anchor != NULL;
-    if (self->anchor)
+    claim->was_empty = backup_is_volatile(self);
+    if (backup_is_volatile(self))
         return DONE;
     if (!claim->marker.id[0] ||
         place_read_marker(self->args.kind, &self->args.backend, &found, report) != DONE ||
@@ -267,7 +267,7 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
     const struct claim *claim = self->claim;
     struct marker found = { .seq = 0 };
 
-    if (claim && (self->anchor || !self->assigned.receives))
+    if (claim && (backup_is_volatile(self) || !self->assigned.receives))
         return DONE;
     if (claim && !claim->is_foreign &&
         blocking_read(backup_place(self, fiber), &reading, report) == DONE)
@@ -326,7 +326,7 @@ claim_due_ms(const struct backup *self)
 {
     const uint64_t marking_ms = backup_has(self, IS_NEAR) ? MARKING_LOCAL_MS : MARKING_MS;
 
-    if (self->anchor)
+    if (backup_is_volatile(self))
         return UINT64_MAX;
     return has_news(self->claim) ? self->claim->written_ms + marking_ms
                                  : self->claim->read_ms + WATCH_MS;

@@ -77,6 +77,12 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
 
     job->backup = self;
     job->run = run;
+    job->facts = (struct row_facts){ .row = &job->item.row,
+        .offer = &job->offer,
+        .old = &job->old,
+        .head = &self->manifest.head,
+        .is_volatile = backup_is_volatile(self),
+        .is_bucket = !backup_has(self, IS_NEAR) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;
     body_init(&job->body);

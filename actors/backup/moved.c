@@ -83,23 +83,36 @@ is_in_the_way(const struct job *job)
     return is_found;
 }
 
-/* After an append, the copy also stands for earlier versions, which have only the old name. */
-static enum outcome
-protect(struct job *job, const struct copy *copy, struct report *report)
+/* Collect the facts for decide_moved(). A search is left out if its answer changes nothing. */
+static struct moved_facts
+collect_facts(const struct job *job)
 {
     const struct backup *self = job->backup;
-    const bool is_there = has_arrived(job);
-    const bool is_needed = !is_there && may_be_needed(job, copy);
+    struct moved_facts facts = { .has_arrived = has_arrived(job) };
+
+    facts.may_be_wanted = !facts.has_arrived && may_be_needed(job, &job->old.copy);
+    facts.can_wait = facts.may_be_wanted && job->item.row.kind == REMOVE && !is_in_the_way(job);
+    facts.is_recent_rename = job->offer.moved && !whole_has_passed(self, job->item.row.seq);
+    facts.may_have_extended =
+        backup_has(self, EXTENDS) && job->old.copy.seq > self->whole.saved.whole_seq;
+    return facts;
+}
+
+static enum outcome
+protect(struct job *job, struct report *report)
+{
+    const struct rounds *rounds = &job->backup->rounds;
+    const struct moved_facts facts = collect_facts(job);
+    const enum moved_action action = decide_moved(&facts);
     enum outcome outcome = DONE;
 
-    if (is_needed && job->item.row.kind == REMOVE && !is_in_the_way(job))
+    if (action == MOVED_DEFER)
         return job_defer(job, "stays until the file has arrived under its new name", report);
-    if (is_needed || (!is_there && job->offer.moved && !whole_has_passed(self, job->item.row.seq)))
+    if (action == MOVED_KEEP)
         return prior_keep_content(job, true, report);
-    if (self->rounds.placed > self->rounds.flushed)
+    if (rounds->placed > rounds->flushed) /* the new name must be durable first */
         outcome = job_await_flush(job, false, report);
-    if (outcome != DONE ||
-        (is_there && (copy->seq <= self->whole.saved.whole_seq || !backup_has(self, EXTENDS))))
+    if (outcome != DONE || action == MOVED_DESTROY)
         return outcome;
     return prior_keep_content(job, false, report);
 }
@@ -122,9 +135,9 @@ moved_protect(struct job *job, struct report *report)
 
     if (copy->exists)
         job_await_source(job, job->item.path);
-    if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
+    if (job->item.copy.exists && !backup_is_volatile(self) && !copy_has(copy, job->item.row.hash) &&
         moved_is_possible(job))
-        outcome = protect(job, copy, report);
+        outcome = protect(job, report);
     else if (!job->offer.appended) /* see bring_content() */
         outcome = prior_keep_content(job, false, report);
     if (outcome == DONE && copy->exists)

@@ -46,11 +46,12 @@ void
 prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
 {
     const struct message_segment *head = &self->manifest.head;
+    const bool existed = old->row.kind != REMOVE && item_is_valid_row(old, head);
+    const bool is_passed = self->whole.is_reached && until <= head->whole_seq;
     char path[PRIOR_PATH_BYTES];
     struct item prior = { .row = old->row, .path = path };
 
-    if (self->anchor || old->row.kind == REMOVE || !item_is_valid_row(old, head) ||
-        until <= old->row.seq || (self->whole.is_reached && until <= head->whole_seq))
+    if (backup_is_volatile(self) || !existed || until <= old->row.seq || is_passed)
         return;
     snprintf(path, sizeof path, PRIOR_DIRECTORY "/rows/%016" PRIx64 "-%" PRIx64, until,
         old->row.position);
@@ -133,21 +134,15 @@ keep_content(struct job *job, bool is_moved, struct report *report)
     return backup_has(self, IS_NEAR) ? job_await_round(job, report) : DONE;
 }
 
-/* A new rule or key keeps the seq. The whole point may know the content under an earlier name. */
 static bool
 is_needed(const struct job *job)
 {
-    const struct backup *self = job->backup;
-    const struct message_item *row = &job->item.row;
-    const struct message_segment *saved = &self->whole.saved;
-    const bool content_leaves = row->excluded || !copy_has(&job->old.copy, row->hash);
-    const bool is_new_change = row->seq > job->old.copy.seq && !whole_has_passed(self, row->seq);
-    const bool may_be_renamed =
-        row->seq == job->old.copy.seq && saved->whole_ns > 0 && saved->whole_seq < row->seq;
+    const struct whole *whole = &job->backup->whole;
+    const struct whole_facts facts = { .exists = whole->saved.whole_ns > 0,
+        .is_of_session = whole->is_saved,
+        .seq = whole->saved.whole_seq };
 
-    return !self->anchor && job->item.copy.exists && content_leaves &&
-        (is_new_change || may_be_renamed) &&
-        (backup_has(self, IS_NEAR) || row->kind != PUT || row->excluded);
+    return job->item.copy.exists && decide_needs_prior(&job->facts, &facts);
 }
 
 enum outcome
@@ -180,28 +175,27 @@ is_passed(const struct backup *self, const struct item *prior)
         prior->row.series == self->manifest.head.series ? prior->row.until : 0);
 }
 
-/* Rows alone take little room, so they go only after the whole point. */
-static bool
-may_release(struct backup *self, const struct item *prior)
+static enum disposal
+disposal_of(struct backup *self, const struct item *prior)
 {
-    if (prior->copy.exists &&
-        manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""))
-        return false;
-    return is_passed(self, prior) ||
-        (self->whole.lacks_room && !prior->row.moved &&
-            (prior->copy.exists || self->manifest.head.whole_ns == 0));
+    return decide_prior_disposal(&(struct prior_facts){ .has_content = prior->copy.exists,
+        .is_wanted = prior->copy.exists &&
+            manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
+        .is_passed = is_passed(self, prior),
+        .is_moved = prior->row.moved,
+        .is_of_old_series = prior->row.series != self->manifest.head.series,
+        .is_place_full = self->whole.lacks_room,
+        .has_whole_point = self->manifest.head.whole_ns > 0 });
 }
 
-/* Moved content from before a restore may belong to a row that the catalog has lost. */
 static enum outcome
-remove_content(struct job *job, const struct item *prior, struct report *report)
+remove_content(struct job *job, const struct item *prior, enum disposal disposal,
+    struct report *report)
 {
-    struct backup *self = job->backup;
     const struct verification lost = { .path = prior->path,
         .entry = { .size = prior->copy.stored.size, .mode = 0600 } };
-    const enum outcome outcome = prior->row.moved && prior->row.series != self->manifest.head.series
-        ? content_set_aside(job, &lost, false, report)
-        : DONE;
+    const enum outcome outcome =
+        disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, false, report) : DONE;
 
     if (outcome != DONE && !is_absent(outcome, report))
         return outcome;
@@ -215,17 +209,21 @@ release(struct job *job, struct item *listed)
     struct backup *self = job->backup;
     struct item *prior = &job->old;
     struct report untold;
+    enum disposal disposal;
     enum outcome outcome;
 
     job_await_source(job, listed->path);
-    if (!manifest_get(&self->manifest, listed->path, prior) || !may_release(self, prior))
+    if (!manifest_get(&self->manifest, listed->path, prior))
+        return;
+    disposal = disposal_of(self, prior);
+    if (disposal == DISPOSAL_NONE)
         return;
     if (!is_passed(self, prior))
         whole_give_up(self);
     self->whole.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
-    outcome = prior->copy.exists ? remove_content(job, prior, &untold) : DONE;
+    outcome = prior->copy.exists ? remove_content(job, prior, disposal, &untold) : DONE;
     if (outcome != RETRY && job_await_index(job))
         manifest_put_copy(&self->manifest, prior->path, NULL);
     else

@@ -278,7 +278,8 @@ rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report
     struct backup *self = owner;
     const enum outcome outcome = save_index(self, fiber, report);
 
-    return outcome == DONE && !self->anchor ? claim_tend(fiber, self, arg, report) : outcome;
+    return outcome == DONE && !backup_is_volatile(self) ? claim_tend(fiber, self, arg, report)
+                                                        : outcome;
 }
 
 /* ---- the shorter way ----------------------------------------------------------------------- */

@@ -70,7 +70,7 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
             self->newest_seq = job->item.row.seq;
     if (!backup->jobs.has_all) /* such a row may have replaced a row that was never offered */
         self->least_seq = self->newest_seq;
-    if (!m->is_last || m->seq < self->least_seq || backup->anchor)
+    if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
     add_moment(self, (struct moment){ m->seq, m->wall_ns });
     if (m->pins)

@@ -1,0 +1,242 @@
+#include "actors/backup/decide.h"
+
+#include "actors/backup/backup.h"
+#include "base/mtime.h"
+
+/* ---- a client's change, or a comparison ---------------------------------------------------- */
+
+static bool
+is_repair(const struct row_facts *f)
+{
+    return f->offer->checks;
+}
+
+static bool
+is_not_newer_than_copy(const struct row_facts *f)
+{
+    return f->old->copy.exists && f->row->seq <= f->old->copy.seq;
+}
+
+/* Return true if a known change comes again because of new rules or a new key. */
+static bool
+is_migration(const struct row_facts *f)
+{
+    const bool is_known_change = f->row->kind != REMOVE && f->row->seq == f->old->row.seq;
+    const bool must_replace_copy = f->old->row.state != ITEM_APPLIED && f->old->copy.exists;
+
+    return f->offer->evicts && is_known_change && !must_replace_copy;
+}
+
+/*
+ * Return true if the place had files before this series, and the row may be as old as these files.
+ * During the first pass, a late position says little: a migration renews old rows.
+ */
+static bool
+is_first_pass(const struct row_facts *f)
+{
+    const bool is_older_than_series = f->row->position <= f->head->since;
+    const bool is_from_scan = f->row->seq == 0;
+    const bool pass_is_running = f->head->cursor < f->head->since;
+    const bool path_is_compared =
+        f->old->row.state != ITEM_ANNOUNCED && f->old->row.series == f->head->series;
+    const bool overtakes_pass = pass_is_running && !path_is_compared && f->row->kind != REMOVE;
+
+    return f->head->compares && (is_older_than_series || is_from_scan || overtakes_pass);
+}
+
+bool
+row_is_comparison(const struct row_facts *f)
+{
+    return is_repair(f) || is_not_newer_than_copy(f) || is_migration(f) || is_first_pass(f);
+}
+
+bool
+row_has_applied_predecessor(const struct row_facts *f)
+{
+    return f->old->row.state == ITEM_APPLIED && f->old->row.series == f->head->series;
+}
+
+bool
+row_is_done(const struct row_facts *f)
+{
+    const bool is_same_row =
+        f->old->row.position == f->row->position && f->old->row.excluded == f->row->excluded;
+    const bool must_report_held_file =
+        f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
+
+    return row_has_applied_predecessor(f) && is_same_row && !is_repair(f) && !must_report_held_file;
+}
+
+/* ---- identifying the occupant -------------------------------------------------------------- */
+
+bool
+occupant_resembles(const struct occupant *here, uint64_t size, uint64_t mtime_ns)
+{
+    return !entry_difference(&here->entry,
+        &(struct entry){ .size = size, .mtime_ns = copy_mtime_ns(mtime_ns), .has_no_mode = true });
+}
+
+/* Return true if the recorded copy looks untouched, and only stays or gets another mode. */
+static bool
+trusts_manifest(const struct row_facts *f, const struct occupant *here)
+{
+    const struct copy *copy = &f->old->copy;
+    const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
+    const bool record_fits_row = copy_has(copy, f->row->hash) && copy->mtime_ns == f->row->mtime_ns;
+    const bool is_new_write = copy->seq != f->row->seq && f->old->row.mode == f->row->mode;
+
+    return record_is_reliable && record_fits_row && !is_new_write &&
+        occupant_resembles(here, copy->stored.size, copy->mtime_ns);
+}
+
+static bool
+hash_may_save_transfer(const struct row_facts *f, const struct occupant *here)
+{
+    const bool needs_transfer = f->row->kind == PUT && !f->offer->inlined;
+    const bool may_be_from_last_attempt = f->old->row.state != ITEM_APPLIED &&
+        occupant_resembles(here, f->row->size, f->row->mtime_ns);
+
+    return needs_transfer && (copy_has(&f->old->copy, f->row->hash) || may_be_from_last_attempt);
+}
+
+enum identification
+decide_identification(const struct row_facts *f, const struct occupant *here)
+{
+    if (here->kind != A_FILE)
+        return IDENTIFY_NOT;
+    if (trusts_manifest(f, here))
+        return IDENTIFY_BY_MANIFEST;
+    if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts))
+        return IDENTIFY_NOT;
+    return row_is_comparison(f) || hash_may_save_transfer(f, here) ? IDENTIFY_BY_HASH
+                                                                   : IDENTIFY_NOT;
+}
+
+/* ---- disposing of the occupant ------------------------------------------------------------- */
+
+/* Return true if the file's time is after the row's. A torn write has such a time, too. */
+static bool
+is_newer_than_row(const struct row_facts *f, const struct occupant *here)
+{
+    const bool may_be_torn =
+        f->old->row.state == ITEM_ANNOUNCED && f->old->row.position <= f->row->position;
+    const bool has_later_time = mtime_is_before(f->row->mtime_ns, here->entry.mtime_ns) &&
+        !occupant_resembles(here, here->entry.size, f->row->mtime_ns);
+
+    return f->row->kind == PUT && has_later_time && !may_be_torn;
+}
+
+/*
+ * Return true if the file is the recorded copy, and a client has changed the path since. After a
+ * restore, a higher seq alone does not show that.
+ */
+static bool
+is_own_older_copy(const struct row_facts *f, const struct occupant *here)
+{
+    const struct copy *recorded = &f->old->copy;
+    const bool is_recorded =
+        recorded->exists && copy_has(&here->copy, content_hash_view(recorded->hash));
+    const bool order_is_certain = row_has_applied_predecessor(f) || !is_newer_than_row(f, here);
+
+    return is_recorded && recorded->seq < f->row->seq && order_is_certain;
+}
+
+/* Return true if no client has asked for the loss of this file. A cache has nothing to lose. */
+static bool
+is_unexplained(const struct row_facts *f, const struct occupant *here)
+{
+    return here->kind == A_FILE && row_is_comparison(f) && !f->is_volatile &&
+        !is_own_older_copy(f, here);
+}
+
+/* Return true if the manifest alone shows that the path has no file. That saves a request. */
+static bool
+is_known_absent(const struct row_facts *f, const struct occupant *here)
+{
+    const bool was_excluded_file = f->old->row.kind == PUT && f->old->row.excluded;
+
+    return here->kind == NOT_LOOKED_UP && was_excluded_file && !f->old->copy.exists &&
+        !f->head->compares;
+}
+
+/* Return true if a new rule excludes an unchanged file. The copy stays until a migration. */
+static bool
+awaits_migration(const struct row_facts *f, const struct occupant *here)
+{
+    const bool is_excluded_file = f->row->kind == PUT && f->row->excluded;
+
+    return is_excluded_file && row_is_comparison(f) && !f->offer->evicts &&
+        here->kind != A_DIRECTORY;
+}
+
+enum disposal
+decide_disposal(const struct row_facts *f, const struct occupant *here)
+{
+    if (f->row->kind == NO_ROW)
+        return here->kind == A_FILE ? DISPOSAL_HOLD : DISPOSAL_NONE;
+    if (f->row->kind == REMOVE && is_known_absent(f, here))
+        return DISPOSAL_NONE;
+    if (f->row->kind == REMOVE)
+        return is_unexplained(f, here) ? DISPOSAL_HOLD : DISPOSAL_DESTROY;
+    if (awaits_migration(f, here))
+        return DISPOSAL_NONE;
+    if (here->is_right || !is_unexplained(f, here))
+        return DISPOSAL_DESTROY;
+    return is_newer_than_row(f, here) ? DISPOSAL_SET_ASIDE_NEWER : DISPOSAL_SET_ASIDE;
+}
+
+/* ---- renamed files ------------------------------------------------------------------------- */
+
+enum moved_action
+decide_moved(const struct moved_facts *f)
+{
+    if (f->has_arrived)
+        return f->may_have_extended ? MOVED_ORDINARY : MOVED_DESTROY;
+    if (f->may_be_wanted)
+        return f->can_wait ? MOVED_DEFER : MOVED_KEEP;
+    return f->is_recent_rename ? MOVED_KEEP : MOVED_ORDINARY;
+}
+
+/* ---- priors -------------------------------------------------------------------------------- */
+
+static bool
+is_change_after_whole_point(const struct row_facts *f, const struct whole_facts *whole)
+{
+    const bool is_passed = whole->is_of_session && f->row->seq <= whole->seq;
+
+    return f->row->seq > f->old->copy.seq && !is_passed;
+}
+
+/*
+ * Return true if a new rule or key affects a file that is newer than the whole point. The file's
+ * last change may have been a rename, and the whole point then has the content under the old name.
+ */
+static bool
+may_be_renamed_after_whole_point(const struct row_facts *f, const struct whole_facts *whole)
+{
+    return f->row->seq == f->old->copy.seq && whole->exists && whole->seq < f->row->seq;
+}
+
+bool
+decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
+{
+    const bool is_overwrite = f->row->kind == PUT && !f->row->excluded;
+    const bool content_stays = is_overwrite && copy_has(&f->old->copy, f->row->hash);
+    const bool is_too_costly = is_overwrite && f->is_bucket; /* two more requests for each write */
+
+    if (f->is_volatile || content_stays || is_too_costly)
+        return false;
+    return is_change_after_whole_point(f, whole) || may_be_renamed_after_whole_point(f, whole);
+}
+
+enum disposal
+decide_prior_disposal(const struct prior_facts *f)
+{
+    const bool is_worth_freeing = f->has_content || !f->has_whole_point; /* rows are small */
+    const bool must_free_space = f->is_place_full && is_worth_freeing && !f->is_moved;
+    const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a restore */
+
+    if (f->is_wanted || !(f->is_passed || must_free_space))
+        return DISPOSAL_NONE;
+    return f->has_content && catalog_may_lack_row ? DISPOSAL_SET_ASIDE : DISPOSAL_DESTROY;
+}

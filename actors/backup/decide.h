@@ -1,0 +1,118 @@
+#ifndef ACTORS_BACKUP_DECIDE_H
+#define ACTORS_BACKUP_DECIDE_H
+/*
+ * decide - a backup's choices between destroying, keeping and setting aside.
+ *
+ * All functions are pure: the caller collects the facts, and acts on the answer.
+ *
+ * A client's change may replace any file at its path. Every other row is a comparison: the first
+ * pass over a place that had files, a repair, new rules, a new key. A comparison destroys no bytes
+ * that the backup cannot explain:
+ *
+ *     the row          a right copy                an older copy of ours    any other file
+ *     --------------   -------------------------   ----------------------   --------------
+ *     a file           stays; gets mode and time   is replaced              is set aside
+ *     a directory                                  is replaced              is set aside
+ *     a tombstone                                  is removed               stays, as held
+ *     excluded         goes when the primary's     is removed               is set aside
+ *                        file is verified
+ *
+ * Before a file is replaced or removed, two more questions follow. A pending row may need the
+ * content under a new name (moved.c), and the last whole point may need the content (prior.c).
+ */
+#include "actors/backup/item.h"
+#include "backends/backend.h"
+
+/* ---- a row, and the file at its path (apply.c) ---- */
+
+struct row_facts {
+    const struct message_item *row;
+    const struct message_offer *offer;
+    const struct item *old;             /* the manifest's item of the path */
+    const struct message_segment *head; /* of the manifest */
+    bool is_volatile;                   /* the place is in memory, and so is only a cache */
+    bool is_bucket;                     /* each request costs money */
+};
+
+/* The file or directory that is at the row's path now. */
+struct occupant {
+    enum { NOT_LOOKED_UP, NO_OCCUPANT, A_FILE, A_DIRECTORY } kind;
+    struct entry entry;
+    struct copy copy; /* identified by its hash; does not exist if the file was not read */
+    bool is_right;    /* the file has the row's content, perhaps with another encryption */
+};
+
+/* True if size and time show no difference. The content may still differ. */
+bool occupant_resembles(const struct occupant *, uint64_t size, uint64_t mtime_ns);
+
+/* True if the row is no new change of a client, or may be none. */
+bool row_is_comparison(const struct row_facts *);
+/* True if the path's previous row is applied, and belongs to the present series. */
+bool row_has_applied_predecessor(const struct row_facts *);
+/* True if the backup has applied this very row before, and no work remains. */
+bool row_is_done(const struct row_facts *);
+
+enum identification {
+    IDENTIFY_NOT,         /* the answer would change nothing */
+    IDENTIFY_BY_MANIFEST, /* the file counts as the recorded copy, and is right */
+    IDENTIFY_BY_HASH,
+};
+
+/* Choose how to learn whether the occupant is right. */
+enum identification decide_identification(const struct row_facts *, const struct occupant *);
+
+enum disposal {
+    DISPOSAL_NONE,    /* leave the path as it is */
+    DISPOSAL_HOLD,    /* the same, and report a held file */
+    DISPOSAL_DESTROY, /* replace or remove */
+    DISPOSAL_SET_ASIDE,
+    DISPOSAL_SET_ASIDE_NEWER, /* beside its path, where the operator sees the file */
+};
+
+/* Choose what happens to an occupant that cannot serve as the row's copy. */
+enum disposal decide_disposal(const struct row_facts *, const struct occupant *);
+
+/* ---- content under the old name of a renamed file (moved.c) ---- */
+
+struct moved_facts {
+    bool has_arrived;       /* the place has the content under the new name */
+    bool may_be_wanted;     /* by an unfinished row, or by a row that is not offered yet */
+    bool can_wait;          /* the row is a tombstone, and the file blocks no other file */
+    bool is_recent_rename;  /* no whole point has passed the rename */
+    bool may_have_extended; /* the copy's head may be a version of the whole point */
+};
+
+enum moved_action {
+    MOVED_DEFER,    /* the file stays, and its row is tried again later */
+    MOVED_KEEP,     /* as a prior that even a bucket and a full place keep */
+    MOVED_ORDINARY, /* decide_needs_prior() decides */
+    MOVED_DESTROY,
+};
+
+enum moved_action decide_moved(const struct moved_facts *);
+
+/* ---- priors (prior.c) ---- */
+
+/* The last durable whole point. */
+struct whole_facts {
+    bool exists;
+    bool is_of_session; /* an earlier session's point may belong to another history */
+    uint64_t seq;
+};
+
+/* True if the old copy must become a prior before the row replaces or removes that copy. */
+bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);
+
+struct prior_facts {
+    bool has_content; /* a file; else only a row */
+    bool is_wanted;   /* an unfinished row has the hash */
+    bool is_passed;   /* a whole point has the successor */
+    bool is_moved;    /* kept by MOVED_KEEP */
+    bool is_of_old_series;
+    bool is_place_full, has_whole_point;
+};
+
+/* Returns DISPOSAL_NONE, DISPOSAL_DESTROY or DISPOSAL_SET_ASIDE. */
+enum disposal decide_prior_disposal(const struct prior_facts *);
+
+#endif

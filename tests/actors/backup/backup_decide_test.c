@@ -1,0 +1,348 @@
+/* The decisions of a backup, as tables. */
+
+#include "actors/backup/decide.h"
+
+#include "actors/backup/backup.h"
+#include "tests/check.h"
+
+/*
+ * The base case: the client's change 20 overwrites a file. The backup has applied the change 10 of
+ * that path, and the copy is untouched. Each flag is one difference from that case.
+ */
+enum {
+    /* the row */
+    TOMBSTONE = 1 << 0,
+    DIRECTORY = 1 << 1,
+    WITHOUT_ROW = 1 << 2,
+    EXCLUDED = 1 << 3,
+    SAME_SEQ = 1 << 4,
+    SAME_POSITION = 1 << 5,
+    SAME_CONTENT = 1 << 6,
+    NEW_MODE = 1 << 7,
+    FROM_SCAN = 1 << 8,
+    /* the offer */
+    FOR_REPAIR = 1 << 9,
+    FOR_MIGRATION = 1 << 10,
+    INLINED = 1 << 11,
+    /* the manifest's item */
+    NO_COPY = 1 << 12,
+    OLDER_COPY = 1 << 13,
+    ANNOUNCED = 1 << 14,
+    OLD_SERIES = 1 << 15,
+    WAS_EXCLUDED = 1 << 16,
+    /* the place */
+    HAD_FILES = 1 << 17,
+    PASS_RUNS = 1 << 18,    /* the first pass ends before the row */
+    PASS_HAS_ROW = 1 << 19, /* the first pass includes the row */
+    IN_MEMORY = 1 << 20,
+    IN_BUCKET = 1 << 21,
+    /* the occupant */
+    FOREIGN = 1 << 22,
+    RIGHT = 1 << 23,
+    LATER_TIME = 1 << 24,
+    NO_LOOKUP = 1 << 25,
+    IS_DIRECTORY = 1 << 26,
+
+    FIRST_PASS = HAD_FILES | PASS_HAS_ROW | OLD_SERIES,
+};
+
+#define TIME_NS UINT64_C(1700000000000000000)
+
+static const uint8_t old_hash[CONTENT_HASH_BYTES] = { 1 }, new_hash[CONTENT_HASH_BYTES] = { 2 };
+
+static struct message_item
+row_of(unsigned flags)
+{
+    struct message_item row = { .kind = PUT,
+        .seq = flags & SAME_SEQ ? 10 : 20,
+        .position = flags & SAME_POSITION ? 100 : 200,
+        .hash = content_hash_view(flags & SAME_CONTENT ? old_hash : new_hash),
+        .mtime_ns = TIME_NS,
+        .mode = flags & NEW_MODE ? 0600 : 0644,
+        .excluded = flags & EXCLUDED };
+
+    if (flags & TOMBSTONE)
+        row.kind = REMOVE;
+    if (flags & DIRECTORY)
+        row.kind = MKDIR;
+    if (flags & WITHOUT_ROW)
+        row.kind = NO_ROW;
+    if (flags & FROM_SCAN)
+        row.seq = 0;
+    return row;
+}
+
+static struct item
+item_of(unsigned flags)
+{
+    struct item item = { .row = row_of(SAME_SEQ | SAME_POSITION | SAME_CONTENT) };
+
+    item.row.state = flags & ANNOUNCED ? ITEM_ANNOUNCED : ITEM_APPLIED;
+    item.row.series = flags & OLD_SERIES ? 1 : 2;
+    item.row.excluded = flags & WAS_EXCLUDED;
+    if (!(flags & NO_COPY))
+        item.copy = item_copy(&item, (struct fingerprint){ .size = 0 });
+    if (flags & OLDER_COPY)
+        item.copy.seq = 5;
+    return item;
+}
+
+/* The facts are valid until the next call. */
+static const struct row_facts *
+facts_of(unsigned flags)
+{
+    static struct message_item row;
+    static struct message_offer offer;
+    static struct item old;
+    static struct message_segment head;
+    static struct row_facts facts;
+
+    row = row_of(flags);
+    old = item_of(flags);
+    offer = (struct message_offer){ .checks = flags & FOR_REPAIR,
+        .evicts = flags & FOR_MIGRATION,
+        .inlined = flags & INLINED };
+    head = (struct message_segment){ .series = 2,
+        .compares = flags & HAD_FILES,
+        .since = flags & PASS_HAS_ROW ? 200 : 50,
+        .cursor = flags & PASS_RUNS ? 49 : 50 };
+    facts = (struct row_facts){ &row, &offer, &old, &head, .is_volatile = flags & IN_MEMORY,
+        .is_bucket = flags & IN_BUCKET };
+    return &facts;
+}
+
+static struct occupant
+occupant_of(unsigned flags)
+{
+    struct occupant occupant = { .kind = flags & IS_DIRECTORY ? A_DIRECTORY : A_FILE,
+        .entry.mtime_ns = flags & LATER_TIME ? 2 * TIME_NS : TIME_NS,
+        .copy = item_of(0).copy,
+        .is_right = flags & RIGHT };
+
+    if (flags & FOREIGN)
+        occupant.copy.hash[0] = 3;
+    if (flags & NO_LOOKUP)
+        occupant.kind = NOT_LOOKED_UP;
+    return occupant;
+}
+
+static void
+expect(unsigned found, unsigned wanted, const char *reason)
+{
+    if (found != wanted)
+        fprintf(stderr, "%s: %u instead of %u\n", reason, found, wanted);
+    check(found == wanted);
+}
+
+struct example {
+    unsigned flags, wanted;
+    const char *reason;
+};
+
+static void
+only_a_new_change_of_a_client_is_no_comparison(void)
+{
+    static const struct example rows[] = {
+        { 0, false, "an overwrite" },
+        { FOR_REPAIR, true, "a repair" },
+        { SAME_SEQ, true, "the copy is of this change" },
+        { SAME_SEQ | NO_COPY, false, "a second attempt" },
+        { FOR_MIGRATION, false, "a new change during a migration" },
+        { FOR_MIGRATION | SAME_SEQ | NO_COPY, true, "a file that is no longer excluded" },
+        { FOR_MIGRATION | SAME_SEQ | NO_COPY | ANNOUNCED, true, "the same after a crash" },
+        { FOR_MIGRATION | SAME_SEQ | OLDER_COPY, true, "a migration of a left copy" },
+        { FOR_MIGRATION | SAME_SEQ | OLDER_COPY | ANNOUNCED, false, "an unfinished overwrite" },
+        { FOR_MIGRATION | SAME_SEQ | NO_COPY | TOMBSTONE, false, "removals do not migrate" },
+        { HAD_FILES | PASS_HAS_ROW, true, "the first pass" },
+        { PASS_HAS_ROW, false, "the first pass over an empty place" },
+        { HAD_FILES | OLD_SERIES, false, "a change after the first pass" },
+        { HAD_FILES | FROM_SCAN | NO_COPY, true, "a scan has found the file" },
+        { HAD_FILES | PASS_RUNS | OLD_SERIES, true, "the row overtakes the first pass" },
+        { HAD_FILES | PASS_RUNS | ANNOUNCED, true, "a crash has ended the path's comparison" },
+        { HAD_FILES | PASS_RUNS, false, "the pass has compared the path" },
+        { HAD_FILES | PASS_RUNS | OLD_SERIES | TOMBSTONE, false, "a removal during the pass" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(row_is_comparison(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
+}
+
+static void
+only_a_repeated_row_is_done_at_once(void)
+{
+    static const struct example rows[] = {
+        { 0, false, "a new row" },
+        { SAME_POSITION, true, "a repeated row" },
+        { SAME_POSITION | ANNOUNCED, false, "an unfinished row" },
+        { SAME_POSITION | OLD_SERIES, false, "a position of another catalog" },
+        { SAME_POSITION | FOR_REPAIR, false, "a repair" },
+        { SAME_POSITION | EXCLUDED, false, "a new rule" },
+        { SAME_POSITION | TOMBSTONE | NO_COPY, true, "a repeated removal" },
+        { SAME_POSITION | TOMBSTONE, false, "a held file is reported again" },
+        { SAME_POSITION | WITHOUT_ROW | NO_COPY, false, "an unknown file may be there" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(row_is_done(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
+}
+
+static void
+a_file_is_hashed_if_the_hash_matters(void)
+{
+    static const struct example rows[] = {
+        { 0, IDENTIFY_NOT, "the file is replaced anyway" },
+        { FOR_REPAIR | IS_DIRECTORY, IDENTIFY_NOT, "no file" },
+        { FOR_REPAIR | WITHOUT_ROW, IDENTIFY_NOT, "the file is held anyway" },
+        { SAME_SEQ | EXCLUDED, IDENTIFY_NOT, "the copy stays until a migration" },
+        { SAME_SEQ | EXCLUDED | FOR_MIGRATION, IDENTIFY_BY_HASH, "that migration" },
+        { SAME_CONTENT | SAME_SEQ, IDENTIFY_BY_MANIFEST, "the copy only stays" },
+        { SAME_CONTENT | NEW_MODE, IDENTIFY_BY_MANIFEST, "only a new mode" },
+        { SAME_CONTENT | SAME_SEQ | LATER_TIME, IDENTIFY_BY_HASH, "the copy was touched" },
+        { SAME_CONTENT | SAME_SEQ | FOR_REPAIR, IDENTIFY_BY_HASH, "a repair" },
+        { SAME_CONTENT | SAME_SEQ | OLD_SERIES, IDENTIFY_BY_HASH, "after a restore" },
+        { SAME_CONTENT, IDENTIFY_BY_HASH, "a new write of the same bytes" },
+        { SAME_CONTENT | INLINED, IDENTIFY_NOT, "these bytes are already here" },
+        { ANNOUNCED, IDENTIFY_BY_HASH, "the last attempt may have written the file" },
+        { ANNOUNCED | LATER_TIME, IDENTIFY_NOT, "the time shows another file" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct occupant occupant = occupant_of(rows[i].flags);
+
+        expect(decide_identification(facts_of(rows[i].flags), &occupant), rows[i].wanted,
+            rows[i].reason);
+    }
+}
+
+static void
+a_comparison_destroys_only_files_that_the_backup_can_explain(void)
+{
+    enum { NEVER_COPIED = TOMBSTONE | NO_LOOKUP | WAS_EXCLUDED | NO_COPY };
+    static const struct example rows[] = {
+        { FOREIGN, DISPOSAL_DESTROY, "a client overwrites any file" },
+        { FOREIGN | TOMBSTONE, DISPOSAL_DESTROY, "a client removes any file" },
+        { FIRST_PASS, DISPOSAL_DESTROY, "an older copy" },
+        { FIRST_PASS | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
+        { FIRST_PASS | NO_COPY, DISPOSAL_SET_ASIDE, "an unknown file" },
+        { FIRST_PASS | SAME_SEQ, DISPOSAL_SET_ASIDE, "a copy from another history" },
+        { FIRST_PASS | LATER_TIME, DISPOSAL_SET_ASIDE_NEWER, "a restore has missed the copy" },
+        { FOR_REPAIR | LATER_TIME, DISPOSAL_DESTROY, "within a series, the seq decides" },
+        { FIRST_PASS | FOREIGN | LATER_TIME | ANNOUNCED, DISPOSAL_SET_ASIDE, "a torn write" },
+        { FIRST_PASS | FOREIGN | RIGHT, DISPOSAL_DESTROY, "the same content with another key" },
+        { FIRST_PASS | FOREIGN | IN_MEMORY, DISPOSAL_DESTROY, "a cache" },
+        { FIRST_PASS | FOREIGN | LATER_TIME | DIRECTORY, DISPOSAL_SET_ASIDE, "a file in the way" },
+        { FIRST_PASS | TOMBSTONE, DISPOSAL_DESTROY, "a missed removal" },
+        { FIRST_PASS | TOMBSTONE | FOREIGN, DISPOSAL_HOLD, "no client has removed this file" },
+        { WITHOUT_ROW, DISPOSAL_HOLD, "the catalog does not know the file" },
+        { WITHOUT_ROW | IS_DIRECTORY, DISPOSAL_NONE, "only files are held" },
+        { NEVER_COPIED, DISPOSAL_NONE, "no request for a file that was never copied" },
+        { NEVER_COPIED | HAD_FILES, DISPOSAL_DESTROY, "the file may be older than the manifest" },
+        { EXCLUDED, DISPOSAL_DESTROY, "a change brings the file under a rule" },
+        { EXCLUDED | SAME_SEQ, DISPOSAL_NONE, "a new rule alone removes nothing" },
+        { EXCLUDED | SAME_SEQ | FOR_MIGRATION | RIGHT, DISPOSAL_DESTROY, "a migration" },
+        { EXCLUDED | SAME_SEQ | FOR_MIGRATION | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct occupant occupant = occupant_of(rows[i].flags);
+
+        expect(decide_disposal(facts_of(rows[i].flags), &occupant), rows[i].wanted, rows[i].reason);
+    }
+}
+
+static void
+renamed_content_stays_until_the_new_name_has_the_content(void)
+{
+    static const struct {
+        struct moved_facts facts;
+        enum moved_action wanted;
+        const char *reason;
+    } rows[] = {
+        { { .has_arrived = true, .is_recent_rename = true }, MOVED_DESTROY, "a plain rename" },
+        { { .has_arrived = true, .may_have_extended = true }, MOVED_ORDINARY, "after an append" },
+        { { .may_be_wanted = true, .can_wait = true }, MOVED_DEFER, "the new name has failed" },
+        { { .may_be_wanted = true }, MOVED_KEEP, "a new file needs the old name" },
+        { { .is_recent_rename = true }, MOVED_KEEP, "the renamed file has changed again" },
+        { { .can_wait = true }, MOVED_ORDINARY, "no row needs the content" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(decide_moved(&rows[i].facts), rows[i].wanted, rows[i].reason);
+}
+
+static void
+content_that_the_whole_point_may_need_becomes_a_prior(void)
+{
+    static const struct whole_facts none, before_copy = { true, true, 9 },
+                                          at_copy = { true, true, 10 }, at_row = { true, true, 20 },
+                                          of_old_session = { true, false, 20 };
+    static const struct {
+        const struct whole_facts *whole;
+        unsigned flags;
+        bool wanted;
+        const char *reason;
+    } rows[] = {
+        { &at_copy, 0, true, "an overwrite" },
+        { &at_copy, IN_MEMORY, false, "a cache has no whole point" },
+        { &at_copy, IN_BUCKET, false, "an overwrite in a bucket" },
+        { &at_copy, IN_BUCKET | TOMBSTONE, true, "a removal in a bucket" },
+        { &at_copy, IN_BUCKET | EXCLUDED, true, "an exclude in a bucket" },
+        { &at_copy, SAME_CONTENT, false, "the content stays at the path" },
+        { &at_copy, SAME_CONTENT | EXCLUDED, true, "the same content, now excluded" },
+        { &at_row, TOMBSTONE, false, "the whole point has passed the removal" },
+        { &of_old_session, TOMBSTONE, true, "that point may belong to another history" },
+        { &before_copy, SAME_SEQ, true, "a new key after a rename" },
+        { &at_copy, SAME_SEQ, false, "a new key for a file of the whole point" },
+        { &none, SAME_SEQ, false, "a new key without a whole point" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(decide_needs_prior(facts_of(rows[i].flags), rows[i].whole), rows[i].wanted,
+            rows[i].reason);
+}
+
+static void
+a_prior_goes_after_the_whole_point_or_in_a_full_place(void)
+{
+    static const struct {
+        struct prior_facts facts;
+        enum disposal wanted;
+        const char *reason;
+    } rows[] = {
+        { { .has_content = true }, DISPOSAL_NONE, "the whole point needs the file" },
+        { { .has_content = true, .is_passed = true }, DISPOSAL_DESTROY, "a later point exists" },
+        { { .is_passed = true, .is_wanted = true }, DISPOSAL_NONE, "a failed row needs the file" },
+        { { .has_content = true, .is_place_full = true, .has_whole_point = true }, DISPOSAL_DESTROY,
+            "present files come first" },
+        { { .has_content = true, .is_place_full = true, .is_moved = true }, DISPOSAL_NONE,
+            "perhaps the last copy of a present file" },
+        { { .is_place_full = true, .has_whole_point = true }, DISPOSAL_NONE, "rows are small" },
+        { { .is_place_full = true }, DISPOSAL_DESTROY, "a row without a whole point" },
+        { { .has_content = true, .is_passed = true, .is_moved = true }, DISPOSAL_DESTROY,
+            "the rename is complete" },
+        { { .has_content = true, .is_passed = true, .is_of_old_series = true }, DISPOSAL_DESTROY,
+            "a replaced version from before a restore" },
+        { { .has_content = true, .is_passed = true, .is_moved = true, .is_of_old_series = true },
+            DISPOSAL_SET_ASIDE, "a restore may have lost the new name" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(decide_prior_disposal(&rows[i].facts), rows[i].wanted, rows[i].reason);
+}
+
+static const struct test tests[] = {
+    { "only a new change of a client is no comparison",
+        only_a_new_change_of_a_client_is_no_comparison },
+    { "only a repeated row is done at once", only_a_repeated_row_is_done_at_once },
+    { "a file is hashed if the hash matters", a_file_is_hashed_if_the_hash_matters },
+    { "a comparison destroys only files that the backup can explain",
+        a_comparison_destroys_only_files_that_the_backup_can_explain },
+    { "renamed content stays until the new name has the content",
+        renamed_content_stays_until_the_new_name_has_the_content },
+    { "content that the whole point may need becomes a prior",
+        content_that_the_whole_point_may_need_becomes_a_prior },
+    { "a prior goes after the whole point or in a full place",
+        a_prior_goes_after_the_whole_point_or_in_a_full_place },
+};
+
+TEST_MAIN(tests)
