@@ -79,7 +79,8 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->size = m->size;
     op->mode = (uint32_t) m->mode;
     op->mtime_ns = m->mtime_ns;
-    op->inode = m->inode;
+    op->is_directory = m->is_directory;
+    op->only_if_empty = m->only_if_empty;
     op->targets = m->targets;
     op->acks = m->acks;
     op->waits = m->waits;
@@ -128,6 +129,17 @@ journal_targets(const struct journal *self, struct view ids)
     return targets;
 }
 
+/* Return `directory_version` for the PROMISE. Recovery derives both flags from that field. */
+static uint64_t
+recorded_directory_version(const struct op *op)
+{
+    enum { NOT_READ = 1 };
+
+    if (!op->is_directory && !op->only_if_empty)
+        return 0;
+    return op->directory_version != 0 ? op->directory_version : NOT_READ;
+}
+
 static enum outcome
 append_promise(struct journal *self, const struct op *op, struct report *report)
 {
@@ -142,7 +154,7 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .size = op->size,
             .mode = op->mode,
             .mtime_ns = op->mtime_ns,
-            .inode = op->inode,
+            .directory_version = recorded_directory_version(op),
             .content_id = op->content_id,
             .attributes = op_attributes(op),
             .was_ns = op->was_ns,
@@ -179,7 +191,7 @@ journal_keep_stage(struct journal *self, uint64_t seq, const char *path)
 static bool
 renames_directory(const struct op *op)
 {
-    return op->kind == RENAME && op->inode != 0;
+    return op->kind == RENAME && op->is_directory;
 }
 
 static void
@@ -279,7 +291,7 @@ lacks_room(struct journal *self, const struct op *op)
 static bool
 hides_from_standbys(const struct journal *self, const struct op *op)
 {
-    const uint32_t needed = op->kind == MKDIR || op->inode != 0 ? 0500 : 0400;
+    const uint32_t needed = op->kind == MKDIR || op->is_directory ? 0500 : 0400;
 
     return self->node.leader && (op->kind == PUT || op->kind == MKDIR || op->kind == CHMOD) &&
         (op->mode & needed) != needed && geteuid() != 0;
@@ -306,7 +318,7 @@ check(struct journal *self, struct op *op, struct report *report)
         return RETRY;
     if (op->kind == RELEASE)
         return redirected_check(self, op, report);
-    if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
+    if (op->only_if_empty && map_is_frozen(self, op->path))
         return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
     return op->lacks_base ? check_base(self, op, report) : DONE;
 }

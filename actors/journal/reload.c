@@ -160,7 +160,7 @@ reload_replan(struct journal *self, struct op *op)
         .path = op->path,
         .to = op->to,
         .size = op->size,
-        .is_directory = op->inode != 0 };
+        .is_directory = op->is_directory };
 
     op->targets = rules_targets(self->conf, reload_renumber(self, op->targets), &subject);
 }

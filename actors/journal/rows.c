@@ -112,7 +112,7 @@ rows_renew(struct journal *self, struct catalog_row row)
 static struct catalog_row
 changed_row(struct journal *self, const struct op *op, struct view attributes)
 {
-    const bool is_directory = op->kind == MKDIR || op->inode != 0;
+    const bool is_directory = op->kind == MKDIR || op->is_directory;
     const bool is_new = op->kind == PUT || op->kind == MKDIR;
     struct catalog_row row;
 
@@ -144,7 +144,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
 static bool
 takes_tree(const struct op *op)
 {
-    return op->kind == RENAME ? op->inode != 0 : op->kind == REMOVE_TREE && op->inode == 0;
+    return op->kind == RENAME ? op->is_directory : op->kind == REMOVE_TREE && !op->only_if_empty;
 }
 
 /* The file is unchanged. But a crash may have undone the work of settle.c, which needs the file. */

@@ -19,7 +19,7 @@ targets_of(const struct conf *conf, const struct message_commit *m)
         .path = path,
         .to = to,
         .size = m->size,
-        .is_directory = m->inode != 0 };
+        .is_directory = m->is_directory };
     const uint64_t targets = rules_targets(conf, conf_receivers(conf), &subject);
 
     free(path);

@@ -38,7 +38,7 @@ builds_on_file(const struct request *r)
 }
 
 void
-change_commit(struct request *r, enum change_kind kind, uint64_t inode)
+change_commit(struct request *r, enum change_kind kind)
 {
     const bool needs_base = r->how == APPEND || r->how == AT_OFFSET;
     struct message message = {
@@ -53,7 +53,8 @@ change_commit(struct request *r, enum change_kind kind, uint64_t inode)
             .mode = r->mode,
             .mtime_ns = mtime_of_change(r, kind),
             .hash = { (const char *) r->hash, r->has_hash ? sizeof r->hash : 0 },
-            .inode = inode,
+            .is_directory = (kind == RENAME || kind == CHMOD) && r->old.is_directory,
+            .only_if_empty = r->tag == DELETE_EMPTY,
             .content_id = kind == RELEASE ? r->content_id : kind == RENAME || kind == CHMOD ? r->file.content_id : 0,
             .was_ns = r->was_ns,
             .lacks_base = needs_base && r->old.version == 0,
@@ -87,7 +88,7 @@ change_commit_small(struct request *r, enum change_kind kind)
     r->has_hash = true;
     r->result_size = bytes.length;
     r->has_content = true;
-    change_commit(r, kind, 0);
+    change_commit(r, kind);
 }
 
 static void

@@ -188,7 +188,7 @@ replace_attributes(struct request *r)
     } else {
         r->was_ns = copy_mtime_ns(r->old.mtime_ns);
         r->result_size = r->old.size;
-        change_commit(r, CHMOD, 0);
+        change_commit(r, CHMOD);
     }
 }
 
@@ -217,7 +217,7 @@ granted_write(struct request *r)
     if (r->mode == 0)
         r->mode = old.version ? old.mode : MODE_FILE;
     if (r->is_staged)
-        change_commit(r, PUT, 0);
+        change_commit(r, PUT);
     else if (r->how == APPEND)
         patch(r, &old, old.size, false);
     else if (r->how == HOW_ATTRIBUTES)
@@ -296,7 +296,7 @@ granted_delete(struct request *r)
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else
-        change_commit(r, old.is_directory ? REMOVE_TREE : REMOVE, 0);
+        change_commit(r, old.is_directory ? REMOVE_TREE : REMOVE);
 }
 
 /* False: the request is answered. */
@@ -334,7 +334,7 @@ granted_delete_empty(struct request *r)
 {
     if (!is_empty(r))
         return;
-    change_commit(r, REMOVE_TREE, 1);
+    change_commit(r, REMOVE_TREE);
 }
 
 static void
@@ -355,7 +355,7 @@ granted_make(struct request *r)
     if (outcome != DONE)
         request_answer(r, outcome, &report);
     else
-        change_commit(r, MKDIR, 0);
+        change_commit(r, MKDIR);
 }
 
 /* The report is already worded for the client. */
@@ -406,7 +406,7 @@ move_file(struct request *r, const struct entry *from)
 {
     r->mode = from->mode;
     if (r->file.content_id) {
-        change_commit(r, RENAME, 0);
+        change_commit(r, RENAME);
     } else if (was_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
@@ -441,7 +441,7 @@ granted_move(struct request *r)
     if (outcome != DONE)
         request_answer(r, outcome, &report);
     else if (from.is_directory)
-        change_commit(r, RENAME, 1);
+        change_commit(r, RENAME);
     else
         move_file(r, &from);
 }
@@ -457,7 +457,7 @@ granted_mode(struct request *r)
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else
-        change_commit(r, CHMOD, old.is_directory);
+        change_commit(r, CHMOD);
 }
 
 static void

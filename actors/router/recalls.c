@@ -98,7 +98,7 @@ granted_offload(struct request *r)
     r->mode = r->old.mode;
     r->has_hash = true;
     memcpy(r->hash, r->file.recorded.hash, sizeof r->hash);
-    change_commit(r, RELEASE, 0);
+    change_commit(r, RELEASE);
 }
 
 bool

@@ -250,7 +250,7 @@ void request_abandon(struct request *);
 void request_free(struct request *);
 
 /* commits.c */
-void change_commit(struct request *, enum change_kind, uint64_t inode);
+void change_commit(struct request *, enum change_kind);
 /* The request's body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
 void on_committed(void *, struct envelope *);

@@ -229,7 +229,7 @@ on_staged(void *arg, struct envelope *envelope)
     if (r->has_hash)
         memcpy(r->hash, m->hash.at, sizeof r->hash);
     if (r->has_lock)
-        change_commit(r, r->tag == MOVE ? RENAME : PUT, 0);
+        change_commit(r, r->tag == MOVE ? RENAME : PUT);
     else
         change_lock(r);
 }

@@ -256,12 +256,12 @@ must_wait(struct catalog *catalog, const struct op *op)
 static enum outcome
 prepare_move(struct mirror *self, struct op *op, struct report *report)
 {
-    op->inode = op->kind == MKDIR;
+    op->is_directory = op->kind == MKDIR;
     op->kind = RENAME;
     op->to = view_dup(view_of(self->other));
     if (self->offer.inlined)
         take_body(self, op);
-    return self->offer.inlined || op->inode ? DONE : stage(self, op, op->path, 0, report);
+    return self->offer.inlined || op->is_directory ? DONE : stage(self, op, op->path, 0, report);
 }
 
 static enum outcome

@@ -255,7 +255,8 @@ send_to_standbys(struct journal *self, const struct catalog_row *row, const stru
         if (!leader_awaits(self, b))
             continue;
         body_init(&content);
-        m.inlined = op && (op->kind == PUT || op->kind == RENAME) && !op->stage && op->inode == 0 &&
+        m.inlined = op && (op->kind == PUT || op->kind == RENAME) && !op->stage &&
+            !op->is_directory &&
             form_content(&form, op->to ? op->to : op->path, &op->body, op->is_encrypted, &content);
         send_offer(self, b, row, m, false, &content);
     }

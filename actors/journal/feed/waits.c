@@ -466,7 +466,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     wait->required = required_of(op->acks, wait->awaited);
     wait->after = position;
     wait->size = op->size;
-    if (op->inode == 0 && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
+    if (!op->is_directory && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
         wait->file = view_dup(view_of(op->to ? op->to : op->path));
     for (unsigned b = 0; b < self->backup_count; b++) {
         beginning.in_step |= (uint64_t) (self->feeds[b].session.offered >= position) << b;

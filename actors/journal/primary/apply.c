@@ -51,7 +51,7 @@ examine_target(struct step *step, const struct op *op)
 {
     const char *path = op->to ? op->to : op->path;
     const bool expects_nothing = (op->kind == RENAME && !has_row(step->journal, path)) ||
-        op->inode != 0 || op->creates || op->lacks_base;
+        op->is_directory || op->creates || op->lacks_base;
     const enum outcome outcome = step_look(step, path);
 
     if (is_absent(outcome, &step->report))
@@ -90,7 +90,7 @@ examine_directory(struct step *step, struct op *op)
     if (!step->entry.is_directory)
         return refuse_unknown(step, op->path);
     if (op->kind == RENAME)
-        op->inode = step->entry.version;
+        op->directory_version = step->entry.version;
     return DONE;
 }
 
@@ -194,13 +194,13 @@ op_examine(struct journal *self, struct step *step)
     if (op->kind == RELEASE)
         return op->size == SIZE_UNKNOWN ? DONE : examine_release(step, op);
     if (op->kind == REMOVE_TREE)
-        return op->inode != 0 ? examine_empty(step) : examine_tree(self, step);
+        return op->only_if_empty ? examine_empty(step) : examine_tree(self, step);
     if (op->kind != RENAME && op->kind != CHMOD)
         return op->has_base ? examine_base(self, step, op) : examine_target(step, op);
     if (op->content_id != 0)
         outcome = examine_released(self, step, op);
     else
-        outcome = op->inode != 0 ? examine_directory(step, op) : examine_base(self, step, op);
+        outcome = op->is_directory ? examine_directory(step, op) : examine_base(self, step, op);
     return outcome == DONE && op->to ? examine_target(step, op) : outcome;
 }
 
@@ -299,7 +299,7 @@ op_apply(struct journal *self, struct step *step)
         return op->kind == CHMOD ? DONE : apply_to_released(self, step, op);
     outcome = apply_to_stored(self, step, op);
     fault_point("ack");
-    if (outcome == DONE || op->inode == 0)
+    if (outcome == DONE || (!op->is_directory && !op->only_if_empty))
         return outcome;
     if (step->report.cause == CAUSE_NOT_FOUND ||
         (outcome == RETRY && op->kind == RENAME && self->offload.are_used))

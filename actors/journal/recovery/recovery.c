@@ -65,7 +65,9 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     op->size = m->size;
     op->mode = (uint32_t) m->mode;
     op->mtime_ns = m->mtime_ns;
-    op->inode = m->inode;
+    op->directory_version = m->directory_version;
+    op->is_directory = m->directory_version != 0 && op->kind != REMOVE_TREE;
+    op->only_if_empty = m->directory_version != 0 && op->kind == REMOVE_TREE;
     op->content_id = m->content_id;
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
@@ -203,12 +205,13 @@ find_begin(struct journal *self, struct report *report)
     bool is_unmoved;
 
     for (struct again *again = redo->found; again; again = again->hh.next)
-        if (again->op->kind == RENAME && again->op->inode != 0 && !again->is_aborted)
+        if (again->op->kind == RENAME && again->op->is_directory && !again->is_aborted)
             rename = again;
     if (!rename)
         return DONE;
     outcome = look_at_primary(self, rename->op->path, &old, report);
-    is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
+    is_unmoved =
+        outcome == DONE && old.is_directory && old.version == rename->op->directory_version;
     redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
     /* In a bucket, the last object with the old name may remain and would appear in listings. */
     if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
@@ -237,7 +240,7 @@ rename_file_again(struct journal *self, struct step *step)
 static void
 apply_again(struct journal *self, struct op *op)
 {
-    const bool renames_file = op->kind == RENAME && op->inode == 0 && op->content_id == 0;
+    const bool renames_file = op->kind == RENAME && !op->is_directory && op->content_id == 0;
 
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
@@ -452,7 +455,7 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
             rows_note(self, op);
             redirected_note(self, op);
         }
-        if (!again->is_aborted && (op->kind == PUT || (op->kind == RENAME && op->inode == 0)))
+        if (!again->is_aborted && (op->kind == PUT || (op->kind == RENAME && !op->is_directory)))
             salvage_content(self, op, each, context);
     }
     maps_commit(self);

@@ -32,7 +32,7 @@ struct crossing {
 static bool
 may_cross(const struct journal *self, const struct op *op)
 {
-    return op->inode != 0 && rules_differ_after_rename(self->conf, op->path, op->to);
+    return op->is_directory && rules_differ_after_rename(self->conf, op->path, op->to);
 }
 
 static void

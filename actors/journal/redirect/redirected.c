@@ -156,14 +156,14 @@ note_mode(struct journal *self, const struct op *op)
 static void
 note_rename(struct journal *self, const struct op *op)
 {
-    forget(self, op->to, op->inode != 0);
+    forget(self, op->to, op->is_directory);
     if (op->content_id != 0) {
         map_changes(self, op->path);
         map_changes(self, op->to);
     }
-    if (op->inode != 0)
+    if (op->is_directory)
         maps_moved(self, op->path, op->to);
-    if (op->inode != 0 || op->content_id != 0) {
+    if (op->is_directory || op->content_id != 0) {
         catalog_redirected_move(self->catalog, op->path, op->to);
         crossing_note(self, op);
         return;

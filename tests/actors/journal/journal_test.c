@@ -29,7 +29,7 @@ commit_rename(uint64_t request)
             .kind = RENAME,
             .path = view_of(path),
             .to = view_of(to),
-            .inode = 7 } });
+            .is_directory = true } });
 }
 
 /* A start does not repeat changes from before the rename. A flush must cover these changes first. */
