@@ -32,13 +32,12 @@ answer_prune(struct backup *self, const struct access *access, enum outcome outc
 
     if (m->kind == ACCESS_PRUNE && !self->args.relay)
         host_post(self->host, "router",
-            &(struct message){ .tag = COMMITTED,
-                .committed = { .request = m->ticket,
+            &(struct message){ .tag = COUNTED,
+                .counted = { .request = m->ticket,
                     .outcome = outcome,
                     .cause = report->cause,
                     .reason = view_of(report->text),
-                    .is_final = true,
-                    .acked = access->pruned.bytes } },
+                    .count = access->pruned.bytes } },
             NULL);
 }
 

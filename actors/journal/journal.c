@@ -46,8 +46,7 @@ void
 journal_repair_primary(struct journal *self, const char *path)
 {
     host_post(self->host, "router",
-        &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path), .damaged = true } },
-        NULL);
+        &(struct message){ .tag = REPAIR_FILE, .repair_file.path = view_of(path) }, NULL);
 }
 
 void
@@ -237,6 +236,7 @@ static const struct handler handlers[] = {
     { RECONFIGURE, on_reconfigure },
     { RECONFIGURED, on_reconfigured },
     { RETRY_PATHS, on_retry_paths },
+    { PRUNE_FILES, on_prune_files },
     { RETURNED, on_returned },
     { ARRANGE, on_migrate },
     { STATUS_REQUEST, on_status_request },

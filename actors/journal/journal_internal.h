@@ -402,6 +402,7 @@ void reload_replan(struct journal *, struct op *); /* the op follows the old con
 /* survey.c */
 void on_status_request(void *, struct envelope *);
 void on_gather(void *, struct envelope *);
+void on_prune_files(void *, struct envelope *);
 void on_retry_paths(void *, struct envelope *);
 
 #endif

@@ -438,8 +438,7 @@ read_primary(struct job *job, bool is_second_look)
     if (stored == DONE && outcome != DONE &&
         job->report->cause == CAUSE_CONFLICT) /* found at the last piece */
         host_post(job->all->host, "router",
-            &(struct message){ .tag = OFFLOAD,
-                .offload = { .path = view_of(reading->path), .damaged = true } },
+            &(struct message){ .tag = REPAIR_FILE, .repair_file.path = view_of(reading->path) },
             NULL);
     if (outcome != DONE && !is_about_file(job))
         return outcome;

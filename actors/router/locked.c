@@ -471,7 +471,9 @@ decide(struct request *r)
     case MAKE: granted_make(r); break;
     case MOVE: granted_move(r); break;
     case MODE: granted_mode(r); break;
-    case OFFLOAD: granted_offload(r); break;
+    case RELEASE_FILE: granted_release(r); break;
+    case REWRITE_FILE:
+    case REPAIR_FILE: granted_rewrite(r); break;
     default: break;
     }
 }

@@ -558,7 +558,7 @@ may_free_versions(struct request *r, const struct envelope *envelope, const char
     return false;
 }
 
-/* The backup answers with COMMITTED. */
+/* The backup answers with COUNTED. */
 static void
 prune_versions(struct request *r, const struct envelope *envelope)
 {
@@ -600,8 +600,8 @@ on_prune(void *arg, struct envelope *envelope)
     else if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
-                .tag = RETRY_PATHS,
-                .retry_paths = { .request = r->number, .holder = m->backup },
+                .tag = PRUNE_FILES,
+                .prune_files = { .request = r->number, .place = m->backup },
             },
             NULL);
 }
@@ -690,4 +690,23 @@ on_wait_sync(void *arg, struct envelope *envelope)
                     .timeout_ms = m->timeout_ms },
             },
             NULL);
+}
+
+void
+on_counted(void *arg, struct envelope *envelope)
+{
+    const struct message_counted *m = &envelope_message(envelope)->counted;
+    struct request *r = request_find(arg, m->request);
+
+    if (!r)
+        return;
+    request_end(r,
+        &(struct message){ .tag = ANSWER,
+            .answer = { .id = r->id,
+                .outcome = m->outcome,
+                .cause = m->cause,
+                .reason = m->reason,
+                .required = m->is_busy,
+                .acked = m->count } },
+        NULL);
 }

@@ -1,8 +1,9 @@
 /*
  * recalls - the path locks for content that leaves the primary, or returns.
  *
- *     OFFLOAD             ──▶ lock ──▶ COMMIT of a RELEASE, refused if the file has changed
- *     OFFLOAD with id 0   ──▶ lock ──▶ RECALL: the content is released, damaged, or has an old key
+ *     RELEASE_FILE ──▶ lock ──▶ COMMIT of a RELEASE, refused if the file has changed
+ *     REWRITE_FILE ──▶ lock ──▶ RECALL, if the file still exists
+ *     REPAIR_FILE  ──▶ lock ──▶ RECALL
  *     a change that needs the content ──RECALL──▶ RECALLED ──▶ as if granted now
  */
 
@@ -24,40 +25,57 @@ is_being_mended(const struct router *self, struct view path)
     return false;
 }
 
-static void
-begin_offload(struct router *self, const struct message_offload *m)
+/* Create a request that has no client. */
+static struct request *
+internal_request_new(struct router *self, enum message_tag tag, struct view path)
 {
     struct request *r = memory_new(sizeof *r);
 
-    r->is_damaged = m->damaged;
     r->router = self;
     r->number = self->next_number++;
-    r->tag = OFFLOAD;
-    r->path = view_dup(m->path);
-    r->content_id = m->content_id;
-    if (m->damaged)
-        LOG(WARN, "mending", "path=%s", log_quote(r->path));
+    r->tag = tag;
+    r->is_internal = true;
+    r->path = view_dup(path);
     body_init(&r->body);
     HASH_ADD(hh, self->requests, number, sizeof r->number, r);
-    change_lock(r);
+    return r;
 }
 
 void
 repair_primary(struct router *self, struct view path)
 {
-    if (!is_being_mended(self, path))
-        begin_offload(self, &(struct message_offload){ .path = path, .damaged = true });
+    struct request *r;
+
+    if (is_being_mended(self, path))
+        return;
+    r = internal_request_new(self, REPAIR_FILE, path);
+    r->is_damaged = true;
+    LOG(WARN, "mending", "path=%s", log_quote(r->path));
+    change_lock(r);
 }
 
 void
-on_offload(void *arg, struct envelope *envelope)
+on_repair_file(void *arg, struct envelope *envelope)
 {
-    const struct message_offload *m = &envelope_message(envelope)->offload;
+    repair_primary(arg, envelope_message(envelope)->repair_file.path);
+}
 
-    if (m->damaged)
-        repair_primary(arg, m->path);
-    else
-        begin_offload(arg, m);
+void
+on_rewrite_file(void *arg, struct envelope *envelope)
+{
+    const struct message_rewrite_file *m = &envelope_message(envelope)->rewrite_file;
+
+    change_lock(internal_request_new(arg, REWRITE_FILE, m->path));
+}
+
+void
+on_release_file(void *arg, struct envelope *envelope)
+{
+    const struct message_release_file *m = &envelope_message(envelope)->release_file;
+    struct request *r = internal_request_new(arg, RELEASE_FILE, m->path);
+
+    r->content_id = m->content_id;
+    change_lock(r);
 }
 
 static void
@@ -68,26 +86,35 @@ send_recall(struct request *r)
             .tag = RECALL,
             .recall = { .request = r->number,
                 .path = view_of(r->path),
-                .rewrite = r->tag == OFFLOAD || r->is_damaged,
+                .rewrite = r->is_internal || r->is_damaged,
                 .damaged = r->is_damaged },
         },
         NULL);
 }
 
 void
-granted_offload(struct request *r)
+granted_rewrite(struct request *r)
 {
     struct attributes attributes;
     struct report report;
     const enum outcome outcome = look_with_attributes(r, &r->old, &attributes, &report);
     const bool is_file = outcome == DONE && !r->old.is_directory;
 
-    if (r->content_id == 0 && !r->has_ended && (is_file || r->is_damaged)) {
+    if (!r->has_ended && (is_file || r->is_damaged))
         send_recall(r);
-        return;
-    }
-    if (r->content_id == 0 || r->file.content_id != 0 ||
-        (outcome != DONE && !cause_is_absent(report.cause))) {
+    else
+        request_free(r);
+}
+
+void
+granted_release(struct request *r)
+{
+    struct attributes attributes;
+    struct report report;
+    const enum outcome outcome = look_with_attributes(r, &r->old, &attributes, &report);
+    const bool is_file = outcome == DONE && !r->old.is_directory;
+
+    if (r->file.content_id != 0 || (outcome != DONE && !cause_is_absent(report.cause))) {
         request_free(r);
         return;
     }
@@ -140,7 +167,7 @@ on_recalled(void *arg, struct envelope *envelope)
         r->is_base_proved = r->is_staged;
         upload_drop_stage(r);
     }
-    if (r->tag == OFFLOAD)
+    if (r->is_internal)
         request_answer(r, outcome, &report);
     else if (outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);

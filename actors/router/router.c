@@ -190,7 +190,7 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
     struct report worded = *report;
 
     if (report->cause == CAUSE_DAMAGED && request->has_lock && !request->is_committed &&
-        request->tag != OFFLOAD) /* the change builds on the file, and may succeed later */
+        !request->is_internal) /* the change builds on the file, and may succeed later */
         repair_primary(request->router, view_of(request->path));
     client_error_of_failure(request, &worded, false);
     request_answer(request, outcome, &worded);
@@ -363,7 +363,10 @@ static const struct handler handlers[] = {
     { READ_RESPONSE, on_read_response },
     { ROUTED, on_routed },
     { BACKUP_RESPONSE, on_backup_response },
-    { OFFLOAD, on_offload },
+    { COUNTED, on_counted },
+    { RELEASE_FILE, on_release_file },
+    { REWRITE_FILE, on_rewrite_file },
+    { REPAIR_FILE, on_repair_file },
     { RECALLED, on_recalled },
     { RECONFIGURE, on_next_conf },
 };

@@ -79,6 +79,7 @@ struct request {
     struct session *session; /* NULL: the client is gone */
     uint64_t number, id, began_ns;
     enum message_tag tag;
+    bool is_internal; /* from another actor, not from a client */
     bool has_lock, is_committed;
 
     char *uri, *to_uri; /* as the client wrote them, for error messages */
@@ -120,7 +121,7 @@ struct request {
     uint64_t stale_ms; /* as in ROUTE */
     uint64_t min_seq;
     bool is_for_primary;              /* no backup is asked */
-    bool is_damaged;                  /* as in OFFLOAD */
+    bool is_damaged;                  /* as in RECALL */
     bool shows_damage;                /* as in READ_REQUEST */
     bool verifies;                    /* as in READ */
     uint64_t seq;                     /* the primary's seq of the path, or 0 */
@@ -140,7 +141,7 @@ struct request {
     bool is_suspended;   /* the step waits for a fiber, or for the primary */
     bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
 
-    uint64_t content_id; /* as in OFFLOAD */
+    uint64_t content_id; /* as in RELEASE_FILE */
     bool was_recalled;
     struct file file;        /* the row at path, from the last look */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
@@ -276,14 +277,17 @@ void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
 
 /* recalls.c */
-void granted_offload(struct request *);
+void granted_release(struct request *);
+void granted_rewrite(struct request *);
 /* true: the file's content is recalled to the primary first; then change_granted runs again. */
 bool recall(struct request *);
 /* true: the file is proved first, and mended if damaged; then change_granted runs again. */
 bool prove_first(struct request *);
 /* Have the damaged file on the primary written again from a backup. */
 void repair_primary(struct router *, struct view path);
-void on_offload(void *, struct envelope *);
+void on_release_file(void *, struct envelope *);
+void on_rewrite_file(void *, struct envelope *);
+void on_repair_file(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 
 /* conditions.c */
@@ -381,6 +385,7 @@ void on_verify(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_read_response(void *, struct envelope *);
+void on_counted(void *, struct envelope *);
 void on_page_response(void *, struct envelope *);
 
 #endif

@@ -75,13 +75,10 @@ on_retry_paths(void *arg, struct envelope *envelope)
 {
     const struct message_retry_paths *m = &envelope_message(envelope)->retry_paths;
     struct journal *self = arg;
-    struct report report = { .cause = CAUSE_NONE };
     uint64_t count = 0;
-    const enum outcome outcome =
-        m->holder.length > 0 ? extras_prune(self, m->holder, &count, &report) : DONE;
     char *path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
 
-    for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++) {
+    for (unsigned b = 0; b < self->backup_count; b++) {
         if (!self->feeds[b].scanning.wanted)
             self->feeds[b].scanning.wanted = OWN_REMEDIES;
         if (feed_down_by(self, b))
@@ -93,13 +90,26 @@ on_retry_paths(void *arg, struct envelope *envelope)
     }
     free(path);
     host_post(self->host, "router",
-        &(struct message){ .tag = COMMITTED,
-            .committed = { .request = m->request,
+        &(struct message){ .tag = COUNTED, .counted = { .request = m->request, .count = count } },
+        NULL);
+}
+
+void
+on_prune_files(void *arg, struct envelope *envelope)
+{
+    const struct message_prune_files *m = &envelope_message(envelope)->prune_files;
+    struct journal *self = arg;
+    struct report report = { .cause = CAUSE_NONE };
+    uint64_t count = 0;
+    const enum outcome outcome = extras_prune(self, m->place, &count, &report);
+
+    host_post(self->host, "router",
+        &(struct message){ .tag = COUNTED,
+            .counted = { .request = m->request,
                 .outcome = outcome,
                 .cause = report.cause,
                 .reason = view_of(report.text),
-                .is_final = true,
-                .acked = count } },
+                .count = count } },
         NULL);
 }
 

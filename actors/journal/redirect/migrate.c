@@ -116,14 +116,13 @@ send_answer(struct journal *self, uint64_t request)
             path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
     host_post(self->host, "router",
         &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = request,
+            .tag = COUNTED,
+            .counted = { .request = request,
                 .outcome = is_partial ? REFUSED : DONE,
                 .cause = report.cause,
                 .reason = view_of(report.text),
-                .is_final = true,
-                .required = migration->is_on,
-                .acked = migration->moved },
+                .is_busy = migration->is_on,
+                .count = migration->moved },
         },
         NULL);
 }
@@ -225,7 +224,7 @@ write_again(struct journal *self, const char *path)
 {
     note_wrong(self);
     host_post(self->host, "router",
-        &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path) } }, NULL);
+        &(struct message){ .tag = REWRITE_FILE, .rewrite_file.path = view_of(path) }, NULL);
 }
 
 static size_t

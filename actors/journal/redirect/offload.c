@@ -7,7 +7,7 @@
  *       │          private name, which no rename, removal or comparison of paths touches
  *     VERIFY_COPY      if the primary's bytes have another hash, they are set aside
  *       │
- *     OFFLOAD    the router waits until no client changes the file
+ *     lock       RELEASE_FILE: the router waits until no client changes the file
  *       │
  *     RELEASE       is logged like any change; the primary removes the content
  *       │
@@ -37,7 +37,7 @@ enum {
     BACKOFF_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
     BACKOFF_MAX_MS = 5000,
     FAILED_BACKOFF_MS = 500, /* backoff of a backup after a failed task */
-    ASK_AGAIN_MS = 10000,    /* repeat OFFLOAD, because the router need not answer */
+    ASK_AGAIN_MS = 10000,    /* repeat a request, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
 
@@ -51,15 +51,14 @@ offload_soon(struct journal *self)
 static void
 ask_router(struct journal *self, const char *path, uint64_t content_id, bool recalls)
 {
+    const struct message rewrite = { .tag = REWRITE_FILE, .rewrite_file.path = view_of(path) };
+    const struct message release = { .tag = RELEASE_FILE,
+        .release_file = { .path = view_of(path), .content_id = content_id } };
+
     if (offload_task_find(self, content_id))
         return;
     offload_task_new(self, ASKED, content_id, "")->until_ms = clock_ms() + ASK_AGAIN_MS;
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = OFFLOAD,
-            .offload = { .path = view_of(path), .content_id = recalls ? 0 : content_id },
-        },
-        NULL);
+    host_post(self->host, "router", recalls ? &rewrite : &release, NULL);
 }
 
 /* Another program may have edited the primary's file, and kept its size and time. */

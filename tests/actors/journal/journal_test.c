@@ -264,8 +264,8 @@ begin_with_redirected_file(void)
     journal_redirects = "";
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     backup_answer(backup_await_keep(to_backup), DONE, CAUSE_NONE);
-    check(journal_receive(to_router)->tag == OFFLOAD &&
-        envelope_message(journal_heard)->offload.content_id == 1);
+    check(journal_receive(to_router)->tag == RELEASE_FILE &&
+        envelope_message(journal_heard)->release_file.content_id == 1);
 }
 
 /* After the renames, the content is named after a different change. */
@@ -482,9 +482,10 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
         &body);
     done_on_the_primary(PUT, "/d/b", "");
     check(page_response().held == 1);
-    journal_send((struct message){ .tag = RETRY_PATHS,
-        .retry_paths = { .request = 1, .holder = view_of("b1") } });
-    check(router_hears_the_end_of(1, CAUSE_NONE) && page_response().held == 0);
+    journal_send((struct message){ .tag = PRUNE_FILES,
+        .prune_files = { .request = 1, .place = view_of("b1") } });
+    check(journal_receive(to_router)->tag == COUNTED &&
+        envelope_message(journal_heard)->counted.outcome == DONE && page_response().held == 0);
     journal_end();
 }
 

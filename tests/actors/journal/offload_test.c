@@ -42,8 +42,8 @@ a_target_that_can_keep_nothing_holds_up_no_other(void)
     write_redirected();
     backup_answer(backup_await_keep(to_backup), REFUSED, CAUSE_UNSUPPORTED);
     backup_answer(backup_await_keep(to_other), DONE, CAUSE_NONE);
-    check(journal_receive(to_router)->tag == OFFLOAD &&
-        envelope_message(journal_heard)->offload.content_id == 1);
+    check(journal_receive(to_router)->tag == RELEASE_FILE &&
+        envelope_message(journal_heard)->release_file.content_id == 1);
     journal_end();
     inbox_close(&to_other);
 }
