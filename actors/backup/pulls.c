@@ -8,8 +8,8 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include "actors/encryption/form.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 #include "base/hex.h"
 
 #include <inttypes.h>
@@ -104,7 +104,7 @@ pull_begin(struct job *job, uint64_t offset)
     struct pull *pull = pull_new(self, job->fiber, &job->item);
 
     pull->offset = offset;
-    pull->wanted = cipher_encrypted_size(LAYOUT_SEGMENTS, job->item.row.size - offset);
+    pull->wanted = form_size_max(job->item.row.size - offset);
     pull->is_small = job->reserved == 0;
     if (job->offer.awaited)
         DL_PREPEND(self->pulls.hungry, pull);

@@ -518,7 +518,7 @@ catalog_close(struct catalog **catalog)
     sqlite3_close(self->db);
     catalog_free_sums(self);
     condition_free(&self->sharing.changed);
-    keys_free(&self->keys);
+    secrets_free(&self->secrets);
     free(self->holders);
     free(self->file);
     free(self);

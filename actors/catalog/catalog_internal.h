@@ -11,6 +11,7 @@
 
 #include "actors/catalog/catalog.h"
 
+#include "actors/encryption/secrets.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/thread.h"
@@ -226,8 +227,7 @@ struct catalog {
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
     char *holders;                  /* returned by the last lookup in `redirected` */
     struct attributes attributes;   /* of the last row that was read */
-    struct keys *keys;              /* or NULL */
-    bool encrypts;
+    struct secrets *secrets;        /* or NULL */
 
     /* For the threads of files.h. */
     struct sharing {

@@ -1,39 +1,19 @@
-/*
- * The secrets of a row: the hash and the attributes. A plain hash would confirm a guess of the
- * content. So with encryption, a secret is stored like a small file of the account _system
- * (docs/reference/envelope.md).
- */
+/* catalog_secrets - keeps the hashes and the attributes of all rows under the current root key. */
 
 #include "actors/catalog/catalog_internal.h"
 
-#include "base/crypto/cipher.h"
-
-#define OWNER "/catalog"
 #define KEY_ID "key" /* a number: the root key of all secrets; 0: the secrets are plain */
 
 void
 catalog_encrypt(const struct catalog *self, struct view plain, struct attributes *stored)
 {
-    struct bytes encrypted = { NULL, 0, 0 };
-
-    if (self->encrypts && plain.length > 0)
-        cipher_encrypt(self->keys, OWNER, plain, &encrypted);
-    attributes_fill(stored, self->encrypts ? bytes_view(&encrypted) : plain);
-    bytes_free(&encrypted);
+    secrets_encrypt(self->secrets, plain, stored);
 }
 
-/* A plain hash may begin like an encrypted file, but is shorter. */
 void
 catalog_decrypt(const struct catalog *self, struct view stored, struct attributes *plain)
 {
-    const bool is_encrypted = stored.length > CIPHER_OVERHEAD && cipher_is_encrypted(stored);
-    struct bytes decrypted = { NULL, 0, 0 };
-    struct report untold;
-
-    if (is_encrypted && self->keys)
-        cipher_decrypt(self->keys, OWNER, stored, &decrypted, &untold);
-    attributes_fill(plain, is_encrypted ? bytes_view(&decrypted) : stored);
-    bytes_free(&decrypted);
+    secrets_decrypt(self->secrets, stored, plain);
 }
 
 /* If the old key is gone, the result is NULL, and the file is hashed again. */
@@ -65,11 +45,11 @@ catalog_erase_log(struct catalog *self)
 enum outcome
 catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct report *report)
 {
-    const uint64_t key_id = encrypts ? keys_id(keys, 0) : 0;
+    uint64_t key_id;
     enum outcome outcome;
 
-    self->keys = keys ? keys_hold(keys) : NULL;
-    self->encrypts = encrypts;
+    self->secrets = secrets_new(keys, encrypts);
+    key_id = secrets_key_id(self->secrets);
     if (catalog_number(self, KEY_ID) == key_id)
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });

@@ -1,6 +1,8 @@
 #include "actors/encryption/form.h"
 
 #include "backends/encrypted/encrypted.h"
+#include "backends/place/place.h"
+#include "base/crypto/cipher.h"
 #include "base/names/path.h"
 #include "conf/conf.h"
 
@@ -24,25 +26,71 @@ form_of(const struct conf *conf, unsigned backup)
     return form;
 }
 
-enum cipher_layout
-form_layout(const struct form *self, uint64_t size)
+struct form
+form_of_place(const struct backend_args *args)
 {
-    return size >= self->segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
+    const struct encrypted_args *encrypted = &args->encrypted;
+
+    return (struct form){ encrypted->keys, is_encrypting(encrypted), encrypted->segments_from };
+}
+
+struct form
+form_plain(struct keys *keys)
+{
+    return (struct form){ .keys = keys };
+}
+
+/* ---- files --------------------------------------------------------------------------------- */
+
+uint64_t
+form_size_max(uint64_t plain_bytes)
+{
+    return cipher_encrypted_size(LAYOUT_SEGMENTS, plain_bytes);
 }
 
 bool
 form_fits(const struct form *self, const char *path, struct view header)
 {
     struct file_key key = { .root = 0 };
-    struct report untold;
+    struct report ignored;
     const bool fits = header.length >= CIPHER_HEADER &&
-        file_key_unwrap(self->keys, path, header.at, &key, &untold) == DONE && key.root == 0 &&
+        file_key_unwrap(self->keys, path, header.at, &key, &ignored) == DONE && key.root == 0 &&
         (key.layout == LAYOUT_WHOLE || self->segments_from != UINT64_MAX);
 
     file_key_erase(&key);
     return fits;
 }
 
+bool
+form_may_be_outdated(const struct conf *conf)
+{
+    return conf->keys && (keys_count(conf->keys) > 1 || conf->encrypts_whole);
+}
+
+bool
+form_content(const struct form *self, const char *path, const struct body *content,
+    bool is_encrypted, struct body *stored)
+{
+    struct bytes converted = { NULL, 0, 0 };
+    struct report ignored;
+    bool is_done = true;
+
+    if (is_encrypted == self->encrypts) {
+        body_share(stored, content);
+        return true;
+    }
+    if (self->encrypts)
+        cipher_encrypt(self->keys, path, body_view(content), &converted);
+    else
+        is_done = self->keys &&
+            cipher_decrypt(self->keys, path, body_view(content), &converted, &ignored) == DONE;
+    body_take(stored, &converted);
+    return is_done;
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+/* Replace a SHA-256 by an HMAC of that hash, the layout and the account. */
 static void
 key_hash(struct keys *keys, unsigned root, bool is_large_whole, const char *path,
     uint8_t hash[CONTENT_HASH_BYTES])
@@ -82,18 +130,25 @@ form_recognizes(struct keys *keys, const char *path, const uint8_t plain[CONTENT
     return view_equal(content_hash_view(plain), recorded);
 }
 
-uint64_t
-form_attributes(const struct form *self, const char *path, struct view plain,
+void
+form_attributes(const struct form *self, const char *path, struct view given,
     struct attributes *stored)
+{
+    attributes_fill(stored, given);
+    if (self->encrypts)
+        attributes_encrypt(self->keys, path, stored);
+    else if (self->keys)
+        attributes_decrypt(self->keys, path, stored);
+}
+
+uint64_t
+form_label(const struct form *self, const char *path, struct view plain)
 {
     struct fingerprint text = { .size = 0 };
     uint64_t label = 0;
 
-    attributes_fill(stored, plain);
     if (plain.length == 0)
         return 0;
-    if (self->encrypts)
-        attributes_encrypt(self->keys, path, stored);
     content_hash_of(plain, text.hash);
     form_hash(self, path, &text);
     for (size_t i = 0; i < sizeof label; i++)
@@ -101,22 +156,34 @@ form_attributes(const struct form *self, const char *path, struct view plain,
     return label;
 }
 
-bool
-form_content(const struct form *self, const char *path, const struct body *content,
-    bool is_encrypted, struct body *stored)
-{
-    struct bytes converted = { NULL, 0, 0 };
-    struct report untold;
-    bool is_done = true;
+/* ---- the guard ----------------------------------------------------------------------------- */
 
-    if (is_encrypted == self->encrypts) {
-        body_share(stored, content);
-        return true;
-    }
+void
+form_make_guard(const struct form *self, struct bytes *guard)
+{
     if (self->encrypts)
-        cipher_encrypt(self->keys, path, body_view(content), &converted);
-    else
-        is_done = cipher_decrypt(self->keys, path, body_view(content), &converted, &untold) == DONE;
-    body_take(stored, &converted);
-    return is_done;
+        cipher_encrypt(self->keys, PLACE_GUARD, view_of(""), guard);
+}
+
+enum outcome
+form_check_guard(const struct conf *conf, unsigned index, struct blocking stored,
+    struct report *report)
+{
+    const struct conf_backend *backup = &conf->backups[index];
+    char guard[CIPHER_OVERHEAD];
+    struct reading reading = { .path = PLACE_GUARD, .into = guard, .length = sizeof guard };
+    const struct backend_args args = { .name = backup->name,
+        .place = backup->place,
+        .encrypted = { .keys = conf->keys,
+            .is_plain = !backup->is_encrypted,
+            .allows_other = conf->allows_plain } };
+    struct place place = { .shape = SHAPE_ENCRYPTED };
+
+    if (blocking_read(stored, &reading, report) != DONE ||
+        !cipher_is_encrypted((struct view){ guard, reading.got }))
+        return DONE;
+    place.has_other_key =
+        place_try_keys(&args.encrypted, PLACE_GUARD, (struct view){ guard, reading.got },
+            &place.has_old_guard, report) != DONE;
+    return place_check_shape(&place, &args, report);
 }

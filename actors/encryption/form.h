@@ -1,42 +1,61 @@
 #ifndef ACTORS_ENCRYPTION_FORM_H
 #define ACTORS_ENCRYPTION_FORM_H
 /*
- * form - rows and content as one backup stores them.
+ * form - hashes, attributes and small content as one place stores them: plain or encrypted.
  *
  * A backup has no key, and a plain hash would confirm a guess of the content. So an encrypted
- * backup knows a version only by a keyed hash (docs/reference/manifest.md). That hash also covers the root
- * key, the account and the layout. A copy with the same keyed hash is thus right as it is, and a new
- * key makes every copy outdated.
+ * backup knows a version only by a keyed hash (docs/reference/manifest.md). That hash also covers
+ * the root key, the account and the layout. A copy with the same keyed hash is thus right as it is,
+ * and a new key makes every copy outdated.
+ *
+ * Each `path` is the client's path of the file, and selects the key of the account.
  */
-#include "base/attributes.h"
-#include "base/content_hash.h"
-#include "base/crypto/cipher.h"
+#include "backends/backend.h"
 #include "transport/body.h"
 
 struct conf;
 
 struct form {
-    struct keys *keys; /* of the workspace, held by the configuration; or NULL */
+    struct keys *keys; /* of the workspace, not held; or NULL */
     bool encrypts;
-    uint64_t segments_from; /* bytes */
+    uint64_t segments_from; /* bytes; UINT64_MAX: only OpenViking's layout */
 };
 
 struct form form_of(const struct conf *, unsigned backup);
+struct form form_of_place(const struct backend_args *);
 struct form form_keyed(const struct conf *); /* encrypts, if the workspace has keys */
-enum cipher_layout form_layout(const struct form *, uint64_t size);
-/* True if a file with these first bytes has the newest key and an allowed layout. */
+struct form form_plain(struct keys *);       /* decrypts, if there are keys */
+
+/* ---- files ---- */
+
+/* Return the most bytes that content of this size needs in any form. */
+uint64_t form_size_max(uint64_t plain_bytes);
+/* Return true if a file with these first bytes has the current key and an allowed layout. */
 bool form_fits(const struct form *, const char *path, struct view header);
+/* Return true if files may have a retired key, or a layout that the configuration now forbids. */
+bool form_may_be_outdated(const struct conf *);
+/* Convert the content of a small file. False: no key decrypts the bytes, and `stored` is empty. */
+bool form_content(const struct form *, const char *path, const struct body *, bool is_encrypted,
+    struct body *stored);
+
+/* ---- rows ---- */
 
 /* Replace the SHA-256 of the content by the hash for the backup. An unknown hash stays unknown. */
 void form_hash(const struct form *, const char *path, struct fingerprint *);
-/* True if `recorded` stands for this SHA-256 in any form, also with a retired key. No keys: NULL. */
+/* Return true if `recorded` stands for this SHA-256 in any form. The keys may be NULL. */
 bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
     struct view recorded);
-/* Convert plain attributes. Returns their label for an ITEM. */
-uint64_t form_attributes(const struct form *, const char *path, struct view plain,
-    struct attributes *);
-/* Convert the content of a small file. False: the bytes cannot be decrypted. */
-bool form_content(const struct form *, const char *path, const struct body *, bool is_encrypted,
-    struct body *stored);
+/* Convert attributes of either form. */
+void form_attributes(const struct form *, const char *path, struct view, struct attributes *stored);
+/* Return the label of plain attributes for an ITEM. Equal attributes have equal labels. */
+uint64_t form_label(const struct form *, const char *path, struct view plain);
+
+/* ---- the guard: an empty file that shows the form and the key of its place ---- */
+
+/* Append the content of a new guard. */
+void form_make_guard(const struct form *, struct bytes *guard);
+/* Read the guard of a backup. REFUSED: the guard is encrypted, and the settings or keys do not fit. */
+enum outcome form_check_guard(const struct conf *, unsigned backup, struct blocking stored,
+    struct report *);
 
 #endif

@@ -10,8 +10,8 @@
 
 #include "actors/journal/journal_internal.h"
 
+#include "actors/encryption/form.h"
 #include "actors/policy/rules.h"
-#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -59,9 +59,9 @@ op_attributes(const struct op *op)
 void
 op_decrypt_attributes(const struct journal *self, const struct op *op, struct attributes *plain)
 {
-    attributes_fill(plain, op_attributes(op));
-    if (self->primary.args.encrypted.keys)
-        attributes_decrypt(self->primary.args.encrypted.keys, op->path, plain);
+    const struct form form = form_plain(self->primary.args.encrypted.keys);
+
+    form_attributes(&form, op->path, op_attributes(op), plain);
 }
 
 static struct op *

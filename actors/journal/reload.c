@@ -20,6 +20,7 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/encryption/root_keys.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -91,7 +92,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
         (backup->is_fresh || !was->excludes ||
             policies_digest(was->excludes) == policies_digest(is->excludes)) &&
         (is->has_history || was->serves_reads == is->serves_reads) &&
-        (!old->keys || keys_count(old->keys) == keys_count(old->next->keys)))
+        !root_keys_have_changed(old->keys, old->next->keys))
         *actor = *feed = b;
     else if (was->receives && is->receives && !backup->is_fresh && !self->backups[b].is_fresh)
         *feed = b;

@@ -8,6 +8,7 @@
 #include "actors/reader/source.h"
 #include "backends/backend.h"
 #include "backends/request.h"
+#include "base/crypto/cipher.h"
 #include "transport/link.h"
 
 #include <uthash.h>
@@ -48,6 +49,12 @@ struct supplies {
     uint64_t reads;             /* under way */
     size_t counts[BACKUPS_MAX]; /* by slot */
 };
+
+static enum cipher_layout
+layout_of(const struct form *form, uint64_t size)
+{
+    return size >= form->segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
+}
 
 /* ---- sending ------------------------------------------------------------------------------- */
 
@@ -230,7 +237,7 @@ convert(struct supply *self, struct bytes *bytes, bool is_last)
     if (self->stored && !self->decryptor) {
         if (!self->encryptor)
             self->encryptor = encryptor_new(self->form.keys, self->wanted.path,
-                form_layout(&self->form, found.size), &other);
+                layout_of(&self->form, found.size), &other);
         encryptor_add(self->encryptor, bytes_view(bytes), &other);
         if (is_last)
             encryptor_end(&self->encryptor, &other);
@@ -279,7 +286,7 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     self->plain = self->form.encrypts || !is_content ? content_hash_new() : NULL;
     self->stored = self->form.encrypts && is_content ? content_hash_new() : NULL;
     self->size = self->stored && !self->decryptor
-        ? cipher_encrypted_size(form_layout(&self->form, row->size), row->size)
+        ? cipher_encrypted_size(layout_of(&self->form, row->size), row->size)
         : self->end;
     outcome = pass_on(self, read, report);
     while (outcome == DONE && self->offset < self->end && !self->is_cancelled) {

@@ -10,6 +10,7 @@
 
 #include "actors/encryption/form.h"
 #include "backends/encrypted/encrypted.h"
+#include "base/crypto/cipher.h"
 #include "base/mtime.h"
 #include "base/names/past.h"
 

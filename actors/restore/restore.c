@@ -1,5 +1,7 @@
 #include "actors/restore/restore_internal.h"
 
+#include "actors/encryption/key_store.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -119,24 +121,14 @@ read_sample(struct run *self)
     return for_each_path(self, PATHS_LATER);
 }
 
-/* The server has its key in memory, but a restore needs the file. */
+/* Warn if the key file lacks the server's key. The server has its key in memory, but a restore needs the file. */
 static void
 check_key_file(struct run *self)
 {
-    struct keys *keys = NULL;
     struct report report;
-    bool has_key = false;
 
-    if (!self->is_served || !self->conf->keys || self->conf->key_provider != KEY_LOCAL)
-        return;
-    if (keys_read(self->conf->key_file, &keys, &report) == DONE)
-        report_set(&report, REFUSED, CAUSE_CONFIG, "%.300s has another key than the server",
-            self->conf->key_file);
-    for (unsigned i = 0; keys && i < keys_count(keys); i++)
-        has_key |= keys_id(keys, i) == keys_id(self->conf->keys, 0);
-    if (!has_key)
+    if (self->is_served && key_store_check_file(self->conf, &report) != DONE)
         summary_note(self, NOTE_KEY, NULL, report.text);
-    keys_free(&keys);
 }
 
 /*

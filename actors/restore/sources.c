@@ -9,7 +9,6 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
-#include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
 #include "base/names/uri.h"
@@ -26,6 +25,13 @@ enum {
     RETURN_MS = 12000,          /* for a worker to notice a new server, and to connect */
     AGAIN_MS = 200,
 };
+
+/* Return the index of a backup in the configuration. */
+static unsigned
+backup_index(const struct run *self, const struct source *source)
+{
+    return (unsigned) (source->backup - self->conf->backups);
+}
 
 /* ---- opening ------------------------------------------------------------------------------- */
 
@@ -139,9 +145,7 @@ add_row(struct run *self, struct source *source, struct message_item row, enum r
     content_hash_from(version.hash, row.hash);
     if (!source->backup || !source->backup->is_encrypted)
         form_hash(&form, path, &version);
-    attributes_fill(&attributes, row.attributes);
-    if (form.keys)
-        attributes_encrypt(form.keys, path, &attributes);
+    form_attributes(&form, path, row.attributes, &attributes);
     row.hash = content_hash_view(version.hash);
     row.attributes = attributes_view(&attributes);
     if (row.kind == NO_ROW || path_is_internal(row.path))
@@ -173,8 +177,7 @@ note_borrowed(const struct run *self, struct source *source, const struct messag
 {
     char *path = view_dup(row->path);
 
-    if (!rules_exclusion(self->conf, (unsigned) (self->named->backup - self->conf->backups), path,
-            row->size))
+    if (!rules_exclusion(self->conf, backup_index(self, self->named), path, row->size))
         source->borrowed_seq = MAX(source->borrowed_seq, row->seq);
     free(path);
 }
@@ -238,28 +241,6 @@ read_marker(struct run *self, struct source *source, struct fiber *fiber, struct
         "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
         "%s --unlisted",
         source->backup->place, source->name);
-}
-
-/* With a wrong key, every file would look damaged. */
-static enum outcome
-check_key(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
-{
-    char guard[CIPHER_OVERHEAD];
-    struct reading reading = { .path = PLACE_GUARD, .into = guard, .length = sizeof guard };
-    const struct backend_args args = { .name = source->name,
-        .place = source->backup->place,
-        .encrypted = { .keys = self->conf->keys,
-            .is_plain = !source->backup->is_encrypted,
-            .allows_other = self->conf->allows_plain } };
-    struct place place = { .shape = SHAPE_ENCRYPTED };
-
-    if (blocking_read(source_place(source, fiber), &reading, report) != DONE ||
-        !cipher_is_encrypted((struct view){ guard, reading.got }))
-        return DONE;
-    place.has_other_key =
-        place_try_keys(&args.encrypted, PLACE_GUARD, (struct view){ guard, reading.got },
-            &place.has_old_guard, report) != DONE;
-    return place_check_shape(&place, &args, report);
 }
 
 static void
@@ -330,8 +311,9 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
         outcome = read_marker(self, source, fiber, report);
     while (outcome != DONE && source_may_return(self, source, fiber, &until_ms, report));
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
-    if (outcome == DONE)
-        outcome = check_key(self, source, fiber, report);
+    if (outcome == DONE) /* with a wrong key, every file would look damaged */
+        outcome = form_check_guard(self->conf, backup_index(self, source),
+            source_place(source, fiber), report);
     if (outcome == DONE)
         outcome = read_manifest(self, source, fiber, report);
     source->has_rows = outcome == DONE;

@@ -1,9 +1,9 @@
 #include "actors/scan/scan.h"
 
+#include "actors/encryption/file_header.h"
 #include "backends/place/aside.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/system/pool.h"
@@ -53,7 +53,7 @@ struct look {
     struct entry entry;
     struct message_seen seen;
     const char *path;
-    char header[CIPHER_HEADER];
+    struct file_header header;
     struct report report;
 };
 
@@ -215,19 +215,13 @@ judge_content(struct look *self)
 static enum finding_kind
 read_header(struct look *self)
 {
-    struct reading reading = { .path = self->path,
-        .into = self->header,
-        .length = CIPHER_HEADER,
-        .shows_damage = true,
-        .wants_stored = true };
-    const enum outcome outcome = blocking_read(self->place, &reading, &self->report);
-    const struct view header = { self->header, reading.got };
+    const enum outcome outcome =
+        file_header_read(&self->header, self->place, self->path, &self->report);
 
     if (outcome != DONE)
         return judge_failure(self->scanner, outcome, &self->report);
     self->seen.has_header = true;
-    if (reading.got == CIPHER_HEADER && cipher_is_encrypted(header))
-        self->seen.header = header;
+    self->seen.header = self->header.view;
     return NO_DIFFERENCE;
 }
 

@@ -1,5 +1,6 @@
 #include "actors/server/keyring.h"
 
+#include "actors/encryption/key_store.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_look.h"
 #include "actors/server/places/workers.h"
@@ -10,47 +11,6 @@
 #include <stdio.h>
 
 enum { BACKUP_PATIENCE_MS = 3000 };
-
-/* ---- a key file ------------------------------------------------------------------------------ */
-
-static enum outcome
-file_read(const struct conf *conf, struct keys **keys, struct report *report)
-{
-    return keys_read(conf->key_file, keys, report);
-}
-
-static enum outcome
-file_make(const struct conf *conf, struct report *report)
-{
-    return keys_make(conf->key_file, report);
-}
-
-static enum outcome
-file_rotate(const struct conf *conf, struct report *report)
-{
-    return keys_rotate(conf->key_file, report);
-}
-
-static char *
-file_name(const struct conf *conf)
-{
-    return memory_print("the key file %.200s", conf->key_file);
-}
-
-static const struct key_store key_store_file = {
-    .read = file_read,
-    .make = file_make,
-    .rotate = file_rotate,
-    .name = file_name,
-};
-
-const struct key_store *
-key_store_of(const struct conf *conf)
-{
-    return conf->key_provider == KEY_VAULT ? &key_store_vault : &key_store_file;
-}
-
-/* ---- keys of any keeper ---------------------------------------------------------------------- */
 
 /* `is_encrypted`: the place has encrypted files, or its guard says so. */
 static enum outcome
@@ -112,12 +72,10 @@ check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *
 static enum outcome
 make_by_command(const struct conf *conf, struct report *report)
 {
-    struct keys *keys = NULL;
     struct visit visit;
-    enum outcome outcome = key_store_of(conf)->read(conf, &keys, report);
+    enum outcome outcome;
 
-    keys_free(&keys);
-    if (outcome == DONE || report->cause != CAUSE_NOT_FOUND)
+    if (!key_store_is_empty(conf))
         return key_store_of(conf)->make(conf, report); /* names the obstacle */
     outcome = visit_open(&visit, conf, report);
     outcome = check_unencrypted(conf, outcome == DONE, report);
@@ -156,16 +114,6 @@ keyring_rotate(const struct conf *conf, struct report *report)
     return outcome;
 }
 
-static enum outcome
-read_keys(struct conf *conf, struct report *report)
-{
-    enum outcome outcome = key_store_of(conf)->read(conf, &conf->keys, report);
-
-    if (outcome == DONE)
-        conf->key_id = keys_id(conf->keys, 0);
-    return outcome;
-}
-
 enum outcome
 keyring_fetch(struct conf *conf, struct report *report)
 {
@@ -174,7 +122,7 @@ keyring_fetch(struct conf *conf, struct report *report)
     if (conf->keys || conf->key_provider != KEY_VAULT ||
         !(conf->encrypts || (conf->allows_plain && conf->vault.address && conf->vault.token)))
         return DONE;
-    outcome = read_keys(conf, report);
+    outcome = key_store_load(conf, report);
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
@@ -202,7 +150,7 @@ keyring_open(struct conf *conf, struct report *report)
     if (outcome == DONE)
         outcome = key_store_of(conf)->make(conf, report);
     if (outcome == DONE)
-        outcome = read_keys(conf, report);
+        outcome = key_store_load(conf, report);
     if (outcome != DONE)
         return outcome;
     name = key_store_of(conf)->name(conf);

@@ -22,23 +22,4 @@ enum outcome keyring_init(const struct conf *, struct report *);
 /* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */
 enum outcome keyring_rotate(const struct conf *, struct report *);
 
-/*
- * keeper - the storage of the root key, from `encryption.provider`: a file, or HashiCorp Vault.
- */
-
-struct key_store {
-    /* Reads the key and the retired keys.  NOT_FOUND: there is no key yet. */
-    enum outcome (*read)(const struct conf *, struct keys **, struct report *);
-    /* Creates a key.  ALREADY_EXISTS: there is a key. */
-    enum outcome (*make)(const struct conf *, struct report *);
-    /* Creates a key, and retires the old key. */
-    enum outcome (*rotate)(const struct conf *, struct report *);
-    /* For messages: "the key file /etc/knarr/master.key".  The caller frees the text. */
-    char *(*name)(const struct conf *);
-};
-
-const struct key_store *key_store_of(const struct conf *);
-
-extern const struct key_store key_store_vault;
-
 #endif

@@ -8,8 +8,8 @@
  */
 #include "actors/restore/restore.h"
 #include "actors/catalog/catalog.h"
+#include "actors/encryption/key_store.h"
 #include "actors/journal/journal.h"
-#include "actors/server/keyring.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_look.h"

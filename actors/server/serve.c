@@ -361,14 +361,13 @@ static struct server *
 server_new(struct conf *conf, const char *named)
 {
     struct server *s = memory_new(sizeof *s);
+    struct backend_args primary;
 
     s->conf = conf;
     s->named = named;
-    backend_args_of(conf, &conf->primary, &s->primary);
+    backend_args_of(conf, &conf->primary, &primary);
+    backend_args_keep(&s->primary, &primary);
     s->primary_kind = backend_kind_of(conf, &conf->primary);
-    keys_hold(s->primary.encrypted.keys);
-    s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
-    s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
     http_init(s->http);
     s->inbox = inbox_open("supervisor");
     return s;
@@ -379,9 +378,7 @@ server_free(struct server *s)
 {
     inbox_close(&s->inbox);
     close(s->signals);
-    free((char *) (uintptr_t) s->primary.name);
-    free((char *) (uintptr_t) s->primary.place);
-    keys_free(&s->primary.encrypted.keys);
+    backend_args_drop(&s->primary);
     reload_fini(s);
     free(s->late);
     free(s);

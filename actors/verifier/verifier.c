@@ -2,6 +2,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
+#include "actors/encryption/file_header.h"
 #include "actors/encryption/form.h"
 #include "actors/reader/content.h"
 #include "actors/verifier/browse.h"
@@ -210,13 +211,9 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
     struct question *question = arg;
     struct verification proof = { .path = question->path, .owner = question->wanted.path };
     struct fingerprint found = { .size = question->wanted.row.size };
-    char header[CIPHER_HEADER];
-    struct reading stored = { .path = question->path,
-        .into = header,
-        .length = sizeof header,
-        .shows_damage = true };
-    enum outcome outcome =
-        blocking_read((struct blocking){ &proxy_kind, self->route.handle, fiber }, &stored, report);
+    struct file_header header;
+    enum outcome outcome = file_header_read(&header,
+        (struct blocking){ &proxy_kind, self->route.handle, fiber }, question->path, report);
 
     if (outcome == DONE)
         outcome = verify_copy((struct blocking){ self->kind, self->backend, fiber }, &proof, &found,
@@ -229,9 +226,8 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
             proof.owner);
     if (!fiber_is_cancelled(fiber))
         send_verdict(self, question->ticket,
-            !self->form.encrypts ||
-                !form_fits(&self->form, proof.owner, (struct view){ header, stored.got }),
-            outcome, report);
+            !self->form.encrypts || !form_fits(&self->form, proof.owner, header.view), outcome,
+            report);
     self->questions--;
     verification_fini(&proof);
     item_fini(&question->wanted);

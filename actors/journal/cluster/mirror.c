@@ -17,11 +17,11 @@
  */
 #include "actors/journal/journal_internal.h"
 
+#include "actors/encryption/form.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/request.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 
 #include <inttypes.h>
 
@@ -107,16 +107,11 @@ pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *
 static void
 take_body(struct mirror *self, struct op *op)
 {
-    const struct encrypted_args *encrypted = &self->journal->primary.args.encrypted;
-    struct bytes stored = { NULL, 0, 0 };
+    const struct form form = form_of_place(&self->journal->primary.args);
 
-    op->is_encrypted = is_encrypting(encrypted);
-    if (!op->is_encrypted) {
-        body_move(&op->body, &self->body);
-        return;
-    }
-    cipher_encrypt(encrypted->keys, op->to ? op->to : op->path, body_view(&self->body), &stored);
-    body_take(&op->body, &stored);
+    op->is_encrypted = form.encrypts;
+    form_content(&form, op->to ? op->to : op->path, &self->body, false, &op->body);
+    body_clear(&self->body);
 }
 
 /* A link to `source`; or, without a source, the leader's bytes from the offset on. */
@@ -213,7 +208,7 @@ has_former(struct mirror *self)
 static struct op *
 op_new(const struct mirror *self)
 {
-    const struct encrypted_args *encrypted = &self->journal->primary.args.encrypted;
+    const struct form form = form_of_place(&self->journal->primary.args);
     const struct message_item *row = &self->item.row;
     const enum change_kind kind =
         row->excluded || row->kind == NO_ROW ? REMOVE : (enum change_kind) row->kind;
@@ -230,9 +225,7 @@ op_new(const struct mirror *self)
             row->excluded ? 0 : row->seq, row->changed_ns, kind, self->offer.awaited } };
     body_init(&op->body);
     content_hash_from(op->hash, row->hash);
-    attributes_fill(&attributes, row->attributes);
-    if (is_encrypting(encrypted))
-        attributes_encrypt(encrypted->keys, op->path, &attributes);
+    form_attributes(&form, op->path, row->attributes, &attributes);
     op_set_attributes(op, attributes_view(&attributes));
     return op;
 }

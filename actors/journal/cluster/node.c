@@ -188,7 +188,7 @@ node_share(struct journal *self, unsigned b)
 {
     struct message_shared m = { .session = self->feeds[b].session.number,
         .counter = catalog_counter(self->catalog),
-        .key = self->conf->keys ? keys_id(self->conf->keys, 0) : 0,
+        .key = self->conf->key_id,
         .passed = catalog_forgotten(self->catalog),
         .left = leader_awaits(self, b) || !self->feeds[b].session.is_open
             ? 0

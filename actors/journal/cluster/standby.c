@@ -12,6 +12,7 @@
  */
 #include "actors/journal/journal_internal.h"
 
+#include "actors/encryption/root_keys.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -390,16 +391,6 @@ send_follow(struct journal *journal)
         NULL);
 }
 
-/* Without the leader's key, this node could not go on with the backups. */
-static bool
-has_key(struct keys *keys, uint64_t id)
-{
-    for (unsigned i = 0; keys && i < keys_count(keys); i++)
-        if (keys_id(keys, i) == id)
-            return true;
-    return id == 0;
-}
-
 static void
 begin_saving(struct journal *journal)
 {
@@ -480,7 +471,8 @@ on_leader_message(void *arg, struct envelope *envelope)
         take_assign(journal, &m->assign);
     if (m->tag == PIECE && mirror_of(self, m->piece.ticket))
         mirror_take_piece(mirror_of(self, m->piece.ticket), &m->piece, body_view(body));
-    if (m->tag == SHARED && !has_key(journal->conf->keys, m->shared.key))
+    /* Without the leader's key, this node could not go on with the backups. */
+    if (m->tag == SHARED && !root_keys_include(journal->conf->keys, m->shared.key))
         fail(journal,
             &(struct report){ CAUSE_CONFIG,
                 "this node lacks the leader's root key; copy the key files, and restart the "

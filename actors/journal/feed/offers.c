@@ -58,11 +58,12 @@ feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row 
     struct fingerprint version = { .size = row->size };
     struct attributes attributes;
     const bool is_excluded = feed_excludes(self, b, row);
-    const uint64_t label =
-        form_attributes(&form, row->path, is_excluded ? view_of("") : row->attributes, &attributes);
+    const struct view plain = is_excluded ? view_of("") : row->attributes;
+    const uint64_t label = form_label(&form, row->path, plain);
 
     memcpy(version.hash, row->hash, sizeof row->hash);
     form_hash(&form, row->path, &version);
+    form_attributes(&form, row->path, plain, &attributes);
     message_append(&(struct message){ .tag = ITEM,
                        .item = { .path = view_of(row->path),
                            .position = row->position,

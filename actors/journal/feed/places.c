@@ -483,6 +483,7 @@ feed_assign(struct journal *self, unsigned b)
 {
     const struct journal_backup *backup = &self->backups[b];
     struct feed *feed = &self->feeds[b];
+    const struct form form = form_of(self->conf, b);
     struct bytes guard = { NULL, 0, 0 };
     char marker[MARKER_TEXT_BYTES];
     struct body knowns;
@@ -491,8 +492,7 @@ feed_assign(struct journal *self, unsigned b)
     feed->assignment = ((self->epoch << 16) + ++self->assignments) << SESSION_BITS | 1;
     feed->heard_ms = clock_ms();
     feed->is_unheard = backup->receives;
-    if (form_of(self->conf, b).encrypts)
-        cipher_encrypt(self->conf->keys, PLACE_GUARD, view_of(""), &guard);
+    form_make_guard(&form, &guard);
     pack_knowns(self, b, &knowns);
     feed_post(self, b,
         (struct message){ .tag = ASSIGN,

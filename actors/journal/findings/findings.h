@@ -15,14 +15,13 @@
  *
  * `place` is 0 for the primary, and else 1 + the index of the backup.
  */
+#include "actors/encryption/root_keys.h"
 #include "actors/scan/scan.h"
-#include "base/crypto/keys.h"
 #include "base/health/assess.h"
 
 struct journal;
 struct op;
 
-enum { KEY_NONE = ROOTS_MAX, KEY_UNKNOWN, KEY_COUNTS };
 enum { MENDS_MAX = 16 };
 
 /* The scans of one place. */

@@ -11,10 +11,10 @@
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart.  Downloads
  * cost money, so the scheduled scan of a bucket reads only the headers.
  */
+#include "actors/encryption/file_header.h"
 #include "actors/journal/journal_internal.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -266,18 +266,14 @@ count_key(struct journal *self, unsigned place, const char *path, struct view he
     const bool is_plain =
         !(place > 0 ? &self->conf->backups[place - 1] : &self->conf->primary)->is_encrypted;
     struct scanning *scan = scanning_of(self, place);
-    struct file_key key = { .root = KEY_NONE };
     char owner[PATH_BYTES_MAX + 1];
-    struct report untold;
     unsigned root;
 
     if (!inner || !finding_owner(self, place, inner, owner) || path_is_internal(view_of(owner)))
         return true;
-    if (header.length == CIPHER_HEADER &&
-        file_key_unwrap(self->conf->keys, owner, header.at, &key, &untold) != DONE)
-        key.root = is_plain ? KEY_NONE : KEY_UNKNOWN;
-    root = key.root;
-    file_key_erase(&key);
+    root = file_header_root(self->conf->keys, owner, header);
+    if (root == KEY_UNKNOWN && is_plain) /* plain content may begin like a header */
+        root = KEY_NONE;
     if (scan->running == ASKED_SCAN) {
         scan->asked.keys[root]++;
         scan->asked.plain_versions += is_version && !is_plain && root == KEY_NONE;

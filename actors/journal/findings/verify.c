@@ -100,20 +100,15 @@ static uint64_t
 pack_keys(const struct journal *self, const struct asked_scan *asked, struct bytes *packed)
 {
     uint64_t count = 0;
-    char id[24];
+    struct root_key_label label;
 
     for (unsigned root = 0; root < KEY_COUNTS; root++) {
         if (asked->keys[root] == 0)
             continue;
-        if (root < ROOTS_MAX)
-            snprintf(id, sizeof id, "%016" PRIx64, keys_id(self->conf->keys, root));
-        else
-            strcpy(id, root == KEY_NONE ? "none" : "unknown");
+        label = root_keys_label(self->conf->keys, root);
         message_append(&(struct message){ .tag = COUNTER,
-                           .counter = { view_of(root == 0          ? "current"
-                                                : root < ROOTS_MAX ? "retired"
-                                                                   : "other"),
-                               view_of(id), view_of(""), asked->keys[root] } },
+                           .counter = { view_of(label.role), view_of(label.id), view_of(""),
+                               asked->keys[root] } },
             packed);
         count++;
     }

@@ -27,9 +27,9 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/encryption/form.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/memory.h"
 
@@ -413,17 +413,16 @@ salvage_content(const struct journal *self, const struct op *op, journal_content
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .mode = op->mode };
-    struct bytes plain = { NULL, 0, 0 };
+    const struct form form = form_plain(self->conf->keys);
     struct attributes attributes;
-    struct report untold;
+    struct body plain;
 
     op_decrypt_attributes(self, op, &attributes);
     row.attributes = attributes_view(&attributes);
     memcpy(row.hash, op->hash, sizeof row.hash);
-    if (op->is_encrypted && self->conf->keys)
-        cipher_decrypt(self->conf->keys, row.path, body_view(&op->body), &plain, &untold);
-    each(context, &row, op->stage, op->is_encrypted ? bytes_view(&plain) : body_view(&op->body));
-    bytes_free(&plain);
+    form_content(&form, row.path, &op->body, op->is_encrypted, &plain);
+    each(context, &row, op->stage, body_view(&plain));
+    body_clear(&plain);
 }
 
 enum outcome

@@ -25,6 +25,7 @@
 
 #include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/encryption/form.h"
 #include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
@@ -44,15 +45,6 @@ enum {
 
 #define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
 
-/* Files may have an old form: a retired key, or the layout that OpenViking cannot read. */
-static bool
-has_old_forms(const struct journal *self)
-{
-    const struct conf *conf = self->conf;
-
-    return conf->keys && (keys_count(conf->keys) > 1 || conf->encrypts_whole);
-}
-
 /*
  * Content in transit to a backup may have been read before it got the new form. So with old
  * forms, the first pass is never the last.
@@ -60,7 +52,7 @@ has_old_forms(const struct journal *self)
 static struct migration
 first_time(const struct journal *self)
 {
-    return (struct migration){ .is_on = true, .is_right = !has_old_forms(self) };
+    return (struct migration){ .is_on = true, .is_right = !form_may_be_outdated(self->conf) };
 }
 
 /* The request is answered after a checkpoint has saved the wish. */
@@ -355,7 +347,7 @@ migrate_checked(struct journal *self, const struct offload_task *task,
 static void
 look_at_released(struct journal *self, struct catalog_redirected *redirected)
 {
-    if (has_old_forms(self))
+    if (form_may_be_outdated(self->conf))
         map_changes(self, redirected->path); /* rewrite the map, so it needs no retired key */
     if (rules_placement(self->conf, redirected->path, redirected->size, true, true) ==
         CONTENT_RETURNS) {

@@ -13,7 +13,7 @@
  * API documentation, of the transit engine and of both KV engines.
  */
 
-#include "actors/server/keyring.h"
+#include "actors/encryption/key_store.h"
 
 #include "backends/s3/request/http.h"
 #include "base/bucket/credentials.h"
