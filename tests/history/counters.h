@@ -2,7 +2,7 @@
 #define TESTS_HISTORY_COUNTERS_H
 
 /*
- * counters - every item ends in exactly one state, so the numbers add up (I10).
+ * counters - every item ends in exactly one state, so the numbers add up.
  *
  *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED DEAD PENDING      one line per backup
  */

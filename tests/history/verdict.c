@@ -17,7 +17,7 @@ const char *const rule_names[RULES] = {
     [RULE_ACKS] = "I2 acks",
     [RULE_DIFFERS] = "H5 differs",
     [RULE_STALE] = "I4 stale",
-    [RULE_COUNTERS] = "I10 counters",
+    [RULE_COUNTERS] = "counters",
     [RULE_DESTROYED] = "I13 destroyed",
     [RULE_NOT_WHOLE] = "I14 not whole",
 };

@@ -23,7 +23,7 @@ enum rule {
     RULE_ACKS,      /* I2: fewer backups have a change than acknowledged the change */
     RULE_DIFFERS,   /* H5: an idle backup differs from the primary */
     RULE_STALE,     /* I4: a read returned an older version than allowed */
-    RULE_COUNTERS,  /* I10: counters do not add up */
+    RULE_COUNTERS,  /* the counters do not add up */
     RULE_DESTROYED, /* I13: a backup has lost content that no client has replaced or removed */
     RULE_NOT_WHOLE, /* I14: a whole point is no state of the primary, or lacks a file */
     RULES

@@ -158,7 +158,7 @@ hear_lag(const struct message_lag *lag, uint64_t waited_ms)
         !may_be_closed();
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
-        world_complain("I10 counters",
+        world_complain("counters",
             "%.*s: promised %" PRIu64 ", but applied %" PRIu64 " + superseded %" PRIu64
             " + excluded %" PRIu64 " + pending %" PRIu64,
             VIEW(lag->backup), lag->promised, lag->applied, lag->superseded, lag->excluded,

@@ -399,7 +399,7 @@ class Lane:
                          % (done.stdout, done.stderr, self.last_words()))
 
     def note_counters(self):
-        """What became of all that each backup was promised, for the checker to add up (I10)."""
+        """What became of all that each backup was promised, for the checker to add up."""
         done = subprocess.run(
             [self.program("knarr"), "--endpoint", self.endpoint, "sync", "status", "--json"],
             stdin=subprocess.DEVNULL, capture_output=True, text=True,

@@ -72,7 +72,7 @@ attributes_check_file(const char *who, const struct found *file, struct view att
             writer = id;
     }
     if (!view_equal(attributes, writer ? attributes_of_deed(writer) : view_of("")))
-        world_complain("I5 attributes", "%s has %s, from put %" PRIu64 ", with \"%.*s\"", who,
+        world_complain("attributes", "%s has %s, from put %" PRIu64 ", with \"%.*s\"", who,
             file->path, writer, VIEW(attributes));
 }
 
@@ -90,8 +90,8 @@ check_copy(unsigned place, const struct found *file, const struct snapshot *prim
         return;
     look_attributes(0, file->path, &other);
     if (!view_equal(attributes_view(&found), attributes_view(&other)))
-        world_complain("I5 attributes", "%s has %s with \"%.*s\", and the primary with \"%.*s\"",
-            who, file->path, VIEW(attributes_view(&found)), VIEW(attributes_view(&other)));
+        world_complain("attributes", "%s has %s with \"%.*s\", and the primary with \"%.*s\"", who,
+            file->path, VIEW(attributes_view(&found)), VIEW(attributes_view(&other)));
 }
 
 void
