@@ -1,4 +1,4 @@
-/* Each row of the tables in docs/users/disks.md, chapter "Locations". */
+/* Each row of the tables in docs/users/disks.md. */
 
 #include "backends/place/judge.h"
 

@@ -245,7 +245,7 @@ look_at_journal(struct patient *self)
         report_journal(self, &found);
     } else {
         check_fail(self->checks, "Journal",
-            report.cause == CAUSE_DAMAGED ? "see 'Recovery' in docs/users/restore.md first"
+            report.cause == CAUSE_DAMAGED ? "see docs/users/troubleshooting.md first"
                                           : fix_of(report.cause),
             "%s", report.text);
     }
@@ -281,8 +281,8 @@ look_at_catalog(struct patient *self)
         check_pass(self->checks, "Catalog", "none yet");
     } else if (report.cause == CAUSE_CONFIG) {
         self->has_catalog = false;
-        check_fail(self->checks, "Catalog", "see 'Messages of a start' in docs/users/restore.md",
-            "%s", report.text);
+        check_fail(self->checks, "Catalog",
+            "see 'Messages of a start' in docs/users/troubleshooting.md", "%s", report.text);
     } else {
         self->has_catalog = false;
         fix = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "

@@ -199,7 +199,7 @@ def flipped_byte(site):
     assert at > 0
     change(path, at, b"C")
     checks = finds(site, "Journal", "FAIL", "damaged at byte")
-    has(checks["Journal"]["fix"], "docs/users/restore.md")
+    has(checks["Journal"]["fix"], "docs/users/troubleshooting.md")
 
 
 def damaged_catalog(site):

@@ -9,6 +9,7 @@ accepts a refusal, but no mistake in the arguments.
 """
 
 import contextlib
+import glob
 import json
 import os
 import re
@@ -93,17 +94,27 @@ def told(text):
 
 
 def readme(site):
-    """The commands of "A first configuration".  quickstart, the package and the image have their own tests."""
-    text = document("README.md").split("\n## A first configuration")[1].split("\n## ")[0]
+    """The commands of "A minimal configuration".  quickstart, the package and the image have their own tests."""
+    text = document("README.md").split("\n## A minimal configuration")[1].split("\n## ")[0]
     configuration = {**json.loads(re.search(r"```json\n(.*?)```", text, re.S)[1]), "server": {"port": free_ports(1)[0]}}
     commands = re.findall(r"^    ([a-z].*?)(?:   .*)?$", text, re.M)
-    same(len(commands), 7)
+    same(len(commands), 6)
     with new_machine(site) as shell:
-        shell.run("mkdir /mnt/usb; echo '%s' >ov.conf" % json.dumps(configuration))
+        shell.run("echo '%s' >ov.conf" % json.dumps(configuration))
         for command in commands:
-            status, output = shell.run(command + (" 2>log &" if command.startswith("openviking-server --config") else ""))
+            status, output = shell.run(command)
             same(status, 0, command + "\n" + output)
         has(output, "multi-write check")
+
+
+def after_quickstart(place):
+    """The lines run as if pasted together, so no line waits for the server."""
+    lines = re.findall(r"^    (knarr.*)", document("quickstart").split("Now protect your own files")[1], re.M)
+    with new_machine(place) as shell:
+        shell.run("mkdir /mnt/usb Pictures; echo photo >Pictures/a.jpg")
+        status, output = shell.run("\n".join(lines))
+        same(status, 0, output)
+        same(shell.run("cat /mnt/usb/knarr/default/resources/photos/a.jpg"), (0, "photo\n"))
 
 
 def unplugged(site):
@@ -116,15 +127,12 @@ def unplugged(site):
             "run: kill %knarrd; wait; mv /mnt/usb /mnt/away; knarrd 2>log &",
             "run: for n in $(seq 21 32); do head -c 96000 /dev/zero | knarr put - photos/$n.jpg; done",
             "until: knarr sync status | grep -c '^down  *12 \\|reason: .*is not found\\|^idle' | grep -x 3"]))
-        shell.compare(document("README.md"))
+        shell.compare(document("docs/users/status.md").split("\n## ")[0])
 
 
-# The other pages have transcripts or stories of their own.
-REFERENCE = ("README.md", "docs/README.md",
-             *("docs/reference/%s.md" % name for name in ("http", "python", "envelope", "configuration", "problems")),
-             *("docs/contributors/%s.md" % name for name in ("architecture", "internals")),
-             *("docs/users/%s.md" % name for name in ("buckets", "checks", "clients", "clouds", "disks", "encryption", "files", "install",
-                                                      "migration", "restore", "rules", "status", "versions", "workers")))
+OWN_STORIES = "first-day", "recipes", "access", "cluster", "openviking", "s3"
+REFERENCE = ["README.md", *(page for page in sorted(glob.glob("docs/**/*.md", root_dir=os.path.join(HERE, "../../.."), recursive=True))
+                            if os.path.basename(page).removesuffix(".md") not in OWN_STORIES)]
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
 SHORT = "plan", "promote"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
@@ -139,7 +147,7 @@ def commands_in(text):
     lines = "\n".join(parts[1::2]).splitlines() + re.findall(r"^ {4,}(\S.*)$", prose, re.M)
     lines += [" ".join(span.split()) for span in re.findall(r"`([^`]*)`", prose)]
     for line in lines:
-        for part in re.split(r"   | # | <", line.strip().removeprefix("$ "))[0].split(" && "):
+        for part in re.split(r"   | # | <| 2>", line.strip().removeprefix("$ "))[0].split(" && "):
             if found := re.fullmatch(COMMAND, part.strip()):
                 words = shlex.split(re.sub(r"[][]|\|\w+", "", found[1]))
                 yield tuple(STAND_INS.get(word, re.sub(r"^(~|/etc/knarr)?/", "./", word)) for word in words)
@@ -189,7 +197,8 @@ def comparison(_):
 
 beginning, *recipes = document("docs/users/recipes.md").split("\n## ")
 stories = [("the comparison ignores only the parts that vary", comparison),
-           ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
+           ("README: a minimal configuration", readme), ("the status shows an unplugged disk", unplugged),
+           ("the last lines of quickstart protect a user's own folder", after_quickstart),
            ("the start of the S3 API", told(document("docs/reference/s3.md").split("\n## Settings")[0])),
            ("the programs understand every command of the reference", reference),
            ("a newcomer's day", told(document("docs/users/first-day.md").split("\n## A copy on another machine")[0]))]
