@@ -36,7 +36,7 @@ backend_fini(struct conf_backend *backend)
     free(backend->name);
     free(backend->kind);
     free(backend->place);
-    location_fini(&backend->location);
+    resolved_path_fini(&backend->resolved);
     policies_free(&backend->excludes);
 }
 
@@ -44,8 +44,8 @@ static void
 http_fini(struct conf_http *http)
 {
     free(http->host);
-    free(http->door.certificate_file);
-    free(http->door.key_file);
+    free(http->listener.certificate_file);
+    free(http->listener.key_file);
     free(http->public_url);
     text_list_free(http->origins);
     if (http->root_key)

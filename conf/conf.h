@@ -49,7 +49,7 @@ struct conf_backend {
     char *kind;            /* the name in struct backend_kind: "local", "memory" */
     /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
     char *place;
-    struct location location; /* local: the location of the directory */
+    struct resolved_path resolved; /* local: the location of the directory */
     /* local: OpenViking may ignore the key of the directory, and use WORKSPACE/_backups/NAME */
     bool has_former_place;
     uint64_t max_bytes; /* memory: the limit; 0: unlimited */
@@ -108,7 +108,7 @@ struct conf_http {
     char *root_key;   /* or NULL */
     char *public_url; /* the URL for clients, or NULL */
     char **origins;   /* of web pages with access, "*" for all; ends with NULL. NULL: the default */
-    struct conf_listener door;
+    struct conf_listener listener;
     bool trusts_role_header;
     uint64_t package_max_ratio;
 };

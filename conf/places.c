@@ -26,7 +26,7 @@ in_file_system(const struct mounts *mounts, const char *name)
 }
 
 void
-location_find(struct location *self, const char *path, const char *home)
+resolved_path_init(struct resolved_path *self, const char *path, const char *home)
 {
     struct mounts mounts;
     char *home_name;
@@ -40,11 +40,11 @@ location_find(struct location *self, const char *path, const char *home)
 }
 
 void
-location_fini(struct location *self)
+resolved_path_fini(struct resolved_path *self)
 {
     free(self->name);
     free(self->mounted);
-    *self = (struct location){ NULL, NULL };
+    *self = (struct resolved_path){ NULL, NULL };
 }
 
 static enum relation
@@ -58,7 +58,7 @@ by_name(const char *a, const char *b)
 }
 
 enum relation
-location_compare(const struct location *a, const struct location *b)
+resolved_path_compare(const struct resolved_path *a, const struct resolved_path *b)
 {
     const enum relation relation = by_name(a->name, b->name);
 
@@ -189,12 +189,12 @@ has_parent_part(const char *path)
 static char *
 without_parents(const char *path, const char *base)
 {
-    struct location location;
+    struct resolved_path resolved;
     char *name;
 
-    location_find(&location, path, base);
-    name = memory_copy(location.name, strlen(location.name));
-    location_fini(&location);
+    resolved_path_init(&resolved, path, base);
+    name = memory_copy(resolved.name, strlen(resolved.name));
+    resolved_path_fini(&resolved);
     return name;
 }
 
@@ -362,13 +362,13 @@ find_below(char device[DISK_NAME_BYTES])
 }
 
 static void
-disk_of(const struct location *location, char name[DISK_NAME_BYTES])
+disk_of(const struct resolved_path *resolved, char name[DISK_NAME_BYTES])
 {
     char target[PATH_BYTES_MAX], *link;
     ssize_t length;
 
-    snprintf(name, DISK_NAME_BYTES, "%.*s", (int) strcspn(location->mounted + 1, "/"),
-        location->mounted + 1);
+    snprintf(name, DISK_NAME_BYTES, "%.*s", (int) strcspn(resolved->mounted + 1, "/"),
+        resolved->mounted + 1);
     for (unsigned depth = 0; depth < 8 && find_below(name); depth++)
         ;
     link = memory_print("/sys/dev/block/%s", name);
@@ -383,7 +383,8 @@ disk_of(const struct location *location, char name[DISK_NAME_BYTES])
 }
 
 bool
-location_shares_disk(const struct location *a, const struct location *b, char name[DISK_NAME_BYTES])
+resolved_path_shares_disk(const struct resolved_path *a, const struct resolved_path *b,
+    char name[DISK_NAME_BYTES])
 {
     char other[DISK_NAME_BYTES];
 
@@ -402,7 +403,7 @@ is_closed(const char *path)
 
 /* Before the first start there is no lock.  A new disk belongs to root, and has no server. */
 bool
-places_is_guest(const char *workspace)
+places_has_other_owner(const char *workspace)
 {
     char *lock = memory_print("%s/.knarr/lock", workspace);
     struct stat found;

@@ -20,23 +20,23 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-struct location {
+struct resolved_path {
     char *name;    /* without symbolic links */
     char *mounted; /* "/8:1/data/viking": the device, and the path in its file system */
 };
 
 /* `home` is the workspace, or another directory on a file system that responds. */
-void location_find(struct location *, const char *path, const char *home);
-void location_fini(struct location *);
+void resolved_path_init(struct resolved_path *, const char *path, const char *home);
+void resolved_path_fini(struct resolved_path *);
 
 enum relation { APART, SAME, INSIDE, AROUND }; /* INSIDE: the first is inside the second */
 
-enum relation location_compare(const struct location *, const struct location *);
+enum relation resolved_path_compare(const struct resolved_path *, const struct resolved_path *);
 
 enum { DISK_NAME_BYTES = 64 };
 
 /* Also true for two partitions.  `name` becomes "sda", or "0:45" for a place without a disk. */
-bool location_shares_disk(const struct location *, const struct location *,
+bool resolved_path_shares_disk(const struct resolved_path *, const struct resolved_path *,
     char name[DISK_NAME_BYTES]);
 
 /*
@@ -86,6 +86,6 @@ void mounts_free(struct mounts *);
 char *mounts_resolve(const struct mounts *, const char *path, const char *home);
 
 /* Another user runs the server of this workspace, so this user can only be a client. */
-bool places_is_guest(const char *workspace);
+bool places_has_other_owner(const char *workspace);
 
 #endif

@@ -158,7 +158,7 @@ policies_match(const struct policies *self, struct view path, uint64_t size)
 }
 
 bool
-policies_tell_apart(const struct policies *self, const char *directory, const char *to)
+policies_distinguish(const struct policies *self, const char *directory, const char *to)
 {
     for (const struct row *row = self ? self->paths : NULL; row; row = row->hh.next)
         if (path_is_under(view_of(row->key), view_of(directory)) ||

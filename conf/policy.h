@@ -43,7 +43,7 @@ bool policies_equal(const struct policies *, const struct policies *);
 uint64_t policies_digest(const struct policies *);
 
 /* False: each file below a renamed directory certainly keeps its rule. */
-bool policies_tell_apart(const struct policies *, const char *directory, const char *to);
+bool policies_distinguish(const struct policies *, const char *directory, const char *to);
 
 /* No rule knows this name. So the name stands for any small file of a directory. */
 #define POLICY_ANY_NAME "*"

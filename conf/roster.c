@@ -154,7 +154,7 @@ roster_read(struct roster *self, const char *directory, const char *backup)
 }
 
 const struct roster_key *
-roster_twin(const struct roster *self, size_t key)
+roster_find_duplicate(const struct roster *self, size_t key)
 {
     for (size_t i = 0; i < key; i++)
         if (streq(self->keys[i].text, self->keys[key].text))
@@ -172,7 +172,7 @@ roster_has(const struct roster *self, const char *text)
 }
 
 char *
-roster_free_file(const char *directory, const char *backup)
+roster_next_file(const char *directory, const char *backup)
 {
     char *file = memory_print("%s/%s", directory, backup);
     struct stat found;

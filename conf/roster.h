@@ -50,7 +50,7 @@ struct roster {
  */
 void roster_refresh(struct roster *, const char *directory);
 /* An earlier file with the same key, or NULL. */
-const struct roster_key *roster_twin(const struct roster *, size_t key);
+const struct roster_key *roster_find_duplicate(const struct roster *, size_t key);
 
 /* Read the keys for a backup; NULL: for all backups. Empty if the directory is unreadable. */
 void roster_read(struct roster *, const char *directory, const char *backup);
@@ -58,6 +58,6 @@ bool roster_has(const struct roster *, const char *text);
 void roster_clear(struct roster *);
 
 /* The path for a further key of the backup, on the heap. */
-char *roster_free_file(const char *directory, const char *backup);
+char *roster_next_file(const char *directory, const char *backup);
 
 #endif

@@ -36,8 +36,8 @@ conf_s3_fini(struct conf_s3 *self)
     free(self->listen);
     free(self->host);
     free(self->public_url);
-    free(self->door.certificate_file);
-    free(self->door.key_file);
+    free(self->listener.certificate_file);
+    free(self->listener.key_file);
 }
 
 /* The first line of the file. */
@@ -115,7 +115,7 @@ conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
 char *
 conf_s3_url(const struct conf_s3 *self)
 {
-    const char *scheme = conf_listener_scheme(&self->door);
+    const char *scheme = conf_listener_scheme(&self->listener);
     const bool is_any = strcmp(self->host, "0.0.0.0") == 0 || strcmp(self->host, "::") == 0;
     char machine[256] = "";
 

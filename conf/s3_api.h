@@ -32,7 +32,7 @@ struct conf_s3 {
     char *listen, *host; /* as written: "127.0.0.1:9000"; and the host without brackets */
     uint64_t port;       /* 0: any free port */
     char *public_url;    /* the address for links, or NULL */
-    struct conf_listener door;
+    struct conf_listener listener;
     char **domains; /* for BUCKET.DOMAIN; ends with NULL. Or NULL */
     struct conf_s3_key *keys;
     size_t key_count;

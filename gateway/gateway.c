@@ -93,7 +93,7 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
     *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
-    self->door = is_s3 ? &conf->s3.door : &conf->http.door;
+    self->door = is_s3 ? &conf->s3.listener : &conf->http.listener;
     listener_url(listener, conf_listener_scheme(self->door), self->url);
     if (tls_init(&self->tls, self->door, report) != DONE)
         return REFUSED;

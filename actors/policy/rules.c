@@ -81,9 +81,9 @@ bool
 rules_differ_after_rename(const struct conf *conf, const char *directory, const char *to)
 {
     for (unsigned b = 0; b < conf->backup_count; b++)
-        if (policies_tell_apart(conf->backups[b].excludes, directory, to))
+        if (policies_distinguish(conf->backups[b].excludes, directory, to))
             return true;
-    return policies_tell_apart(conf->redirects, directory, to);
+    return policies_distinguish(conf->redirects, directory, to);
 }
 
 enum placement

@@ -88,7 +88,7 @@ static void
 log_twins(const struct roster *keys)
 {
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *key = &keys->keys[i], *twin = roster_twin(keys, i);
+        const struct roster_key *key = &keys->keys[i], *twin = roster_find_duplicate(keys, i);
 
         if (twin && (key->is_new || twin->is_new))
             LOG(WARN, "key_twice", "file=%s other=%s", log_quote(twin->file), log_quote(key->file));

@@ -85,6 +85,6 @@ preflight_assess(const struct conf *conf, const char *refusal)
     facts.start_refusal = refusal;
     for (size_t b = 0; b < conf->backup_count; b++)
         backups[b].shares_disk =
-            location_shares_disk(&conf->primary.location, &conf->backups[b].location, disk);
+            resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved, disk);
     return health_assess(&facts);
 }

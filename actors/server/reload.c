@@ -49,10 +49,10 @@ keep_old(struct server *s, const struct report *refused)
 
 /* A renewal that is half done must not replace a working gateway. */
 static enum outcome
-check_tls(const struct conf_listener *door, struct report *report)
+check_tls(const struct conf_listener *listener, struct report *report)
 {
     struct tls tls;
-    const enum outcome outcome = tls_init(&tls, door, report);
+    const enum outcome outcome = tls_init(&tls, listener, report);
 
     tls_fini(&tls);
     return outcome;
@@ -70,8 +70,8 @@ begin(struct server *s)
     if (!next) {
         end(s, NULL);
     } else if (server_check_descriptors(next, &report) != DONE ||
-        (next->http.is_on && check_tls(&next->http.door, &report) != DONE) ||
-        check_tls(&next->s3.door, &report) != DONE ||
+        (next->http.is_on && check_tls(&next->http.listener, &report) != DONE) ||
+        check_tls(&next->s3.listener, &report) != DONE ||
         workers_reach(&s->workers, next, false, &report) != DONE ||
         (s->accepted.name[0] && !s->accepted.is_removal &&
             acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {

@@ -41,7 +41,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
     if (disk->unlinkat(AT_FDCWD, invitation->file, 0) != 0)
         return report_errno(report, errno, "the server cannot change its directory %.200s",
             self->curve_dir);
-    file = roster_free_file(self->curve_dir, invitation->backup);
+    file = roster_next_file(self->curve_dir, invitation->backup);
     outcome = invitation_save_key(file, key, NULL, 0, OWNER_UNCHANGED, report);
     free(file);
     return outcome;

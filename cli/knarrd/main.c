@@ -340,7 +340,7 @@ run_as_user(const struct command *command, struct run *run)
 {
     enum outcome outcome = DONE;
 
-    if (command->user != ANYBODY && places_is_guest(run->conf->workspace))
+    if (command->user != ANYBODY && places_has_other_owner(run->conf->workspace))
         outcome = report_set(&run->report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%.200s belongs to the server's user. Run the command with sudo", run->conf->workspace);
     else if (command->user == OWNER)

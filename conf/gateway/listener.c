@@ -57,19 +57,19 @@ check_pair(struct tls *self)
 }
 
 enum outcome
-tls_init(struct tls *self, const struct conf_listener *door, struct report *report)
+tls_init(struct tls *self, const struct conf_listener *listener, struct report *report)
 {
     *self = (struct tls){ 0 };
-    if (!door->key_file)
+    if (!listener->key_file)
         return DONE;
-    if (read_pem(door->certificate_file, &self->certificate, report) != DONE ||
-        read_pem(door->key_file, &self->key, report) != DONE)
+    if (read_pem(listener->certificate_file, &self->certificate, report) != DONE ||
+        read_pem(listener->key_file, &self->key, report) != DONE)
         return REFUSED;
     if (check_pair(self))
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%s and %s are not a certificate and its key in PEM, without a password",
-        door->certificate_file, door->key_file);
+        listener->certificate_file, listener->key_file);
 }
 
 void

@@ -69,7 +69,8 @@ static bool
 is_expected(const struct conf *conf, enum cause cause)
 {
     return cause == CAUSE_NOT_FOUND ||
-        (cause == CAUSE_PERMISSION_DENIED && conf->workspace && places_is_guest(conf->workspace));
+        (cause == CAUSE_PERMISSION_DENIED && conf->workspace &&
+            places_has_other_owner(conf->workspace));
 }
 
 /* Read the key file now, to report its errors together with the errors in ov.conf. */

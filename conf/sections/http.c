@@ -40,9 +40,9 @@ static const struct key server_keys[] = {
     { ROW_READ("root_api_key", read_root_key), .may_be_null = true },
     { ROW_READ("cors_origins", read_origins) },
     { ROW_TEXT("public_base_url", conf, http.public_url, NULL), .may_be_null = true },
-    { ROW_TEXT("tls_certificate_file", conf, http.door.certificate_file, NULL) },
-    { ROW_TEXT("tls_key_file", conf, http.door.key_file, NULL) },
-    { ROW_FLAG("access_log", conf, http.door.has_access_log, false) },
+    { ROW_TEXT("tls_certificate_file", conf, http.listener.certificate_file, NULL) },
+    { ROW_TEXT("tls_key_file", conf, http.listener.key_file, NULL) },
+    { ROW_FLAG("access_log", conf, http.listener.has_access_log, false) },
     { ROW_FLAG("trust_role_header", conf, http.trusts_role_header, false) },
     { ROW_NUMBER("package_max_ratio", conf, http.package_max_ratio, 250, 1, UINT32_MAX, "") },
     { ROW_SEEN("observability", KEY_OBJECT), .may_be_null = true },
@@ -80,7 +80,7 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
     set_defaults(&server, self->conf);
     if (json)
         read_object(self, json, spot, &server, self->conf);
-    read_listener(self, &http->door, spot);
+    read_listener(self, &http->listener, spot);
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
     if (http->auth == AUTH_KEY && !http->root_key)

@@ -17,9 +17,9 @@ static const char *const relations[] = {
 
 static bool
 is_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backup,
-    const char *other, const struct location *location, const char *whose)
+    const char *other, const struct resolved_path *resolved, const char *whose)
 {
-    enum relation relation = location_compare(&backup->location, location);
+    enum relation relation = resolved_path_compare(&backup->resolved, resolved);
 
     if (relation != APART)
         complain(self, spot, "%s %s %s, the location of %s", backup->place, relations[relation],
@@ -35,10 +35,10 @@ is_apart_from_backup(struct reader *self, const struct spot *spot, const struct 
     char *whose;
     bool is_so;
 
-    if (!backup->location.name)
+    if (!backup->resolved.name)
         return true;
     whose = memory_print("backup %s", show_text(backup->name, &shown));
-    is_so = is_apart(self, spot, one, backup->place, &backup->location, whose);
+    is_so = is_apart(self, spot, one, backup->place, &backup->resolved, whose);
     free(whose);
     return is_so;
 }
@@ -49,17 +49,17 @@ check_place(struct reader *self, const struct spot *spot, struct conf_backend *b
 {
     const struct conf *conf = self->conf;
     char *own = places_below(conf->workspace, ".knarr");
-    struct location journal;
+    struct resolved_path journal;
     bool go_on;
 
-    location_find(&journal, own, conf->workspace);
-    location_find(&backup->location, backup->place, conf->workspace);
+    resolved_path_init(&journal, own, conf->workspace);
+    resolved_path_init(&backup->resolved, backup->place, conf->workspace);
     go_on = strcmp(conf->primary.kind, "local") != 0 ||
-        is_apart(self, spot, backup, conf->primary.place, &conf->primary.location, "the primary");
+        is_apart(self, spot, backup, conf->primary.place, &conf->primary.resolved, "the primary");
     go_on = go_on && is_apart(self, spot, backup, own, &journal, "the journal");
     for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++)
         go_on = is_apart_from_backup(self, spot, backup, &conf->backups[i]);
-    location_fini(&journal);
+    resolved_path_fini(&journal);
     free(own);
 }
 

@@ -39,12 +39,13 @@ settle_file(struct reader *self, char **file, const struct spot *spot)
 }
 
 void
-read_listener(struct reader *self, struct conf_listener *door, const struct spot *spot)
+read_listener(struct reader *self, struct conf_listener *listener, const struct spot *spot)
 {
-    if (!door->certificate_file != !door->key_file)
+    if (!listener->certificate_file != !listener->key_file)
         complain(self, spot, "TLS needs both tls_certificate_file and tls_key_file");
-    settle_file(self, &door->certificate_file, &(struct spot){ spot, "tls_certificate_file", 0 });
-    settle_file(self, &door->key_file, &(struct spot){ spot, "tls_key_file", 0 });
+    settle_file(self, &listener->certificate_file,
+        &(struct spot){ spot, "tls_certificate_file", 0 });
+    settle_file(self, &listener->key_file, &(struct spot){ spot, "tls_key_file", 0 });
 }
 
 /* ---- keys ------------------------------------------------------------------------------- */
@@ -189,9 +190,9 @@ read_domains(struct reader *self, json_t *value, const struct spot *spot, void *
 static const struct key s3_keys[] = {
     { ROW_TEXT("listen", conf_s3, listen, "127.0.0.1:9000") },
     { ROW_TEXT("public_url", conf_s3, public_url, NULL) },
-    { ROW_TEXT("tls_certificate_file", conf_s3, door.certificate_file, NULL) },
-    { ROW_TEXT("tls_key_file", conf_s3, door.key_file, NULL) },
-    { ROW_FLAG("access_log", conf_s3, door.has_access_log, false) },
+    { ROW_TEXT("tls_certificate_file", conf_s3, listener.certificate_file, NULL) },
+    { ROW_TEXT("tls_key_file", conf_s3, listener.key_file, NULL) },
+    { ROW_FLAG("access_log", conf_s3, listener.has_access_log, false) },
     { ROW_READ("domains", read_domains) },
     { ROW_READ("keys", read_s3_keys) },
     { ROW_READ("buckets", read_mappings) },
@@ -235,7 +236,7 @@ read_s3_api(struct reader *self, json_t *json, const struct spot *spot)
         !view_begins(view_of(s3->public_url), "https://"))
         complain(self, &(struct spot){ spot, "public_url", 0 },
             "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
-    read_listener(self, &s3->door, spot);
+    read_listener(self, &s3->listener, spot);
 }
 
 void

@@ -85,7 +85,7 @@ static void
 settle_primary_place(struct reader *self, const struct spot *workspace_spot)
 {
     struct conf *conf = self->conf;
-    struct location journal;
+    struct resolved_path journal;
     char *own;
 
     if (strcmp(conf->primary.kind, "memory") == 0) {
@@ -94,13 +94,13 @@ settle_primary_place(struct reader *self, const struct spot *workspace_spot)
     }
     conf->primary.place = places_below(conf->workspace, "viking");
     own = places_below(conf->workspace, ".knarr");
-    location_find(&conf->primary.location, conf->primary.place, conf->workspace);
-    location_find(&journal, own, conf->workspace);
-    if (location_compare(&conf->primary.location, &journal) != APART)
+    resolved_path_init(&conf->primary.resolved, conf->primary.place, conf->workspace);
+    resolved_path_init(&journal, own, conf->workspace);
+    if (resolved_path_compare(&conf->primary.resolved, &journal) != APART)
         complain(self, workspace_spot,
             "%s, the location of the primary, and %s lead into one another", conf->primary.place,
             own);
-    location_fini(&journal);
+    resolved_path_fini(&journal);
     free(own);
 }
 

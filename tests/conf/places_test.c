@@ -40,14 +40,14 @@ static enum relation
 relation(const char *a, const char *b)
 {
     char *a_absolute = places_absolute(a), *b_absolute = places_absolute(b);
-    struct location a_location, b_location;
+    struct resolved_path a_resolved, b_resolved;
     enum relation found;
 
-    location_find(&a_location, a_absolute, root);
-    location_find(&b_location, b_absolute, root);
-    found = location_compare(&a_location, &b_location);
-    location_fini(&a_location);
-    location_fini(&b_location);
+    resolved_path_init(&a_resolved, a_absolute, root);
+    resolved_path_init(&b_resolved, b_absolute, root);
+    found = resolved_path_compare(&a_resolved, &b_resolved);
+    resolved_path_fini(&a_resolved);
+    resolved_path_fini(&b_resolved);
     free(a_absolute);
     free(b_absolute);
     return found;

@@ -75,8 +75,10 @@ a_copy_is_known_by_its_key(void)
     check(system("cp far far~ && cp server near") == 0);
     roster_refresh(&roster, ".");
     check(roster.count == 4 && roster_has(&roster, first) && roster_has(&roster, second));
-    check(!roster_twin(&roster, 0) && strcmp(roster_twin(&roster, 1)->file, "./far") == 0);
-    check(!roster_twin(&roster, 2) && strcmp(roster_twin(&roster, 3)->file, "./near") == 0);
+    check(!roster_find_duplicate(&roster, 0) &&
+        strcmp(roster_find_duplicate(&roster, 1)->file, "./far") == 0);
+    check(!roster_find_duplicate(&roster, 2) &&
+        strcmp(roster_find_duplicate(&roster, 3)->file, "./near") == 0);
     roster_clear(&roster);
     leave_directory();
 }

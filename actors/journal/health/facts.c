@@ -41,18 +41,18 @@ shares_disk(struct journal *self, unsigned b)
 {
     const struct conf *conf = self->conf;
     struct feed_session *session = &self->feeds[b].session;
-    struct location primary, backup;
+    struct resolved_path primary, backup;
     char disk[DISK_NAME_BYTES];
 
-    if (!session->is_open || !conf->primary.location.name || !conf->backups[b].location.name)
+    if (!session->is_open || !conf->primary.resolved.name || !conf->backups[b].resolved.name)
         return false;
     if (!session->knows_disk) {
-        location_find(&primary, conf->primary.location.name, conf->workspace);
-        location_find(&backup, conf->backups[b].location.name, conf->workspace);
-        session->shares_disk = location_shares_disk(&primary, &backup, disk);
+        resolved_path_init(&primary, conf->primary.resolved.name, conf->workspace);
+        resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
+        session->shares_disk = resolved_path_shares_disk(&primary, &backup, disk);
         session->knows_disk = true;
-        location_fini(&primary);
-        location_fini(&backup);
+        resolved_path_fini(&primary);
+        resolved_path_fini(&backup);
     }
     return session->shares_disk;
 }

@@ -39,7 +39,7 @@ config_warn_of_disks(const char *name)
 
     for (size_t b = 0; conf && b < conf->backup_count; b++)
         if ((!name || strcmp(name, conf->backups[b].name) == 0) &&
-            location_shares_disk(&conf->primary.location, &conf->backups[b].location, disk))
+            resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved, disk))
             call_notice("warning: %s is on the primary's disk. Is the disk of '%s' mounted?",
                 conf->backups[b].place, conf->backups[b].name);
     conf_free(&conf);

@@ -120,7 +120,7 @@ add_key(struct desk *self)
     code = have_server_keys(self->directory);
     if (code != EXIT_DONE)
         return code;
-    file = roster_free_file(self->directory, self->backup);
+    file = roster_next_file(self->directory, self->backup);
     if (zcert_save_public(self->key, file) != 0)
         code = call_failed("%s cannot be written: %s", file, strerror(errno));
     free(file);

@@ -138,7 +138,7 @@ look_as_owner(struct conf *conf, struct checks *checks)
 {
     struct report report;
 
-    if (places_is_guest(conf->workspace))
+    if (places_has_other_owner(conf->workspace))
         look_as_client(conf, checks);
     else if (owner_become(conf, false, &report) != DONE)
         check_fail(checks, "Workspace", "run knarr doctor as the server's user", "%s", report.text);

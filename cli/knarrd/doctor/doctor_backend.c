@@ -432,7 +432,7 @@ look_at_one(struct tested *self)
     enum outcome outcome = DONE;
     struct report report;
 
-    look_at_mount(self->patient, &self->conf->location, label_of(self, "mount", label));
+    look_at_mount(self->patient, &self->conf->resolved, label_of(self, "mount", label));
     self->kind = backend_kind_of(self->patient->conf, self->conf);
     backend_args_of(self->patient->conf, self->conf, &self->args);
     self->args.is_trial = true;

@@ -96,9 +96,9 @@ void look_at_start(struct patient *);
 void look_at_endpoints(struct patient *);
 
 /* doctor_mount.c: warns if a disk is not mounted. */
-void look_at_mount(struct patient *, const struct location *, const char *label);
+void look_at_mount(struct patient *, const struct resolved_path *, const char *label);
 /* The mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
-char *find_unmounted(const struct location *, bool *is_listed);
+char *find_unmounted(const struct resolved_path *, bool *is_listed);
 
 /* doctor_store.c: only for object stores. */
 const char *fix_at_store(enum cause);

@@ -47,7 +47,7 @@ static bool
 is_gateway(const struct conf_http *http)
 {
     char *url = memory_print(strchr(http->host, ':') ? "%s://[%s]:%u/health" : "%s://%s:%u/health",
-        conf_listener_scheme(&http->door), http->host, (unsigned) http->port);
+        conf_listener_scheme(&http->listener), http->host, (unsigned) http->port);
     CURL *curl = curl_easy_init();
     struct curl_header *server;
     bool is_so;
@@ -70,7 +70,7 @@ static void
 try_http(struct patient *patient)
 {
     const struct conf_http *http = &patient->conf->http;
-    const char *scheme = conf_listener_scheme(&http->door);
+    const char *scheme = conf_listener_scheme(&http->listener);
     struct report report;
     int fd;
 
@@ -143,23 +143,24 @@ try_secrets(struct patient *patient)
 
 static void
 try_tls(struct patient *patient, const char *label, const char *host,
-    const struct conf_listener *door)
+    const struct conf_listener *listener)
 {
     struct report report;
     struct tls tls;
 
-    if (!door->key_file && !host_is_loopback(host))
+    if (!listener->key_file && !host_is_loopback(host))
         check_warn(patient->checks, label,
             "set tls_certificate_file and tls_key_file, or listen on 127.0.0.1 behind a TLS proxy",
             "%s serves plain HTTP: the network can read files, keys and links", host);
-    if (!door->key_file)
+    if (!listener->key_file)
         return;
-    if (tls_init(&tls, door, &report) != DONE)
+    if (tls_init(&tls, listener, &report) != DONE)
         report_unusable(patient, label, "correct the files, or let the server's user read them",
             report.text);
     else if (tls.days_left < RENEWAL_DAYS)
         check_warn(patient->checks, label, "renew the certificate, and run knarr reload", "%s %s",
-            door->certificate_file, tls.days_left < 0 ? "has expired" : "expires within two weeks");
+            listener->certificate_file,
+            tls.days_left < 0 ? "has expired" : "expires within two weeks");
     else
         check_pass(patient->checks, label, "the certificate has %d more days", tls.days_left);
     tls_fini(&tls);
@@ -203,12 +204,12 @@ try_endpoints(void *context)
     }
     try_http(patient);
     if (patient->conf->http.is_on)
-        try_tls(patient, "HTTP TLS", patient->conf->http.host, &patient->conf->http.door);
+        try_tls(patient, "HTTP TLS", patient->conf->http.host, &patient->conf->http.listener);
     warn_if_weak(patient, "server.root_api_key", patient->conf->http.root_key);
     if (patient->conf->s3.is_on) {
         try_s3_port(patient);
         try_secrets(patient);
-        try_tls(patient, "S3 TLS", patient->conf->s3.host, &patient->conf->s3.door);
+        try_tls(patient, "S3 TLS", patient->conf->s3.host, &patient->conf->s3.listener);
     }
     return true;
 }

@@ -97,27 +97,27 @@ find_empty(const struct mounts *mounts, const char *place)
 }
 
 char *
-find_unmounted(const struct location *location, bool *is_listed)
+find_unmounted(const struct resolved_path *resolved, bool *is_listed)
 {
     struct mounts mounts;
     char *point;
 
-    if (!location->name)
+    if (!resolved->name)
         return NULL;
     mounts_read(&mounts);
-    point = find_in_fstab(&mounts, location->name);
+    point = find_in_fstab(&mounts, resolved->name);
     *is_listed = point;
     if (!point)
-        point = find_empty(&mounts, location->name);
+        point = find_empty(&mounts, resolved->name);
     mounts_free(&mounts);
     return point;
 }
 
 void
-look_at_mount(struct patient *patient, const struct location *location, const char *label)
+look_at_mount(struct patient *patient, const struct resolved_path *resolved, const char *label)
 {
     bool is_listed;
-    char *point = find_unmounted(location, &is_listed);
+    char *point = find_unmounted(resolved, &is_listed);
 
     if (point && is_listed)
         check_warn(patient->checks, label, "mount it, or correct the path",

@@ -37,7 +37,7 @@ list_twins(const struct roster *keys)
     char *list = NULL, *longer;
 
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *twin = roster_twin(keys, i);
+        const struct roster_key *twin = roster_find_duplicate(keys, i);
 
         if (!twin)
             continue;

@@ -234,7 +234,7 @@ check_added(const struct conf *conf, const struct conf_backend *backup, struct r
         return REFUSED;
     if (backup->bucket)
         return DONE;
-    point = find_unmounted(&backup->location, &(bool){ false });
+    point = find_unmounted(&backup->resolved, &(bool){ false });
     if (point)
         fprintf(stderr, "knarr: warning: nothing is mounted at %s\n", point);
     free(point);
