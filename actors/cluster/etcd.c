@@ -1,10 +1,10 @@
 #include "actors/cluster/etcd.h"
 
 #include "base/bytes.h"
+#include "base/names/base64.h"
 
 #include <curl/curl.h>
 #include <inttypes.h>
-#include <openssl/evp.h>
 
 /* A member that hangs must leave time to renew the lease at the next member. */
 enum { CALL_MS = 600, ANSWER_BYTES_MAX = 1 << 20 };
@@ -115,11 +115,9 @@ etcd_member_answers(struct etcd *self, size_t member)
 json_t *
 etcd_pack_text(const char *text)
 {
-    unsigned char *encoded = memory_new(2 * strlen(text) + 5);
-    json_t *json;
+    char *encoded = base64_text(view_of(text));
+    json_t *json = json_string(encoded);
 
-    EVP_EncodeBlock(encoded, (const unsigned char *) text, (int) strlen(text));
-    json = json_string((char *) encoded);
     free(encoded);
     return json;
 }
@@ -134,12 +132,10 @@ char *
 etcd_text(const json_t *object, const char *field)
 {
     const json_t *encoded = json_object_get(object, field);
-    unsigned char *text = memory_new(json_string_length(encoded) + 1);
+    char *text = memory_new(json_string_length(encoded) + 1);
 
-    if (json_is_string(encoded))
-        EVP_DecodeBlock(text, (const unsigned char *) json_string_value(encoded),
-            (int) json_string_length(encoded));
-    return (char *) text;
+    base64_decode(text, (struct view){ json_string_value(encoded), json_string_length(encoded) });
+    return text;
 }
 
 uint64_t

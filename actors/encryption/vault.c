@@ -18,10 +18,10 @@
 #include "backends/s3/request/http.h"
 #include "base/bucket/credentials.h"
 #include "base/memory.h"
+#include "base/names/base64.h"
 
 #include <jansson.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <openssl/rand.h>
 
 #define FIELD "encrypted_root_key"
@@ -171,15 +171,14 @@ decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
     enum outcome outcome;
 
     if (text && length > 0 && length <= CIPHERTEXT_MAX &&
-        EVP_DecodeBlock(ciphertext, (const uint8_t *) text, (int) length) > 0)
+        base64_decode(ciphertext, (struct view){ text, length }) > 0)
         sent = json_pack("{s:s}", "ciphertext", (const char *) ciphertext);
     outcome = sent ? ask(self, path, sent, &data, report)
                    : nonsense(self, "there is no encrypted root key", report);
     plain = json_object_get(data, "plaintext");
     if (outcome == DONE &&
         (json_string_length(plain) != BASE64_KEY ||
-            EVP_DecodeBlock(key, (const uint8_t *) json_string_value(plain), BASE64_KEY) !=
-                KEY_BYTES + 1))
+            base64_decode(key, view_of(json_string_value(plain))) != KEY_BYTES))
         outcome = nonsense(self, "it is not a key of 32 bytes", report);
     if (outcome == DONE)
         memcpy(root, key, KEY_BYTES);
@@ -221,23 +220,23 @@ static enum outcome
 make_root(const struct vault *self, json_t **kept, struct report *report)
 {
     char *path = memory_print("%s/encrypt/%s", self->conf->mount_point, self->conf->root_key_name);
-    uint8_t root[KEY_BYTES], text[BASE64_KEY + 1], encoded[CIPHERTEXT_MAX * 4 / 3 + 8];
+    uint8_t root[KEY_BYTES];
+    char text[BASE64_KEY + 1], encoded[CIPHERTEXT_MAX * 4 / 3 + 8];
     json_t *data = NULL;
     const json_t *ciphertext;
     enum outcome outcome;
 
     if (RAND_priv_bytes(root, KEY_BYTES) != 1)
         memory_exhausted();
-    EVP_EncodeBlock(text, root, KEY_BYTES);
-    outcome = ask(self, path, json_pack("{s:s}", "plaintext", (const char *) text), &data, report);
+    base64_encode(text, root, KEY_BYTES);
+    outcome = ask(self, path, json_pack("{s:s}", "plaintext", text), &data, report);
     ciphertext = json_object_get(data, "ciphertext");
     if (outcome == DONE &&
         (json_string_length(ciphertext) == 0 || json_string_length(ciphertext) > CIPHERTEXT_MAX))
         outcome = nonsense(self, "Vault encrypted nothing for", report);
     if (outcome == DONE) {
-        EVP_EncodeBlock(encoded, (const uint8_t *) json_string_value(ciphertext),
-            (int) json_string_length(ciphertext));
-        *kept = json_string((const char *) encoded);
+        base64_encode(encoded, json_string_value(ciphertext), json_string_length(ciphertext));
+        *kept = json_string(encoded);
     }
     OPENSSL_cleanse(root, sizeof root);
     OPENSSL_cleanse(text, sizeof text);

@@ -15,8 +15,8 @@
 
 #include "base/crypto/cipher.h"
 #include "base/log.h"
+#include "base/names/base64.h"
 
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -101,7 +101,7 @@ add_private(struct ask *ask, struct view text)
     for (size_t at = 0; at < text.length; at += PIECE_BYTES) {
         const size_t length = text.length - at < PIECE_BYTES ? text.length - at : PIECE_BYTES;
 
-        EVP_EncodeBlock((uint8_t *) piece, (const uint8_t *) text.at + at, (int) length);
+        base64_encode(piece, text.at + at, length);
         snprintf(name, sizeof name, PRIVATE, (unsigned) (at / PIECE_BYTES + 1));
         add_header(ask, name, view_of(piece));
     }
@@ -176,14 +176,13 @@ read_private(const struct ask *response, struct bytes *text)
 
     for (unsigned number = 1; text->length < ATTRIBUTES_STORED_BYTES; number++) {
         const char *value;
-        int length;
+        ssize_t length;
 
         snprintf(name, sizeof name, PRIVATE, number);
         value = http_header(&response->http, name);
         if (!value || strlen(value) > VALUE_MAX)
             return;
-        length = EVP_DecodeBlock(piece, (const uint8_t *) value, (int) strlen(value));
-        length -= (int) strlen(value + strcspn(value, "="));
+        length = base64_decode(piece, view_of(value));
         if (length <= 0)
             return;
         bytes_add(text, (struct view){ (const char *) piece, (size_t) length });

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/names/base64.h"
 
 #include <openssl/hmac.h>
 
@@ -95,10 +96,8 @@ listed_key_for_http(const struct listed_key *self, const char *root_key)
 static char *
 encode(const char *text)
 {
-    const size_t length = strlen(text);
-    char *encoded = memory_new(length / 3 * 4 + 5);
+    char *encoded = base64_text(view_of(text));
 
-    EVP_EncodeBlock((unsigned char *) encoded, (const unsigned char *) text, (int) length);
     encoded[strcspn(encoded, "=")] = '\0';
     for (char *at = encoded; *at; at++)
         *at = *at == '+' ? '-' : *at == '/' ? '_' : *at;

@@ -6,6 +6,7 @@
  */
 
 #include "base/memory.h"
+#include "base/names/base64.h"
 #include "gateway/answer.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
@@ -71,10 +72,8 @@ decode(struct operation *operation, const char *text, size_t length)
     if (!is_base64(text, length))
         return false;
     operation->decoded = memory_new(length / 4 * 3 + 1);
-    EVP_DecodeBlock((unsigned char *) operation->decoded, (const unsigned char *) text,
-        (int) length);
+    operation->length = (size_t) base64_decode(operation->decoded, (struct view){ text, length });
     operation->bytes = operation->decoded;
-    operation->length = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
     return true;
 }
 

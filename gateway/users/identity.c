@@ -1,6 +1,7 @@
 #include "gateway/users/identity.h"
 
 #include "base/memory.h"
+#include "base/names/base64.h"
 #include "gateway/answer.h"
 #include "gateway/http/exchange.h"
 #include "gateway/users/guard.h"
@@ -10,7 +11,6 @@
 #include "gateway/users/users.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -25,14 +25,14 @@ read_basic(const char *encoded, char key[KEY_BYTES_MAX])
     unsigned char decoded[KEY_BYTES_MAX];
     const size_t length = strlen(encoded);
     char *colon;
-    int got;
+    ssize_t got;
 
     if (length == 0 || length % 4 != 0 || length / 4 * 3 >= sizeof decoded)
         return false;
-    got = EVP_DecodeBlock(decoded, (const unsigned char *) encoded, (int) length);
+    got = base64_decode(decoded, view_of(encoded));
     if (got < 0)
         return false;
-    decoded[got] = '\0'; /* the padding is decoded as NULs, too */
+    decoded[got] = '\0';
     colon = strchr((char *) decoded, ':');
     if (colon)
         strcpy(key, colon + 1);

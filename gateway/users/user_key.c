@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/names/base64.h"
 #include "conf/gateway/key_list.h"
 
 #include <openssl/crypto.h>
@@ -17,16 +18,15 @@ decode(struct view part, char into[256])
 {
     char padded[344];
     unsigned char decoded[258];
-    int length;
+    ssize_t length;
 
-    if (part.length == 0 || part.length > 340 || part.length % 4 == 1)
+    if (part.length == 0 || part.length > 340 || part.length % 4 == 1 ||
+        memchr(part.at, '=', part.length))
         return false;
     memset(padded, '=', sizeof padded);
     for (size_t i = 0; i < part.length; i++)
         padded[i] = part.at[i] == '-' ? '+' : part.at[i] == '_' ? '/' : part.at[i];
-    length =
-        EVP_DecodeBlock(decoded, (const unsigned char *) padded, (int) ((part.length + 3) / 4 * 4));
-    length -= (int) ((4 - part.length % 4) % 4);
+    length = base64_decode(decoded, (struct view){ padded, (part.length + 3) / 4 * 4 });
     if (length <= 0 || length > 255 || memchr(decoded, '\0', (size_t) length))
         return false;
     memcpy(into, decoded, (size_t) length);

@@ -2,6 +2,7 @@
 
 #include "base/bucket/sigv4.h"
 #include "base/hex.h"
+#include "base/names/base64.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -23,7 +24,7 @@ s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES])
 
     if (EVP_Digest(bytes.at, bytes.length, hash, NULL, EVP_md5(), NULL) != 1)
         memory_exhausted();
-    EVP_EncodeBlock((uint8_t *) text, hash, sizeof hash);
+    base64_encode(text, hash, sizeof hash);
 }
 
 /* The canonical request: method, path, query, headers, header names, hash of the body. */

@@ -1,11 +1,11 @@
 #include "gateway/s3/web/form.h"
 
+#include "base/names/base64.h"
 #include "gateway/request.h"
 #include "gateway/text.h"
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <strings.h>
 
 #define FILE_NAME "${filename}"
@@ -90,7 +90,7 @@ read_policy(struct form *self, struct view base64, struct refusal *refusal)
 {
     char *text = memory_new(base64.length + 1);
 
-    if (EVP_DecodeBlock((uint8_t *) text, (const uint8_t *) base64.at, (int) base64.length) > 0)
+    if (base64_decode(text, base64) > 0)
         self->policy = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
     free(text);
     return (text_to_time(text_in(json_object_get(self->policy, "expiration")), &self->expires_s) &&

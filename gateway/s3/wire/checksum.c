@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/names/base64.h"
 
 #include <endian.h>
 #include <openssl/evp.h>
@@ -160,19 +161,19 @@ checksum_hex(const struct checksum *self, char text[CHECKSUM_TEXT_BYTES])
 void
 checksum_base64(const struct checksum *self, char text[CHECKSUM_TEXT_BYTES])
 {
-    EVP_EncodeBlock((uint8_t *) text, self->value, (int) self->kind->bytes);
+    base64_encode(text, self->value, self->kind->bytes);
 }
 
 bool
 checksum_parse(const struct checksum_kind *kind, struct view base64,
     uint8_t value[CHECKSUM_BYTES_MAX])
 {
-    uint8_t decoded[CHECKSUM_TEXT_BYTES] = { 0 }, again[CHECKSUM_TEXT_BYTES];
+    uint8_t decoded[CHECKSUM_TEXT_BYTES] = { 0 };
+    char again[CHECKSUM_TEXT_BYTES];
 
-    if (base64.length != (kind->bytes + 2) / 3 * 4 ||
-        EVP_DecodeBlock(decoded, (const uint8_t *) base64.at, (int) base64.length) < 0)
+    if (base64.length != (kind->bytes + 2) / 3 * 4 || base64_decode(decoded, base64) < 0)
         return false;
     memcpy(value, decoded, kind->bytes);
-    EVP_EncodeBlock(again, decoded, (int) kind->bytes);
-    return view_is(base64, (char *) again);
+    base64_encode(again, decoded, kind->bytes);
+    return view_is(base64, again);
 }

@@ -1,5 +1,6 @@
 #include "gateway/s3/wire/signature.h"
 
+#include "base/names/base64.h"
 #include "base/names/percent.h"
 
 #include <openssl/crypto.h>
@@ -484,7 +485,7 @@ sign_old(const char *secret, struct view text, char signature[SIGV4_HEX_BYTES])
     if (!HMAC(EVP_sha1(), secret, (int) strlen(secret), (const uint8_t *) text.at, text.length, mac,
             NULL))
         memory_exhausted();
-    EVP_EncodeBlock((uint8_t *) signature, mac, sizeof mac);
+    base64_encode(signature, mac, sizeof mac);
 }
 
 static bool
