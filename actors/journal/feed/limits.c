@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/size.h"
 
 #include <inttypes.h>
 #include <time.h>
@@ -143,13 +144,9 @@ limits_follow_clock(struct journal *self, unsigned b)
 static const char *
 rate_text(uint64_t rate, char text[RATE_TEXT_BYTES])
 {
-    static const char *const units[] = { "B", "KiB", "MiB", "GiB" };
-    double amount = (double) rate;
-    size_t unit = 0;
+    const struct size_unit unit = size_unit_of(rate);
 
-    for (; amount >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
-        amount /= 1024;
-    snprintf(text, RATE_TEXT_BYTES, "at most %.4g %s/s", amount, units[unit]);
+    snprintf(text, RATE_TEXT_BYTES, "at most %.4g %s/s", (double) rate / unit.bytes, unit.name);
     return rate > 0 ? text : "no limit";
 }
 

@@ -15,7 +15,7 @@
 static bool
 print_explained(void *context, const struct knarr_explained *explained)
 {
-    char size[TEXT_SIZE_BYTES];
+    char size[TEXT_FIELD_BYTES];
 
     (void) context;
     text_print(stdout, explained->uri);
@@ -23,7 +23,7 @@ print_explained(void *context, const struct knarr_explained *explained)
         puts("  a directory; for its files, unless another rule matches:");
     else
         printf("  %s of %s\n", explained->exists ? "a file" : "a file, not there yet,",
-            text_size(explained->size, size));
+            size_text(explained->size, size));
     text_line(stdout, "read      %s", explained->read);
     if (*explained->redirect)
         text_line(stdout, "kept      not on the primary, by %s", explained->redirect);

@@ -533,7 +533,7 @@ print_counts(const struct folder *self)
     const struct copy_plan *plan = &self->plan;
     const uint64_t failed = plan->files - plan->files_there - self->copied;
     FILE *out = options.json ? stderr : stdout;
-    char files[TEXT_SIZE_BYTES], copied[TEXT_SIZE_BYTES], there[TEXT_SIZE_BYTES];
+    char files[TEXT_FIELD_BYTES], copied[TEXT_FIELD_BYTES], there[TEXT_FIELD_BYTES];
 
     fprintf(out, "%s %s: %s %s, %s %s there", text_count(plan->files, files),
         plan->files == 1 ? "file" : "files", text_count(self->copied, copied),

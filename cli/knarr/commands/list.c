@@ -145,7 +145,7 @@ static void
 print_sum(const struct sum *sum, const char *uri)
 {
     struct json json = { stdout, false };
-    char size[TEXT_SIZE_BYTES], count[TEXT_SIZE_BYTES];
+    char size[TEXT_FIELD_BYTES], count[TEXT_FIELD_BYTES];
 
     if (options.json) {
         json_open(&json, NULL, '{');
@@ -157,7 +157,7 @@ print_sum(const struct sum *sum, const char *uri)
         return;
     }
     snprintf(size, sizeof size, "%" PRIu64, sum->bytes);
-    text_line(stdout, "%12s %9s %-5s  %s", options.is_human ? text_size(sum->bytes, size) : size,
+    text_line(stdout, "%12s %9s %-5s  %s", options.is_human ? size_text(sum->bytes, size) : size,
         text_count(sum->files, count), sum->files == 1 ? "file" : "files", uri);
 }
 

@@ -366,7 +366,7 @@ visit_entry(void *context, const struct knarr_entry *entry)
 static enum knarr_outcome
 visit_uri(struct visit *self, const char *uri, bool enters)
 {
-    char *path = path_of(uri, self->result), time[TEXT_SIZE_BYTES];
+    char *path = path_of(uri, self->result), time[TEXT_FIELD_BYTES];
     struct described top;
     struct report report;
 
@@ -454,7 +454,7 @@ past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
 static void
 print_version(struct json *json, const struct knarr_entry *entry)
 {
-    char since[MOMENT_BYTES], size[TEXT_SIZE_BYTES];
+    char since[MOMENT_BYTES], size[TEXT_FIELD_BYTES];
 
     moment_print(entry->since_ns, since);
     snprintf(size, sizeof size, "%" PRIu64, entry->size);

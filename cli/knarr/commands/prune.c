@@ -37,13 +37,13 @@ print_extra(void *context, const struct knarr_finding *file)
 {
     const bool is_lost = strcmp(file->kind, "lost") == 0;
     struct extras *self = context;
-    char bytes[TEXT_SIZE_BYTES];
+    char bytes[TEXT_FIELD_BYTES];
 
     if (file->is_fault && !is_lost && strcmp(file->kind, "held") != 0)
         return true;
     ++*(is_lost ? &self->lost : file->is_fault ? &self->held : &self->set_aside);
     if (!options.json) {
-        text_line(stdout, "%-7s %12s  %s", file->kind, text_size(file->size, bytes), file->uri);
+        text_line(stdout, "%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
         return true;
     }
     json_open(&self->json, NULL, '{');
@@ -133,7 +133,7 @@ remove_extras(struct call *call, const char *name)
 static enum exit_code
 prune_versions(struct call *call, const char *name)
 {
-    char size[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+    char size[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
     struct knarr_result result;
     uint64_t before_ns;
 
@@ -148,7 +148,7 @@ prune_versions(struct call *call, const char *name)
             options.yes ? "true" : "false");
     else
         text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
-            options.yes ? "removed" : "would remove", text_size(result.acked, size),
+            options.yes ? "removed" : "would remove", size_text(result.acked, size),
             text_time(before_ns, time), name, options.yes ? "" : "; add --yes");
     return call_end(&result);
 }

@@ -173,7 +173,7 @@ restore_scopes(void *context, const struct knarr_entry *then)
 static enum exit_code
 restore_all(struct restoring *all, const char *uri)
 {
-    char files[TEXT_SIZE_BYTES], same[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+    char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
     char *root = past_path(past_moment(), "/");
     struct knarr_result result = { .outcome = KNARR_DONE };
 

@@ -48,10 +48,10 @@ mode_text(const struct knarr_entry *entry, char into[11])
 void
 entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
 {
-    char mode[11], size[TEXT_SIZE_BYTES], when[TEXT_SIZE_BYTES];
+    char mode[11], size[TEXT_FIELD_BYTES], when[TEXT_FIELD_BYTES];
 
     snprintf(size, sizeof size, "%" PRIu64, entry->size);
-    printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? text_size(entry->size, size) : size,
+    printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? size_text(entry->size, size) : size,
         text_time(entry->mtime_ns, when));
     entry_name(entry, base);
 }
@@ -78,7 +78,7 @@ print_attributes(struct json *json, const char *attributes)
 void
 entry_sheet(const struct knarr_entry *entry)
 {
-    char mode[11], when[TEXT_SIZE_BYTES];
+    char mode[11], when[TEXT_FIELD_BYTES];
 
     text_line(stdout, "uri       %s", entry->uri);
     printf("type      %s\n",
@@ -92,13 +92,13 @@ entry_sheet(const struct knarr_entry *entry)
 }
 
 static const char *
-iso_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES])
+iso_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
 {
     const time_t seconds = mtime_seconds(wall_ns);
     struct tm parts;
 
     if (!gmtime_r(&seconds, &parts) ||
-        strftime(into, TEXT_SIZE_BYTES, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+        strftime(into, TEXT_FIELD_BYTES, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
         into[0] = '\0';
     return into;
 }
@@ -106,7 +106,7 @@ iso_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES])
 void
 entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
 {
-    char when[TEXT_SIZE_BYTES];
+    char when[TEXT_FIELD_BYTES];
 
     json_open(json, key, '{');
     json_text(json, "name", local_name(entry->uri));

@@ -25,7 +25,7 @@ draw_bar(unsigned percent)
 static void
 draw_rest(const struct progress *self, uint64_t rate)
 {
-    char left[TEXT_SIZE_BYTES];
+    char left[TEXT_FIELD_BYTES];
 
     if (rate > 0)
         fprintf(stderr, "  %s", text_duration((self->total - self->done) / rate * 1000, left));
@@ -35,16 +35,11 @@ draw_rest(const struct progress *self, uint64_t rate)
 static void
 draw_bytes(uint64_t done, uint64_t total)
 {
-    static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" };
-    double unit_bytes = 1;
-    size_t unit = 0;
-    int digits;
+    const struct size_unit unit = size_unit_of(total);
+    const int decimals = unit.bytes > 1 && (double) total < 10 * unit.bytes;
 
-    for (; (double) total >= 1024 * unit_bytes; unit++)
-        unit_bytes *= 1024;
-    digits = unit > 0 && (double) total < 10 * unit_bytes;
-    fprintf(stderr, "  %.*f of %.*f %s", digits, (double) done / unit_bytes, digits,
-        (double) total / unit_bytes, units[unit]);
+    fprintf(stderr, "  %.*f of %.*f %s", decimals, (double) done / unit.bytes, decimals,
+        (double) total / unit.bytes, unit.name);
 }
 
 /*
@@ -59,7 +54,7 @@ draw_files(const struct progress *self, uint64_t spent_ms)
     const double by_files = (double) files / (double) self->total_files;
     const double by_bytes = self->total > 0 ? (double) bytes / (double) self->total : by_files;
     const double part = (by_files + by_bytes) / 2;
-    char text[TEXT_SIZE_BYTES];
+    char text[TEXT_FIELD_BYTES];
 
     fprintf(stderr, "\r%s", text_count(files, text));
     if (self->total_files == PROGRESS_UNKNOWN) {
@@ -83,7 +78,7 @@ draw(const struct progress *self, uint64_t now_ms)
     uint64_t spent_ms = now_ms - self->began_ms;
     uint64_t rate = spent_ms > 0 ? (uint64_t) ((double) self->done * 1000 / (double) spent_ms) : 0;
     bool has_total = self->total != UINT64_MAX && self->done <= self->total && self->total > 0;
-    char size[TEXT_SIZE_BYTES];
+    char size[TEXT_FIELD_BYTES];
 
     if (self->total_files > 0) {
         draw_files(self, spent_ms);
@@ -95,10 +90,10 @@ draw(const struct progress *self, uint64_t now_ms)
         draw_bar((unsigned) (100.0 * (double) self->done / (double) self->total));
     else
         fputs("  ", stderr);
-    fputs(text_size(self->done, size), stderr);
+    fputs(size_text(self->done, size), stderr);
     if (has_total)
-        fprintf(stderr, " of %s", text_size(self->total, size));
-    fprintf(stderr, "  %s/s", text_size(rate, size));
+        fprintf(stderr, " of %s", size_text(self->total, size));
+    fprintf(stderr, "  %s/s", size_text(rate, size));
     if (has_total)
         draw_rest(self, rate);
     fputs("\033[K", stderr);

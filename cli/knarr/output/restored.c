@@ -19,10 +19,10 @@ string(const json_t *value)
 static void
 print_amount(const char *before, const json_t *amount)
 {
-    char files[TEXT_SIZE_BYTES], size[TEXT_SIZE_BYTES];
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
 
     printf("%s %s file%s, %s, ", before, text_count(number(amount, "files"), files),
-        number(amount, "files") == 1 ? "" : "s", text_size(number(amount, "bytes"), size));
+        number(amount, "files") == 1 ? "" : "s", size_text(number(amount, "bytes"), size));
 }
 
 static void
@@ -30,7 +30,7 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
 {
     const json_t *names = json_object_get(note, "first");
     const uint64_t more = number(note, "count") - json_array_size(names);
-    char count[TEXT_SIZE_BYTES];
+    char count[TEXT_FIELD_BYTES];
 
     text_line(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
         string(json_object_get(note, "meaning")));
@@ -48,7 +48,7 @@ print_result(const struct restored *self, const json_t *result)
 {
     const json_t *backups = json_object_get(result, "backups");
     const uint64_t moment_ns = number(result, "moment_ns"), whole_ns = number(result, "whole_ns");
-    char text[TEXT_SIZE_BYTES];
+    char text[TEXT_FIELD_BYTES];
     const char *kind;
     json_t *notes = json_object_get(result, "notes"), *note;
 

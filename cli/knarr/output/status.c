@@ -39,9 +39,9 @@ print_older(const struct knarr_backup_status *lag)
 }
 
 static const char *
-whole_text(const struct knarr_backup_status *lag, char text[TEXT_SIZE_BYTES])
+whole_text(const struct knarr_backup_status *lag, char text[TEXT_FIELD_BYTES])
 {
-    snprintf(text, TEXT_SIZE_BYTES, "%.1f s ago", (double) lag->whole_ms / 1000);
+    snprintf(text, TEXT_FIELD_BYTES, "%.1f s ago", (double) lag->whole_ms / 1000);
     return lag->whole_ms == UINT64_MAX ? "none" : text;
 }
 
@@ -49,7 +49,7 @@ bool
 status_lag(void *context, const struct knarr_backup_status *lag)
 {
     struct status *self = context;
-    char bytes[TEXT_SIZE_BYTES], whole[TEXT_SIZE_BYTES];
+    char bytes[TEXT_FIELD_BYTES], whole[TEXT_FIELD_BYTES];
 
     if (!self->has_begun)
         puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED     WHOLE POINT  "
@@ -57,13 +57,13 @@ status_lag(void *context, const struct knarr_backup_status *lag)
     self->has_begun = true;
     colour_print(stdout, lag->state, 8);
     text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
-        lag->pending, text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
+        lag->pending, size_text(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
         lag->quarantined, lag->dead, whole_text(lag, whole), lag->backup, lag->kind);
     print_oldest(lag);
     print_older(lag);
     if (lag->versions_bytes > 0)
         printf("    %s of versions, kept for %" PRIu64 " %s\n",
-            text_size(lag->versions_bytes, bytes), lag->keep_days,
+            size_text(lag->versions_bytes, bytes), lag->keep_days,
             lag->keep_days == 1 ? "day" : "days");
     return true;
 }

@@ -72,26 +72,9 @@ text_line(FILE *out, const char *format, ...)
 }
 
 const char *
-text_size(uint64_t bytes, char into[TEXT_SIZE_BYTES])
+text_count(uint64_t count, char into[TEXT_FIELD_BYTES])
 {
-    static const char *const units[] = { "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" };
-    double value = (double) bytes / 1024;
-    size_t unit = 0;
-
-    if (bytes < 1024) {
-        snprintf(into, TEXT_SIZE_BYTES, "%" PRIu64 " B", bytes);
-        return into;
-    }
-    for (; value >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
-        value /= 1024;
-    snprintf(into, TEXT_SIZE_BYTES, "%.1f %s", value, units[unit]);
-    return into;
-}
-
-const char *
-text_count(uint64_t count, char into[TEXT_SIZE_BYTES])
-{
-    char digits[TEXT_SIZE_BYTES];
+    char digits[TEXT_FIELD_BYTES];
     const int length = snprintf(digits, sizeof digits, "%" PRIu64, count % 1000000000000000);
     int at = 0;
 
@@ -105,27 +88,27 @@ text_count(uint64_t count, char into[TEXT_SIZE_BYTES])
 }
 
 const char *
-text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES])
+text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES])
 {
     const unsigned seconds = (unsigned) (ms / 1000);
 
     if (seconds < 3600)
-        snprintf(into, TEXT_SIZE_BYTES, "%u:%02u", seconds / 60, seconds % 60);
+        snprintf(into, TEXT_FIELD_BYTES, "%u:%02u", seconds / 60, seconds % 60);
     else
-        snprintf(into, TEXT_SIZE_BYTES, "%u:%02u:%02u", seconds / 3600, seconds / 60 % 60,
+        snprintf(into, TEXT_FIELD_BYTES, "%u:%02u:%02u", seconds / 3600, seconds / 60 % 60,
             seconds % 60);
     return into;
 }
 
 const char *
-text_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES])
+text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
 {
     const time_t seconds = mtime_seconds(wall_ns);
     struct tm parts;
 
     if (!localtime_r(&seconds, &parts) ||
-        strftime(into, TEXT_SIZE_BYTES, "%Y-%m-%d %H:%M:%S", &parts) == 0)
-        snprintf(into, TEXT_SIZE_BYTES, "?");
+        strftime(into, TEXT_FIELD_BYTES, "%Y-%m-%d %H:%M:%S", &parts) == 0)
+        snprintf(into, TEXT_FIELD_BYTES, "?");
     return into;
 }
 

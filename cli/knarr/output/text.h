@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/names/size.h"
+
 bool text_is_terminal(FILE *);
 
 void text_print(FILE *, const char *);
@@ -27,18 +29,16 @@ void text_print_cut(FILE *, const char *, size_t characters);
  */
 size_t text_character(const char *);
 
-enum { TEXT_SIZE_BYTES = 24 };
-/* "1.5 GiB", in `into`, and returns `into`; the same for the functions below. */
-const char *text_size(uint64_t bytes, char into[TEXT_SIZE_BYTES]);
+enum { TEXT_FIELD_BYTES = SIZE_TEXT_BYTES };
 
-/* "12,304" */
-const char *text_count(uint64_t, char into[TEXT_SIZE_BYTES]);
+/* Write a count as "12,304", and return `into`. */
+const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
 
 /* "1:35" or "2:01:35" */
-const char *text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES]);
+const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
 
 /* "2026-11-22 19:30:01", local time */
-const char *text_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES]);
+const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
 
 /*
  * colour - prints a state in green (good), yellow (in progress) or red (needs a person).

@@ -151,7 +151,7 @@ record(const struct conf *conf, struct invitation *invitation, uint64_t expires_
 static void
 print_line(const struct invitation *invitation, uint64_t expires_s)
 {
-    char *line = invitation_print(invitation), until[TEXT_SIZE_BYTES];
+    char *line = invitation_print(invitation), until[TEXT_FIELD_BYTES];
 
     puts(line);
     fflush(stdout);

@@ -94,7 +94,7 @@ static void
 print_text(const struct row *row)
 {
     const uint64_t now_ms = clock_wall_ns() / 1000000, expires_ms = row->expires_s * 1000;
-    char when[TEXT_SIZE_BYTES + 8] = "-", time[TEXT_SIZE_BYTES];
+    char when[TEXT_FIELD_BYTES + 8] = "-", time[TEXT_FIELD_BYTES];
 
     if (row->was_seen)
         snprintf(when, sizeof when, "%s ago", text_duration(row->silent_ms, time));

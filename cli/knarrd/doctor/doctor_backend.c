@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/size.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -195,7 +196,7 @@ look_at_space(struct tested *self)
     struct checks *checks = self->patient->checks;
     struct report report;
     struct space space;
-    double free_gb;
+    char size[SIZE_TEXT_BYTES];
 
     label_of(self, "space", label);
     self->sight->space = (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
@@ -204,19 +205,19 @@ look_at_space(struct tested *self)
         return;
     }
     self->sight->space = space;
-    free_gb = (double) space.free_bytes / (1 << 30);
+    size_text(space.free_bytes, size);
     if (space.free_bytes == UINT64_MAX)
         check_pass(checks, label, "the free space is unknown");
     else if (space.free_bytes / LEAST_PERCENT < space.total_bytes / 100)
-        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%.1f GiB free, less than %d %%", free_gb,
+        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%s free, less than %d %%", size,
             LEAST_PERCENT);
     else if (space.free_files < LEAST_FILES)
         check_warn(checks, label,
             "remove files there, or make the file system anew with more "
             "inodes (mkfs.ext4 -N)",
-            "%.1f GiB free, but only %" PRIu64 " inodes", free_gb, space.free_files);
+            "%s free, but only %" PRIu64 " inodes", size, space.free_files);
     else
-        check_pass(checks, label, "%.1f GiB free", free_gb);
+        check_pass(checks, label, "%s free", size);
 }
 
 /* True if everybody may enter the directory, and each directory above.  The server closes a new place. */

@@ -9,6 +9,7 @@
 #include "actors/server/places/workers.h"
 #include "actors/verifier/proxy.h"
 #include "base/memory.h"
+#include "base/names/size.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -164,6 +165,7 @@ compare_sizes(struct patient *self, size_t number)
     const struct sight *sight = &self->sights[number];
     const uint64_t wanted = self->sights[0].wanted_bytes[number - 1];
     char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES];
+    char needed[SIZE_TEXT_BYTES], available[SIZE_TEXT_BYTES];
     uint64_t room = sight->space.total_bytes;
 
     if (!sight->is_seen || sight->space.free_bytes == UINT64_MAX)
@@ -175,8 +177,8 @@ compare_sizes(struct patient *self, size_t number)
     label_place(self->conf, number, name);
     snprintf(label, sizeof label, "%.140s room", name);
     check_warn(self->checks, label, "choose a larger disk, or exclude files (\"excludes\")",
-        "the backup needs %.3f GiB for the primary's files, and there is room for %.3f GiB",
-        (double) wanted / (1 << 30), (double) room / (1 << 30));
+        "the backup needs %s for the primary's files, and there is room for %s",
+        size_text(wanted, needed), size_text(room, available));
 }
 
 void

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/size.h"
 #include "base/wal/wal.h"
 #include "conf/roster.h"
 
@@ -323,6 +324,7 @@ look_at_disk(struct patient *self)
     int directory = open_nearest(self->conf->workspace);
     struct statvfs found;
     uint64_t free_bytes, percent;
+    char size[SIZE_TEXT_BYTES];
 
     if (directory < 0 || disk->space(directory, &found) != 0) {
         check_warn(self->checks, "Disk", fix_of(CAUSE_IO), "the free space is unknown: %s",
@@ -331,12 +333,12 @@ look_at_disk(struct patient *self)
         free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
         percent = found.f_blocks ? found.f_bavail * 100 / found.f_blocks : 100;
         if (free_bytes < least_free_bytes)
-            check_fail(self->checks, "Disk", fix, "%.2f GiB free", (double) free_bytes / (1 << 30));
+            check_fail(self->checks, "Disk", fix, "%s free", size_text(free_bytes, size));
         else if (percent < LEAST_PERCENT)
-            check_warn(self->checks, "Disk", fix, "%.1f GiB free, %" PRIu64 " %%",
-                (double) free_bytes / (1 << 30), percent);
+            check_warn(self->checks, "Disk", fix, "%s free, %" PRIu64 " %%",
+                size_text(free_bytes, size), percent);
         else
-            check_pass(self->checks, "Disk", "%.1f GiB free", (double) free_bytes / (1 << 30));
+            check_pass(self->checks, "Disk", "%s free", size_text(free_bytes, size));
     }
     if (directory >= 0)
         disk->close(directory);

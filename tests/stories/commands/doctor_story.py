@@ -282,7 +282,7 @@ def small_backup(site):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200k", "none", site.path("b1")], check=True)
     try:
         site.configure()
-        checks = finds(site, "Backup b1 room", "WARN", "there is room for 0.000 GiB")
+        checks = finds(site, "Backup b1 room", "WARN", "there is room for 200.0 KiB")
         assert "Backup b1 disk" not in checks, checks
         site.configure([backup("b1", site.path("b1"), excludes=[
             {"type": "FileExtensionPolicy", "extensions": ["zip"]}])])
@@ -367,7 +367,7 @@ def small_disk(site):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", site.path("data")],
                    check=True)
     try:
-        finds(site, "Disk", "FAIL", "GiB free")
+        finds(site, "Disk", "FAIL", "64.0 MiB free")
     finally:
         subprocess.run(["umount", site.path("data")], check=True)
 
