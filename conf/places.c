@@ -324,6 +324,8 @@ mounts_resolve(const struct mounts *mounts, const char *path, const char *home)
 
 /* ---- which disk ---------------------------------------------------------------------------- */
 
+enum { DISK_NAME_BYTES = 64 };
+
 /* In the kernel's tree of devices, the disk is the directory above its partition. */
 static bool
 is_partition(const char *device)
@@ -383,10 +385,9 @@ disk_of(const struct resolved_path *resolved, char name[DISK_NAME_BYTES])
 }
 
 bool
-resolved_path_shares_disk(const struct resolved_path *a, const struct resolved_path *b,
-    char name[DISK_NAME_BYTES])
+resolved_path_shares_disk(const struct resolved_path *a, const struct resolved_path *b)
 {
-    char other[DISK_NAME_BYTES];
+    char name[DISK_NAME_BYTES], other[DISK_NAME_BYTES];
 
     if (!a->mounted || !b->mounted)
         return false;

@@ -33,11 +33,8 @@ enum relation { APART, SAME, INSIDE, AROUND }; /* INSIDE: the first is inside th
 
 enum relation resolved_path_compare(const struct resolved_path *, const struct resolved_path *);
 
-enum { DISK_NAME_BYTES = 64 };
-
-/* Also true for two partitions.  `name` becomes "sda", or "0:45" for a place without a disk. */
-bool resolved_path_shares_disk(const struct resolved_path *, const struct resolved_path *,
-    char name[DISK_NAME_BYTES]);
+/* Return true if both paths are on the same disk, also on two of its partitions. */
+bool resolved_path_shares_disk(const struct resolved_path *, const struct resolved_path *);
 
 /*
  * The absolute path for a path in a configuration, on the heap. "~" and "~user" are home

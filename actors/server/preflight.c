@@ -80,11 +80,10 @@ preflight_assess(const struct conf *conf, const char *refusal)
 {
     struct backup_facts backups[BACKUPS_MAX];
     struct health_facts facts = rules_health_facts(conf, backups);
-    char disk[DISK_NAME_BYTES];
 
     facts.start_refusal = refusal;
     for (size_t b = 0; b < conf->backup_count; b++)
         backups[b].shares_disk =
-            resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved, disk);
+            resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved);
     return health_assess(&facts);
 }

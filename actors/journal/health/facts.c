@@ -42,14 +42,13 @@ shares_disk(struct journal *self, unsigned b)
     const struct conf *conf = self->conf;
     struct feed_session *session = &self->feeds[b].session;
     struct resolved_path primary, backup;
-    char disk[DISK_NAME_BYTES];
 
     if (!session->is_open || !conf->primary.resolved.name || !conf->backups[b].resolved.name)
         return false;
     if (!session->knows_disk) {
         resolved_path_init(&primary, conf->primary.resolved.name, conf->workspace);
         resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
-        session->shares_disk = resolved_path_shares_disk(&primary, &backup, disk);
+        session->shares_disk = resolved_path_shares_disk(&primary, &backup);
         session->knows_disk = true;
         resolved_path_fini(&primary);
         resolved_path_fini(&backup);

@@ -1,5 +1,6 @@
 #include "cli/knarr/config/config.h"
 
+#include "base/health/assess.h"
 #include "base/memory.h"
 #include "base/system/program.h"
 #include "cli/knarr/config/revision.h"
@@ -31,17 +32,29 @@ config_advise_apply(void)
     call_notice("existing files leave a location only after: knarr plan --apply --wait");
 }
 
+/* Print the verdict's note `same_disk` as a warning.  Needs no running server. */
+static void
+warn_of_disk(const struct conf_backend *primary, const struct conf_backend *backup)
+{
+    const struct backup_facts facts = { .name = backup->name,
+        .shares_disk = resolved_path_shares_disk(&primary->resolved, &backup->resolved) };
+    struct health health =
+        health_assess(&(struct health_facts){ .backups = &facts, .backup_count = 1 });
+
+    for (size_t i = 0; i < health.count; i++)
+        call_notice("warning: %s, at %s; %s", health.items[i].text, backup->place,
+            health.items[i].remedy);
+    health_fini(&health);
+}
+
 void
 config_warn_of_disks(const char *name)
 {
     struct conf *conf = call_conf(false);
-    char disk[DISK_NAME_BYTES];
 
     for (size_t b = 0; conf && b < conf->backup_count; b++)
-        if ((!name || strcmp(name, conf->backups[b].name) == 0) &&
-            resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved, disk))
-            call_notice("warning: %s is on the primary's disk. Is the disk of '%s' mounted?",
-                conf->backups[b].place, conf->backups[b].name);
+        if (!name || strcmp(name, conf->backups[b].name) == 0)
+            warn_of_disk(&conf->primary, &conf->backups[b]);
     conf_free(&conf);
 }
 
