@@ -61,7 +61,9 @@ compare_object(struct conf_changes *changes, const char *where, const struct obj
 
 /* ---- the primary's bucket ------------------------------------------------------------- */
 
-/* Only show whether the secret has changed: the text appears in logs and on screens. */
+/*
+ * Record whether a secret has changed, without its value: the text appears in logs and on screens.
+ */
 static void
 note_secret(struct conf_changes *changes, const char *path, const char *was, const char *is,
     bool needs_restart)
@@ -72,7 +74,10 @@ note_secret(struct conf_changes *changes, const char *path, const char *was, con
         memory_print("%s", is ? other : ""), needs_restart);
 }
 
-/* Headers are secret, because they may contain an encryption key. */
+/*
+ * Join the headers for note_secret().  Headers are secret, because they may contain an encryption
+ * key.
+ */
 static char *
 headers_text(const struct bucket *bucket)
 {
@@ -205,7 +210,10 @@ add_rule(void *context, const struct policy *rule)
             conf->backups[conf->redirect_targets[rule->index].at[i]].name);
 }
 
-/* The texts contain shortened patterns, so equal texts may stand for different rules. */
+/*
+ * Record a change of a list of rules.  The texts contain shortened patterns, so equal texts may
+ * stand for different rules.
+ */
 static void
 compare_rules(struct conf_changes *changes, char *path, struct rules was, struct rules is)
 {
@@ -282,7 +290,7 @@ conf_find_backup(const struct conf *conf, const char *name)
     return NULL;
 }
 
-/* A backup that exists only in the old or only in the new configuration. */
+/* Record a backup that exists only in the old or only in the new configuration. */
 static void
 note_backup(struct conf_changes *changes, const struct conf_backend *backup, bool is_new)
 {

@@ -28,7 +28,7 @@ void conf_compare(const struct conf *was, const struct conf *is, struct conf_cha
 bool conf_changes_need_restart(const struct conf_changes *);
 void conf_changes_free(struct conf_changes *);
 
-/* True if an open handle of the one backup serves for the other.  Policies do not matter. */
+/* Return true if an open handle of the one backup serves for the other.  Policies do not matter. */
 bool conf_same_place(const struct conf_backend *, const struct conf_backend *);
 
 const struct conf_backend *conf_find_backup(const struct conf *, const char *name); /* or NULL */

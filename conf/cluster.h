@@ -43,7 +43,10 @@ struct cluster_key {
 struct conf;
 
 unsigned conf_find_node(const struct conf_cluster *, const char *name); /* or NODES_MAX */
-/* A leader gets each other node as a further backup. A standby loses all backups. */
+/*
+ * Adapt the backups to the node's role. A leader gets each other node as a further backup. A
+ * standby loses all backups.
+ */
 void conf_take_role(struct conf *, enum node_role, unsigned own);
 enum outcome conf_read_cluster_key(const struct conf_cluster *, struct cluster_key *,
     struct report *);

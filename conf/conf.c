@@ -3,7 +3,7 @@
  * that all problems are reported together:
  *
  *     bytes ──▶ blank comments ──▶ expand variables ──▶ parse JSON ──▶ read by tables
- *           ──▶ settle places
+ *           ──▶ resolve places
  */
 
 #include "conf/conf.h"
@@ -197,7 +197,7 @@ conf_take_role(struct conf *conf, enum node_role role, unsigned own)
     }
 }
 
-/* The message of the JSON library without the quoted input, which may be a secret. */
+/* Report the message of the JSON library without the quoted input, which may be a secret. */
 static void
 report_syntax(struct reader *reader, const json_error_t *error)
 {
@@ -304,7 +304,7 @@ find_usual(struct reader *reader)
     return NULL;
 }
 
-/* The path on the heap, or NULL after a complaint. `named` may be NULL. */
+/* Return the path on the heap, or NULL after a complaint. `named` may be NULL. */
 static char *
 find_file(struct reader *reader, const char *named)
 {
@@ -352,7 +352,7 @@ read_open_file(struct reader *reader, int fd, size_t *length)
     return bytes;
 }
 
-/* The content on the heap, at most 1 MiB, or NULL after a complaint. */
+/* Return the content on the heap, at most 1 MiB, or NULL after a complaint. */
 static char *
 read_file(struct reader *reader, const char *file, size_t *length)
 {
@@ -412,7 +412,10 @@ conf_replace(const char *file, const char *text, struct report *report)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-/* DONE: the caller owns the configuration. REFUSED: the configuration is freed. */
+/*
+ * Sort the problems, and return the result. DONE: the caller owns the configuration. REFUSED: the
+ * configuration is freed.
+ */
 static enum outcome
 finish(struct reader *reader, const char *file, struct conf **into)
 {

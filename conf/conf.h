@@ -7,7 +7,7 @@
  * ov.conf is the configuration file of OpenViking: JSON, also with a byte-order mark. $VAR and
  * ${VAR} are expanded in the raw text. The path is the given file, else $OPENVIKING_CONFIG_FILE,
  * else ~/.openviking/ov.conf, else /etc/openviking/ov.conf. If a named file does not exist, reading
- * fails without a search in the other places.
+ * fails without a search in the other paths.
  *
  * All problems are reported together. Each problem has the line, the JSON path, the value and the
  * nearest valid value.
@@ -49,7 +49,7 @@ struct conf_backend {
     char *kind;            /* the name in struct backend_kind: "local", "memory" */
     /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
     char *place;
-    struct resolved_path resolved; /* local: the location of the directory */
+    struct resolved_path resolved; /* local: for comparisons with other directories */
     /* local: OpenViking may ignore the key of the directory, and use WORKSPACE/_backups/NAME */
     bool has_former_place;
     uint64_t max_bytes; /* memory: the limit; 0: unlimited */
@@ -147,7 +147,7 @@ struct conf {
 
     /* encrypt files on the primary, and on backups without an `encryption` setting */
     bool encrypts;
-    enum key_provider key_provider; /* the keeper of the root key */
+    enum key_provider key_provider; /* the key store of the root key */
     char *key_file;                 /* absolute; for KEY_LOCAL */
     struct conf_vault vault;        /* for KEY_VAULT */
     uint64_t key_id;                /* of the root key, or 0 */
@@ -196,7 +196,7 @@ struct conf {
 enum outcome conf_load(struct conf **, const char *named, struct conf_problems *);
 
 /*
- * The configuration of a knarr-worker: `worker`, and the worker's place as the only backup.
+ * Load the configuration of a knarr-worker: `worker`, and the worker's place as the only backup.
  *
  *     { "server": "tcp://knarr.example.com:1935", "key": "far", "server_key": "home",
  *       "backup": { "name": "far", "backend": "local", "local": { "local_dir": "/srv/knarr" } } }
@@ -210,22 +210,25 @@ enum outcome conf_parse(struct conf **, const char *text, size_t length, const c
 /* Replace the file, or the target of a link, atomically.  Owner, group, mode and ACL stay. */
 enum outcome conf_replace(const char *file, const char *text, struct report *);
 
-/* Each holder calls conf_free(), in any thread. Both accept NULL. */
+/* Take or drop a reference. Each holder calls conf_free(), in any thread. Both accept NULL. */
 struct conf *conf_hold(const struct conf *);
 void conf_free(struct conf **);
 /* Exchange a held configuration for its `next`. */
 void conf_follow(struct conf **);
-/* The index of the backup with this serial number; backup_count: no such backup. */
+/* Return the index of the backup with this serial number; backup_count: no such backup. */
 unsigned conf_index_of(const struct conf *, uint64_t serial);
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
-/* The receivers that survive a restart. Only these backups acknowledge a change. */
+/* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);
-/* Does "sync" reach its count only with volatile backups? Writes then wait for fewer copies. */
+/*
+ * Return true if "sync" reaches its count only with volatile backups.  Writes then wait for fewer
+ * copies.
+ */
 bool conf_quorum_needs_memory(const struct conf *);
 
 void conf_problems_free(struct conf_problems *);
 
-/* A problem as a line for users: "ov.conf:12: storage.agfs.backend: ...". */
+/* Format a problem as a line for users: "ov.conf:12: storage.agfs.backend: ...". */
 char *conf_problem_line(const struct conf_problem *, const char *file);
 void conf_problems_print(const struct conf_problems *); /* all lines, on standard error */
 

@@ -62,7 +62,7 @@ is_loopback(const char *host)
     return inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
 }
 
-/* Sockets are bound to addresses, not to names. */
+/* Turn "localhost" and "*" into addresses, because a socket cannot be bound to a name. */
 static const char *
 address_of(const char *host)
 {
@@ -71,7 +71,7 @@ address_of(const char *host)
     return strcmp(host, "*") == 0 ? "0.0.0.0" : host;
 }
 
-/* IPv6 addresses have brackets: "[::]". */
+/* Return true for an IPv4 address, or an IPv6 address in brackets: "[::]". */
 static bool
 is_address(const char *host)
 {

@@ -17,7 +17,7 @@ struct endpoint_terms {
     const char *port;     /* the usual port, for messages */
 };
 
-/* Returns the checked endpoint, or the default for `given` NULL. NULL after a complaint. */
+/* Return the checked endpoint, or the default for `given` NULL. NULL after a complaint. */
 char *endpoint_settle(struct reader *, const struct spot *, const char *given,
     const struct endpoint_terms *);
 

@@ -119,7 +119,7 @@ add_letter(struct extensions *list, unsigned char letter)
 
 static void parse_alternatives(struct parsing *, struct extensions *);
 
-/* True for bytes without a special meaning. */
+/* Return true for bytes without a special meaning. */
 static bool
 is_literal(unsigned char byte)
 {
@@ -140,7 +140,7 @@ parse_escape(struct parsing *self, unsigned char *letter)
     return true;
 }
 
-/* A single byte in a set, or an end of a range. */
+/* Parse a single byte in a set, or an end of a range. */
 static bool
 parse_member(struct parsing *self, unsigned char *letter)
 {

@@ -31,11 +31,11 @@ struct pattern_flaw {
     char why[128];
 };
 
-/* False: `flaw` has the reason, and the list is empty. */
+/* Expand a pattern into its extensions.  False: `flaw` has the reason, and the list is empty. */
 bool extensions_parse(const char *pattern, struct extensions *, struct pattern_flaw *);
 void extensions_free(struct extensions *);
 
-/* The extension of a file; empty if the name has no extension. */
+/* Return the extension of a file; empty if the name has no extension. */
 struct view extension_of(struct view path);
 
 #endif

@@ -115,7 +115,10 @@ invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, st
     return outcome;
 }
 
-/* czmq's own function neither syncs nor refuses to follow a symbolic link. */
+/*
+ * Write the certificate as text.  czmq's own function neither syncs nor refuses to follow a
+ * symbolic link.
+ */
 enum outcome
 invitation_save_key(const char *path, const char *public_key, const char *secret_key,
     uint64_t expires_s, uid_t owner, struct report *report)

@@ -25,11 +25,13 @@ struct invitation {
     uint8_t server_key[CURVE_KEY_BYTES], secret_key[CURVE_KEY_BYTES];
 };
 
-/* True for a name that is safe in a file name, in the name of a service and in a shell. */
+/* Return true for a name that is safe in a file name, in the name of a service and in a shell. */
 bool invitation_allows_name(const char *backup);
-/* The line, on the heap. */
+/* Return the line, on the heap. */
 char *invitation_print(const struct invitation *);
-/* False for a malformed line. A line comes from outside, and root may run the join. */
+/*
+ * Parse a line. False for a malformed line. A line comes from outside, and root may run the join.
+ */
 bool invitation_parse(struct invitation *, const char *line);
 
 /* ---- the files of both sides ---------------------------------------------------------------- */
@@ -41,7 +43,7 @@ bool invitation_sync_parent(const char *path); /* false: see errno */
 enum outcome invitation_save(const char *path, const char *text, mode_t, uid_t owner,
     struct report *);
 /*
- * The same for a certificate in czmq's format; keys are in Z85. With a `secret_key`, also creates
+ * Create a durable certificate in czmq's format; keys are in Z85. With a `secret_key`, also creates
  * PATH_secret. `expires_s` is the end of an invitation, since the epoch; 0 for an ordinary key.
  */
 enum outcome invitation_save_key(const char *path, const char *public_key, const char *secret_key,

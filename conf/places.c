@@ -9,9 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/*
- * The device, the mounted directory, and the path below the mount point.
- */
+/* Join the device, the mounted directory, and the path below the mount point. */
 static char *
 in_file_system(const struct mounts *mounts, const char *name)
 {
@@ -109,7 +107,9 @@ mounts_read(struct mounts *self)
         fclose(table);
 }
 
-/* The longest mount point wins. Of equal mount points, the last hides the earlier mounts. */
+/*
+ * Find the longest matching mount point.  Of equal mount points, the last hides the earlier mounts.
+ */
 const struct mount *
 mounts_find(const struct mounts *self, const char *path)
 {
@@ -185,7 +185,10 @@ has_parent_part(const char *path)
     return false;
 }
 
-/* `base` is the start of the path: the working directory or a home directory. */
+/*
+ * Resolve each ".." in a path.  `base` is the start of the path: the working directory or a home
+ * directory.
+ */
 static char *
 without_parents(const char *path, const char *base)
 {
@@ -326,7 +329,10 @@ mounts_resolve(const struct mounts *mounts, const char *path, const char *home)
 
 enum { DISK_NAME_BYTES = 64 };
 
-/* In the kernel's tree of devices, the disk is the directory above its partition. */
+/*
+ * Return true for a partition.  In the kernel's tree of devices, the disk is the directory above
+ * its partition.
+ */
 static bool
 is_partition(const char *device)
 {
@@ -337,7 +343,7 @@ is_partition(const char *device)
     return is_so;
 }
 
-/* Encrypted devices and LVM volumes: the first device below. */
+/* Replace an encrypted device or an LVM volume by the first device below.  False: there is none. */
 static bool
 find_below(char device[DISK_NAME_BYTES])
 {
@@ -402,7 +408,10 @@ is_closed(const char *path)
     return access(path, W_OK) != 0 && errno == EACCES;
 }
 
-/* Before the first start there is no lock.  A new disk belongs to root, and has no server. */
+/*
+ * Test the rights to the lock, and to the workspace.  Before the first start there is no lock.  A
+ * new disk belongs to root, and has no server.
+ */
 bool
 places_has_other_owner(const char *workspace)
 {

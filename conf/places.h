@@ -25,7 +25,10 @@ struct resolved_path {
     char *mounted; /* "/8:1/data/viking": the device, and the path in its file system */
 };
 
-/* `home` is the workspace, or another directory on a file system that responds. */
+/*
+ * Resolve an absolute path.  `home` is the workspace, or another directory on a file system that
+ * responds.
+ */
 void resolved_path_init(struct resolved_path *, const char *path, const char *home);
 void resolved_path_fini(struct resolved_path *);
 
@@ -37,7 +40,7 @@ enum relation resolved_path_compare(const struct resolved_path *, const struct r
 bool resolved_path_shares_disk(const struct resolved_path *, const struct resolved_path *);
 
 /*
- * The absolute path for a path in a configuration, on the heap. "~" and "~user" are home
+ * Return the absolute path for a path in a configuration, on the heap. "~" and "~user" are home
  * directories. Relative paths start at the working directory. NULL if the home directory does not
  * exist.
  */
@@ -46,18 +49,18 @@ char *places_absolute(const char *path);
 #define SERVICE_CONF "/etc/openviking/ov.conf"
 
 /*
- * The same for a path in the configuration `file`. In the configuration of the system service, "~"
- * and relative paths start at the directory of the service. So clients find the server, whatever
- * their user and working directory.
+ * Return the same for a path in the configuration `file`. In the configuration of the system
+ * service, "~" and relative paths start at the directory of the service. So clients find the
+ * server, whatever their user and working directory.
  */
 char *places_given(const char *file, const char *path);
 
 char *places_below(const char *directory, const char *path); /* "/data", "a/b": "/data/a/b" */
 
-/* The directory of a local backup whose configuration names no directory. */
+/* Return the directory of a local backup whose configuration names no directory. */
 char *places_default_backup(const char *workspace, const char *name);
 
-/* ---- the mount table ---------- ---------------------------------------------------- */
+/* ---- the mount table ------------------------------------------------------------------------- */
 
 struct mount {
     char *device; /* "8:1" */
@@ -71,18 +74,23 @@ struct mounts {
 };
 
 void mounts_read(struct mounts *);
-/* The mount of a path without links. NULL: the path is in a chroot that is no mount point. */
+/*
+ * Return the mount of a path without links. NULL: the path is in a chroot that is no mount point.
+ */
 const struct mount *mounts_find(const struct mounts *, const char *path);
 void mounts_free(struct mounts *);
 
 /*
- * A path without links, ".", ".." and empty parts, on the heap. Missing directories stay in the
- * path. Links are followed only on the file systems of "/" and `home`. `home` must not contain
+ * Return a path without links, ".", ".." and empty parts, on the heap. Missing directories stay in
+ * the path. Links are followed only on the file systems of "/" and `home`. `home` must not contain
  * links.
  */
 char *mounts_resolve(const struct mounts *, const char *path, const char *home);
 
-/* Another user runs the server of this workspace, so this user can only be a client. */
+/*
+ * Return true if a different user runs the server of this workspace, so this user can only be a
+ * client.
+ */
 bool places_has_other_owner(const char *workspace);
 
 #endif

@@ -64,7 +64,9 @@ policies_add_path(struct policies *self, const char *path)
     add_row(&self->paths, path, self->count - 1);
 }
 
-/* After an equal or smaller limit, this limit can never match first. */
+/*
+ * Add the limit, unless an earlier rule has an equal or smaller limit, and so always matches first.
+ */
 void
 policies_add_limit(struct policies *self, uint64_t max_bytes)
 {

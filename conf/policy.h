@@ -32,23 +32,29 @@ void policies_add_limit(struct policies *, uint64_t max_bytes);
 void policies_add_path(struct policies *, const char *path);
 void policies_free(struct policies **);
 
-/* The first rule that matches a file with this path and size, or NULL. */
+/* Return the first rule that matches a file with this path and size, or NULL. */
 const struct policy *policies_match(const struct policies *, struct view path, uint64_t size);
 
 void policies_each_rule(const struct policies *, void (*each)(void *context, const struct policy *),
     void *context);
-/* True if both lists match the same files with the same rules. */
+/* Return true if both lists match the same files with the same rules. */
 bool policies_equal(const struct policies *, const struct policies *);
-/* Changes with the set of matching files; 0 for no rules. The catalog stores this number. */
+/*
+ * Return a number that changes with the set of matching files; 0 for no rules.  The catalog stores
+ * this number.
+ */
 uint64_t policies_digest(const struct policies *);
 
-/* False: each file below a renamed directory certainly keeps its rule. */
+/* Return false if each file below a renamed directory certainly keeps its rule. */
 bool policies_distinguish(const struct policies *, const char *directory, const char *to);
 
 /* No rule knows this name. So the name stands for any small file of a directory. */
 #define POLICY_ANY_NAME "*"
 
-/* All paths, extensions and limits in the rules. Files that differ in none match the same rule. */
+/*
+ * Count or visit all paths, extensions and limits in the rules. Files that differ in none match the
+ * same rule.
+ */
 size_t policies_path_count(const struct policies *);
 void policies_each_path(const struct policies *, void (*each)(void *context, const char *path),
     void *context);

@@ -8,7 +8,7 @@
 #include <czmq.h>
 #include <fcntl.h>
 
-/* czmq never accepts the keys of files with this ending. */
+/* Return true for a name that ends with "_secret".  czmq never accepts the keys of such files. */
 static bool
 is_secret(struct view file)
 {
@@ -24,7 +24,7 @@ is_invitation(const char *name)
     return strncmp(name, ROSTER_INVITATION, strlen(ROSTER_INVITATION)) == 0;
 }
 
-/* The backup for a key file; empty for the key of the server. */
+/* Return the backup for a key file; empty for the key of the server. */
 static struct view
 backup_of(const char *file)
 {
@@ -54,8 +54,9 @@ find(const struct roster *self, char *file)
 }
 
 /*
- * File systems store times in steps of some milliseconds. A file that changed shortly before the
- * last read may have changed again in the same step, so the file is read again.
+ * Return true if the file is certainly as at the last read. File systems store times in steps of
+ * some milliseconds. A file that changed shortly before the last read may have changed again in the
+ * same step, so the file is read again.
  */
 static bool
 is_unchanged(const struct roster_key *key, const struct stat *found)
@@ -64,7 +65,7 @@ is_unchanged(const struct roster_key *key, const struct stat *found)
         key->changed.tv_nsec == found->st_ctim.tv_nsec && key->changed.tv_sec + 1 < key->read_s;
 }
 
-/* False for a file without a key, and for an expired invitation. */
+/* Read the key from its file.  False for a file without a key, and for an expired invitation. */
 static bool
 load(struct roster_key *key)
 {

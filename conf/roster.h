@@ -49,7 +49,7 @@ struct roster {
  * are not read again. The first call needs a zeroed roster.
  */
 void roster_refresh(struct roster *, const char *directory);
-/* An earlier file with the same key, or NULL. */
+/* Return an earlier file with the same key, or NULL. */
 const struct roster_key *roster_find_duplicate(const struct roster *, size_t key);
 
 /* Read the keys for a backup; NULL: for all backups. Empty if the directory is unreadable. */
@@ -57,7 +57,7 @@ void roster_read(struct roster *, const char *directory, const char *backup);
 bool roster_has(const struct roster *, const char *text);
 void roster_clear(struct roster *);
 
-/* The path for a further key of the backup, on the heap. */
+/* Return the path for a further key of the backup, on the heap. */
 char *roster_next_file(const char *directory, const char *backup);
 
 #endif

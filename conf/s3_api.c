@@ -40,7 +40,7 @@ conf_s3_fini(struct conf_s3 *self)
     free(self->listener.key_file);
 }
 
-/* The first line of the file. */
+/* Read the first line of the file. */
 static char *
 read_secret(const struct conf_s3_key *key, struct report *report)
 {

@@ -43,22 +43,22 @@ struct conf_s3 {
 void conf_s3_fini(struct conf_s3 *);
 
 /*
- * The secret of a key, on the heap. NULL with a report: the file cannot be read, or the secret
- * names a variable that is not set. Only programs that sign or verify need the secret.
+ * Return the secret of a key, on the heap. NULL with a report: the file cannot be read, or the
+ * secret names a variable that is not set. Only programs that sign or verify need the secret.
  */
 char *conf_s3_secret(const struct conf_s3_key *, struct report *);
 
 const struct conf_s3_key *conf_s3_key_find(const struct conf_s3 *, struct view name); /* or NULL */
 bool conf_s3_key_allows(const struct conf_s3_key *, const char *bucket);
-/* True if the first key has every right of the other key. */
+/* Return true if the first key has every right of the other key. */
 bool conf_s3_key_covers(const struct conf_s3_key *, const struct conf_s3_key *other);
 
-/* The directory for which a bucket stands, or NULL for an ordinary bucket. */
+/* Return the directory for which a bucket stands, or NULL for an ordinary bucket. */
 const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
 
 /*
- * The address for clients, on the heap and without a final slash: public_url, else from `listen`.
- * The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
+ * Return the address for clients, on the heap and without a final slash: public_url, else from
+ * `listen`. The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
  */
 char *conf_s3_url(const struct conf_s3 *);
 

@@ -24,7 +24,7 @@ struct joining {
 
 /* ---- before the line is used ------------------------------------------------------------------ */
 
-/* NULL without a home directory. */
+/* Return the given path or the default, as an absolute path; NULL without a home directory. */
 static char *
 choose_path(const char *given, const char *directory, const char *name, const char *ending)
 {
@@ -44,7 +44,10 @@ parent_of(const char *path)
     return parent;
 }
 
-/* The keys are beside the configuration.  NULL for a path that a configuration cannot hold. */
+/*
+ * Choose the paths of the keys, and return the text of the configuration.  NULL for a path that a
+ * configuration cannot hold.
+ */
 static char *
 compose(struct joining *self)
 {
@@ -78,7 +81,10 @@ make_directory(const char *path, struct report *report)
     return outcome;
 }
 
-/* An existing directory keeps its owner: a wrong --dir must not give away a system directory. */
+/*
+ * Create the backup's directory for the worker's user.  An existing directory keeps its owner: a
+ * wrong --dir must not give away a system directory.
+ */
 static enum outcome
 make_place(const struct joining *self, struct report *report)
 {
@@ -182,7 +188,7 @@ count_event(struct enrolment *self)
     zmsg_destroy(&event);
 }
 
-/* RETRY: no answer yet. */
+/* Read the server's answer.  RETRY: no answer yet. */
 static enum outcome
 read_answer(struct enrolment *self, struct report *report)
 {
@@ -235,7 +241,7 @@ await_answer(struct enrolment *self, struct report *report)
         self->invitation->address);
 }
 
-/* Asks the server to allow `public_key` (Z85). After DONE, the invitation is used up. */
+/* Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. */
 static enum outcome
 join_enrol(const struct invitation *invitation, const char *public_key, struct report *report)
 {

@@ -10,7 +10,10 @@
 
 #include "conf/invitation.h"
 
-/* `config` is the file to write, `directory` the place of the backup; NULL: the default. */
+/*
+ * Enrol at the server, write the keys and the configuration, and start the service if possible.
+ * `config` is the file to write, `directory` the place of the backup; NULL: the default.
+ */
 enum outcome join(const struct invitation *, const char *config, const char *directory,
     struct report *);
 

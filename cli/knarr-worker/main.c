@@ -42,7 +42,10 @@ load(const char *named)
     return conf;
 }
 
-/* Call before any thread starts, because threads inherit the signal mask. */
+/*
+ * Return a descriptor for SIGTERM and SIGINT.  Call before any thread starts, because threads
+ * inherit the signal mask.
+ */
 static int
 open_signals(void)
 {
@@ -83,7 +86,10 @@ serve(const struct conf *conf)
     return EXIT_FAILED;
 }
 
-/* Allows root and the owner of the versions. Uses syslog, because stderr is the user's terminal. */
+/*
+ * Return true for root and for the owner of the versions.  Record the attempt in syslog, because
+ * stderr is the user's terminal.
+ */
 static bool
 may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
 {
@@ -103,7 +109,10 @@ may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
     return !is_refused;
 }
 
-/* Only the operator of this machine frees versions, because the server may be hostile. */
+/*
+ * Measure or remove the versions that ended before a time.  Only the operator of this machine frees
+ * versions, because the server may be hostile.
+ */
 static int
 prune(const struct conf_backend *backup, const char *time, bool removes)
 {
@@ -134,7 +143,10 @@ prune(const struct conf_backend *backup, const char *time, bool removes)
     return is_done ? EXIT_DONE : EXIT_FAILED;
 }
 
-/* The line "-" comes from standard input: other users can see the arguments of a process. */
+/*
+ * Parse the invitation, and join.  The line "-" comes from standard input: other users can see the
+ * arguments of a process.
+ */
 static int
 run_join(const char *line, const char *config, const char *directory)
 {

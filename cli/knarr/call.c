@@ -75,7 +75,10 @@ call_notice(const char *format, ...)
     va_end(args);
 }
 
-/* The server's sentence is OpenViking's, and repeats the line of each backup. */
+/*
+ * Print the counts of a missed quorum.  The server's own sentence is OpenViking's, and would repeat
+ * the line of each backup.
+ */
 static void
 print_missed_quorum(const struct knarr_result *result)
 {
@@ -165,7 +168,7 @@ call_conf(bool is_loud)
     return conf;
 }
 
-/* Without key options: the server's own key pair, for users who can read the files. */
+/* Use the server's own key pair, unless an option names a key. */
 static void
 keys_from(const struct conf *conf)
 {
@@ -177,7 +180,10 @@ keys_from(const struct conf *conf)
 
 static struct cluster_key node_key; /* of the endpoints from cluster_endpoints() */
 
-/* NULL: a single server; or this user lacks the key, and so reaches only this node. */
+/*
+ * Return the endpoints of all nodes, separated by commas.  NULL: a single server; or this user
+ * lacks the key, and so reaches only this node.
+ */
 static char *
 cluster_endpoints(const struct conf *conf)
 {
@@ -199,10 +205,7 @@ cluster_endpoints(const struct conf *conf)
     return bytes_text(&list);
 }
 
-/*
- * The server's endpoint, from the shared configuration.  Also sets the default account, user and
- * keys.
- */
+/* Return the server's endpoint from ov.conf, and set the default account, user and keys. */
 static char *
 configured_endpoint(const struct call *call)
 {
@@ -227,7 +230,7 @@ configured_endpoint(const struct call *call)
     return endpoint;
 }
 
-/* Explains a long wait.  The last URI counts, except for `sync wait` and several sources. */
+/* Explain a long wait.  The last URI counts, except for `sync wait` and several sources. */
 static void
 watch_delay(struct call *call, const struct knarr_identity *identity)
 {
@@ -239,7 +242,7 @@ watch_delay(struct call *call, const struct knarr_identity *identity)
     delay_watch(&call->delay, options.endpoint, identity);
 }
 
-/* True also if the answer is unknown. */
+/* Return false if certainly no server listens at the endpoint. */
 static bool
 may_listen(const char *endpoint)
 {
@@ -257,7 +260,10 @@ may_listen(const char *endpoint)
     return !is_closed;
 }
 
-/* A running server holds the lock of its workspace. A member of the group sees only the socket. */
+/*
+ * Return true if a server holds the lock of the workspace.  A member of the server's group cannot
+ * open the lock, and so probes the socket.
+ */
 static bool
 is_locked(const struct conf *conf)
 {

@@ -50,55 +50,58 @@ extern const struct command copy_commands[], share_commands[], access_commands[]
 extern const struct command file_commands[], transfer_commands[], list_commands[], tree_commands[],
     search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 
-/* Connects, unless connected.  False: the reason is printed, and call->status is set. */
+/* Connect, unless connected.  False: the reason is printed, and call->status is set. */
 bool call_connect(struct call *);
 
 /*
- * Finds the URI of a path in the places, and connects for the path's account. A connection belongs
- * to one account. False: no URI leads to the path; or as call_connect, with call->status.
+ * Find the URI of a path in the places, and connect for the path's account. A connection belongs to
+ * one account. False: no URI leads to the path; or as call_connect, with call->status.
  */
 bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 1]);
 
 /*
- * True if a server runs with this configuration, or if --endpoint names a server.  Does not
+ * Return true if a server runs with this configuration, or if --endpoint names a server.  Does not
  * connect.
  */
 bool call_is_served(void);
 
-/* Prints the mistake in the arguments, and the usage. */
+/* Print the mistake in the arguments, and the usage. */
 enum exit_code call_usage(const struct call *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Prints "knarr: " and the sentence on stderr; for errors that do not come from the server. */
+/* Print "knarr: " and the sentence on stderr; for errors that do not come from the server. */
 enum exit_code call_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* From now on, call_failed() in this thread writes to the report instead. NULL: prints again. */
+/* Make call_failed() in this thread write to the report.  NULL: print again. */
 void call_divert(struct report *);
 
-/* Like call_failed, for news that is no error. */
+/* Print like call_failed(), for a notice that is no error. */
 void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Prints the reason, the code, and the state of every backup in the result. */
+/* Print the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 
-/* The last step of most commands: prints a failure, and clears the result. */
+/* Print a failure, clear the result, and return the exit code.  The last step of most commands. */
 enum exit_code call_end(struct knarr_result *);
 
-/* The server's configuration; conf_free() it. NULL: there are problems, printed if `is_loud`. */
+/*
+ * Return the server's configuration; conf_free() it. NULL: there are problems, printed if
+ * `is_loud`.
+ */
 struct conf *call_conf(bool is_loud);
 
-/* The path of a URI in the places, for the account and the user of the options. */
+/* Write the path of a URI in the places, for the account and the user of the options. */
 enum outcome call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *);
 
-/* Callbacks of type knarr_found that copy the entry to `kept`, a struct knarr_entry. */
+/* Copy the entry to `into`, a struct knarr_entry.  Both are callbacks of type knarr_found. */
 bool call_keep_entry(void *kept, const struct knarr_entry *); /* without the texts */
 bool call_keep_named(void *kept, const struct knarr_entry *); /* with `uri`, on the heap */
 
 /*
- * Executes the server's program with the command's name and arguments; returns only after an error.
+ * Execute the server's program with the command's name and arguments; returns only after an error.
  */
 enum exit_code become_server(struct call *);
-/* The server's program, on the heap: beside the client's program, or a name for the search path. */
+/* Return the server's program, on the heap: a path beside this program, or a bare name. */
 char *call_find_server(void);
 
 /* The answer of knarr_describe or knarr_describe_copy, kept after the callback. */
@@ -110,8 +113,8 @@ struct described {
 bool described_take(void *described, const struct knarr_entry *);
 
 /*
- * The two steps of call_connect(), for a caller that prints a failure itself.  False: the
- * configuration or the keys are wrong, which is printed.  Otherwise `knarr` or the result is set.
+ * Connect like call_connect(), but leave a failure of the connection in the result.  False: the
+ * configuration or the keys are wrong, which is printed.
  */
 bool call_open(struct call *, struct knarr_result *);
 void call_explain_workspace(void); /* prints a hint if a relative workspace hides the server */

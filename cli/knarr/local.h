@@ -16,28 +16,31 @@ struct tree_file {
     const char *path;  /* the whole path, only for messages */
 };
 
-/* "FILE cannot be ACT: No such file or directory" */
+/* Fill the result with an error such as "FILE cannot be ACT: No such file or directory". */
 enum knarr_outcome local_failed(struct knarr_result *, const char *file, const char *act,
     int error);
 
-/* The part of a path or URI after the last slash; the whole text if that part is empty. */
+/* Return the part of a path or URI after the last slash; the whole text if that part is empty. */
 const char *local_name(const char *path);
 
-/* The modification time (base/mtime.h); never 0, because 0 means "now" for the server. */
+/* Return the modification time (base/mtime.h); never 0, because 0 means "now" for the server. */
 uint64_t local_mtime_ns(const struct stat *);
-/* The argument of utimensat() for a modification time; 0: no change.  Returns `times`. */
+/* Fill and return the argument of utimensat() for a modification time; 0: no change. */
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
-/* Sets the permission bits, and keeps the other bits, such as set-group-id.  False: see errno. */
+/* Set the permission bits, and keep the other bits, such as set-group-id.  False: see errno. */
 bool local_set_mode(const char *path, uint32_t mode);
 
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);
 bool local_exists(const char *path); /* does not follow a link */
-/* True if the path leads to an entry with another name: "a" for "A" on exFAT. */
+/* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
 bool local_is_alias(const char *path);
 #define LOCAL_ALIAS "%s is not fetched: the local disk cannot tell %s from another name"
 
-/* A number that changes with every change of a file. No program can set the number back. Never 0. */
+/*
+ * Return a number that changes with every change of a file. No program can set the number back.
+ * Never 0.
+ */
 uint64_t local_stamp(const struct stat *);
 
 /*

@@ -56,7 +56,7 @@ refuse_option(const struct call *call, const char *word, int problem)
     call_usage(call, "%s: %s%s", word, poptStrerror(problem), guess_phrase(&guess));
 }
 
-/* Parses the options.  With POPT_CONTEXT_POSIXMEHARDER, popt stops at the first other word. */
+/* Parse the options.  With POPT_CONTEXT_POSIXMEHARDER, popt stops at the first other word. */
 static bool
 read_options(poptContext context, const struct call *call)
 {
@@ -87,7 +87,7 @@ print_help(poptContext context, const struct command *command)
     return EXIT_DONE;
 }
 
-/* Parses the command's own options, in the words after its name. */
+/* Parse the command's own options, in the words after its name. */
 static enum exit_code
 run_command(struct call *call, const char **words)
 {
@@ -122,7 +122,7 @@ run_command(struct call *call, const char **words)
     return code;
 }
 
-/* For words that name no command: the help of the program or of a group, or an error. */
+/* Handle words that name no command: print the help of the program or of a group, or an error. */
 static enum exit_code
 run_without_command(poptContext context, const char **words)
 {

@@ -33,16 +33,16 @@ extern struct options options;
 /* For inclusion in a command's table. */
 extern const struct poptOption global_options[], change_options[], need_options[], json_option[];
 
-/* The number in `text`, or `otherwise` if `text` is NULL.  False: the mistake is printed. */
+/* Parse a number; take `otherwise` if `text` is NULL.  False: the mistake is printed. */
 bool option_number(const struct call *, const char *name, const char *text, uint64_t otherwise,
     uint64_t *value);
-/* Seconds as milliseconds; 0 if `text` is NULL.  Accepts fractions and units: 1.5, 60s, 5m, 1d. */
+/* Parse a duration such as 1.5, 60s, 5m or 1d into milliseconds; 0 if `text` is NULL. */
 bool option_seconds(const struct call *, const char *name, const char *text, uint64_t *value_ms);
 bool option_moment(const struct call *, const char *text,
     uint64_t *at_ns); /* base/names/moment.h */
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 
-/* The common options of changes, and of reads. */
+/* Parse the common options of changes, and of reads. */
 bool option_wish(const struct call *, struct knarr_write_options *);
 bool option_need(const struct call *, struct knarr_read_options *);
 

@@ -27,7 +27,7 @@ enum {
     WRITEBACK_MS = 60000,  /* after this time, a write through mmap() sets the time again */
 };
 
-/* True if the next write changes the stamp. Only a file without a writer grants a lease. */
+/* Return true if the next write changes the stamp. Only a file without a writer grants a lease. */
 static bool
 is_at_rest(int fd, const struct stat *about)
 {
@@ -40,7 +40,10 @@ is_at_rest(int fd, const struct stat *about)
         fcntl(fd, F_SETLEASE, F_RDLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
-/* Files in /proc and /sys may give other bytes at each read. Their file systems have no blocks. */
+/*
+ * Return true for a file in /proc or /sys, which may give other bytes at each read.  Such file
+ * systems have no blocks.
+ */
 static bool
 is_generated(int fd, const struct stat *about)
 {
@@ -136,7 +139,7 @@ reads_the_same(const struct source *self)
     return is_same;
 }
 
-/* After the last read. */
+/* Return true if a write has changed the bytes that were read.  Call after the last read. */
 static bool
 is_torn(const struct source *self)
 {
@@ -210,7 +213,10 @@ start_again(struct source *self)
     XXH3_64bits_reset(self->sum);
 }
 
-/* The old leader may have stored the file, so only a plain replacement can be repeated. */
+/*
+ * Return true if an interrupted upload may start again at a cluster's next leader.  The old leader
+ * may have stored the file, so only a plain replacement can be repeated.
+ */
 static bool
 goes_to_next_leader(const struct source *self, const struct knarr_write_options *wish,
     const struct knarr_result *result)
@@ -270,7 +276,10 @@ source_starts_with(struct source *self, uint64_t size, const char *hash)
     return has_hash(self, hash);
 }
 
-/* The server's file may differ from its record, so the receipt must have our hash. */
+/*
+ * Append the rest of the file to `head`, and return true on success.  The server's file may differ
+ * from its record, so the receipt must have our hash.
+ */
 static bool
 put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knarr, const char *uri,
     const struct knarr_write_options *wish, struct knarr_result *result)

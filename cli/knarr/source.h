@@ -38,28 +38,28 @@ struct source {
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };
 
-/* "-" is standard input.  False: see errno; a directory is EISDIR. */
+/* Open a file.  "-" is standard input.  False: see errno; a directory is EISDIR. */
 bool source_open(struct source *, const char *name);
-/* Opens only a regular file, and follows no link. */
+/* Open only a regular file, and follow no link. */
 bool source_open_in_tree(struct source *, struct tree_file);
 void source_close(struct source *);
 
 /*
- * Reads the content to its end.  The caller frees the result.  NULL: an error, or more than
+ * Read the content to its end.  The caller frees the result.  NULL: an error, or more than
  * KNARR_BATCH_FILE_BYTES.
  */
 void *source_read_small(struct source *, size_t *length);
 
-/* Reads the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
+/* Read the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
 bool source_starts_with(struct source *, uint64_t size, const char *hash);
 
-/* Sends the whole content.  An error of the local file becomes the result's reason. */
+/* Send the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
 
 /*
- * Like source_put, but sends only the new bytes if the server's file is the start of this file, by
- * its recorded hash.
+ * Send only the new bytes if the server's file is the start of this file, by its recorded hash.
+ * Otherwise send the whole content.
  */
 enum knarr_outcome source_put_grown(struct source *, struct knarr *, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);

@@ -111,8 +111,9 @@ fill(struct target *self, struct knarr *knarr, const char *uri,
 }
 
 /*
- * With the entry's time, an old version from a backup would look current to the next `get -r`.  A
- * file system that refuses the time costs only a second download.
+ * Set the mode, and the time unless the read may be stale.  With the entry's time, an old version
+ * from a backup would look current to the next `get -r`.  A file system that refuses the time costs
+ * only a second download.
  */
 static bool
 set_attributes(int fd, uint32_t mode, uint64_t mtime_ns, const struct knarr_result *read)
@@ -135,7 +136,7 @@ publish(struct target *self, const char *from, const char *to, const struct knar
     return false;
 }
 
-/* "DIRECTORY/.NAME.XXXXXX" */
+/* Return "DIRECTORY/.NAME.XXXXXX", on the heap. */
 static char *
 temporary_beside(const char *target)
 {
@@ -167,7 +168,7 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *t
 }
 
 /*
- * For a device or a pipe.  The reader already has the first bytes, so a second attempt is
+ * Download into a device or a pipe.  The reader already has the first bytes, so a second attempt is
  * impossible.
  */
 static enum knarr_outcome
@@ -249,7 +250,7 @@ draft_write(const struct knarr_file *file, const char *target)
     return self;
 }
 
-/* A sync of the file system covers all its drafts.  Usually all drafts are on the same device. */
+/* Sync the file systems of all complete drafts.  Usually all drafts are on the same device. */
 static bool
 drafts_sync(const struct draft *drafts, size_t count)
 {
@@ -265,7 +266,10 @@ drafts_sync(const struct draft *drafts, size_t count)
     return true;
 }
 
-/* A network file system may report a failed write only at close(). */
+/*
+ * Rename the draft to the target, or else remove the draft.  A network file system may report a
+ * failed write only at close().
+ */
 static bool
 draft_publish(struct draft *self, const char *target, bool is_allowed)
 {

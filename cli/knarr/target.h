@@ -9,36 +9,39 @@
  * the temporary file.  "-" is standard output.
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
- * version.  Long runs of zeros become holes.  A whole file is proved by the server.
+ * version.  Long runs of zeros become holes.  The server verifies a whole file.
  */
 
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
-/* Fetches a file; the umask applies.  An error of the local file becomes the result's reason. */
+/* Fetch a file; the umask applies.  An error of the local file becomes the result's reason. */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_read_options *, struct knarr_result *);
 
-/* Like target_get, for one of many files: the mode is exact, a link is never followed, and `whole` counts the bytes. */
+/*
+ * Fetch a file of a tree: the mode is exact, a link is never followed, and `whole` counts the
+ * bytes.
+ */
 enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_read_options *, struct progress *whole, struct knarr_result *);
 
 /*
- * Stores the files of a batch that was read, with a single sync for all files.  Sets is_stored[i]
- * for each new target.  After any problem, target_copy() can try the file again and name the reason.
+ * Store the files of a batch that was read, with a single sync for all files.  Set is_stored[i] for
+ * each new target.  After any problem, target_copy() can try the file again and name the reason.
  * With is_new[i], the file replaces nothing.
  */
 void target_store_batch(const struct knarr_file *, char *const targets[], const bool is_new[],
     size_t count, bool is_stored[]);
 
-/* Prints bytes [offset, offset + length) on standard output. */
+/* Print bytes [offset, offset + length) on standard output. */
 enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     const struct knarr_read_options *, struct knarr_result *);
 
-/* On a terminal, adds a newline if the content did not end with a newline. */
+/* Add a newline on a terminal, if the content did not end with a newline. */
 void target_print_end(void);
 
-/* The options of a read that the server proves.  The argument may be NULL. */
+/* Return the options, with verification by the server switched on.  The argument may be NULL. */
 struct knarr_read_options target_need(const struct knarr_read_options *);
 
 #endif

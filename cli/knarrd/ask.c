@@ -19,7 +19,7 @@ struct question {
     const char *option; /* of `knarr status --json`; or NULL */
 };
 
-/* Looks beside the server's program first, then in the search path. */
+/* Execute `knarr status`, from beside the server's program or else from the search path. */
 static bool
 become_client(void *context)
 {
@@ -52,7 +52,7 @@ ask(const struct conf *conf, const char *option)
     return answer;
 }
 
-/* Reads the output of health_print_json(). */
+/* Read the output of health_print_json(). */
 static bool
 read_health(json_t *json, struct health *health)
 {

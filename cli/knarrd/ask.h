@@ -13,11 +13,14 @@
 
 #include <jansson.h>
 
-/* The verdict of `knarr status --check`, also without a server. The caller calls health_fini(). */
+/*
+ * Return the verdict of `knarr status --check`, also without a server. The caller calls
+ * health_fini().
+ */
 struct health ask_health(const struct conf *);
-/* The output of `knarr status --json`; NULL: no answer. */
+/* Return the output of `knarr status --json`; NULL: no answer. */
 json_t *ask_status(const struct conf *);
-/* The part of the status about one backup; or NULL. */
+/* Return the part of the status about one backup; or NULL. */
 json_t *ask_backup(const json_t *status, const char *name);
 
 #endif

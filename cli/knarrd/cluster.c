@@ -143,7 +143,10 @@ newest_version(const struct cluster *self)
     return version;
 }
 
-/* Without etcd's record, only all nodes together know the last members. */
+/*
+ * Return true if the chosen node has every acknowledged change.  Without etcd's record, only all
+ * nodes together know the last members.
+ */
 static bool
 loses_nothing(const struct cluster *self, unsigned chosen)
 {
@@ -210,7 +213,10 @@ promote(struct run *self, struct report *report)
     return DONE;
 }
 
-/* After a switch, the operator may stop the old leader. So a further node must be complete. */
+/*
+ * Wait until the chosen node leads. After a switch, the operator may stop the old leader. So a
+ * further node must be complete.
+ */
 static enum outcome
 await_leader(struct run *self, bool needs_standby, struct report *report)
 {

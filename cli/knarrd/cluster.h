@@ -5,11 +5,17 @@
  */
 #include "conf/conf.h"
 
-/* `words` are none, "switch" NODE, or "promote" and perhaps NODE. Ends with the table of nodes. */
+/*
+ * Run a command, and print the table of nodes.  `words` are none, "switch" NODE, or "promote" and
+ * perhaps NODE.
+ */
 enum outcome cluster_command(const struct conf *, const char **words, bool accepts_loss,
     bool wants_json, struct report *);
 
-/* For doctor: DONE if the key is there, and etcd answers. The report then tells of the leader. */
+/*
+ * Check for doctor that the key is there, and that etcd answers.  After DONE, the report names the
+ * leader.
+ */
 enum outcome cluster_check(const struct conf_cluster *, struct report *);
 
 #endif

@@ -8,7 +8,7 @@
 
 enum { WORD_BYTES = 64 };
 
-/* True if a list in parentheses has this item. */
+/* Return true if a list in parentheses has this item. */
 static bool
 names(const char *description, const char *item)
 {

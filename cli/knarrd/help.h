@@ -10,13 +10,13 @@
 
 #include <popt.h>
 
-/* Prints the options of the command in the context; without a command, the whole help. */
+/* Print the options of the command in the context; without a command, the whole help. */
 void help_print(const struct poptOption *table, poptContext);
 
-/* For a command with its own table. */
+/* Print all options, for a command with its own table. */
 void help_print_all(const struct poptOption *table);
 
-/* Prints the error `problem` of popt, with the most similar option of the table. */
+/* Print the error `problem` of popt, with the most similar option of the table. */
 void help_refuse(const struct poptOption *table, poptContext, int problem);
 
 #endif

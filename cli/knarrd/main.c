@@ -7,7 +7,7 @@
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd restore [NAME] [--whole]           bring the files of all backups back
  *     knarrd promote NAME [WORKER.conf]         the same, in place of a lost server
- *     knarrd drill [NAME] [--all]               prove that a restore would work
+ *     knarrd drill [NAME] [--all]               verify that a restore would work
  *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd notify test                        send a test message to notify_url
@@ -79,7 +79,7 @@ finish(enum outcome outcome, const struct report *report)
     return EXIT_FAILED;
 }
 
-/* EXIT_DONE: `conf` has the existing keys, if they are needed. */
+/* Load the configuration, and fetch its keys if needed.  Return an exit status. */
 static int
 load(const char *named, struct conf **conf, bool needs_keys)
 {
@@ -102,7 +102,10 @@ do_serve(struct run *run)
         &run->report);
 }
 
-/* Works only without a server; `knarr accept` asks a running server. */
+/*
+ * Accept the present content of a place.  Works only without a server; `knarr accept` asks a
+ * running server.
+ */
 static int
 do_accept(struct run *run)
 {
@@ -143,7 +146,7 @@ do_rename(struct run *run)
     return finish(outcome, &run->report);
 }
 
-/* `backup check NAME [forced]` */
+/* Run `backup check NAME [forced]`. */
 static int
 do_check(struct run *run)
 {
@@ -179,7 +182,7 @@ do_plan(struct run *run)
     return status;
 }
 
-/* `workspace` is NULL for a drill. */
+/* Restore into the workspace; or drill, if `workspace` is NULL. */
 static int
 rescue(struct run *run, const char *workspace)
 {
@@ -269,7 +272,7 @@ do_notify_test(struct run *run)
     return finish(notifier_test(run->conf, &run->report), &run->report);
 }
 
-/* Only the server uses `notify run PID [standby]`. */
+/* Run `notify run PID [standby]`, which only the server uses. */
 static int
 do_notify_run(struct run *run)
 {
@@ -287,7 +290,7 @@ do_export(struct run *run)
     return finish(export_workspace(run->conf, &run->report), &run->report);
 }
 
-/* Reads the configuration itself, because a mistake there is a result of doctor. */
+/* Run doctor, which reads the configuration itself, to report the mistakes there. */
 static int
 do_doctor(struct run *run)
 {
@@ -395,7 +398,10 @@ run_words(const struct options *options, const char **words)
     return status == SHOW_USAGE ? EXIT_USAGE : status;
 }
 
-/* Every backup needs a few dozen descriptors, and the shell's usual limit is low. */
+/*
+ * Raise the limit of open files to the hard limit.  Every backup needs a few dozen descriptors, and
+ * the shell's usual limit is low.
+ */
 static void
 raise_descriptor_limit(void)
 {

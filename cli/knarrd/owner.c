@@ -14,14 +14,14 @@
 
 #define SERVICE_USER "knarr"
 
-/* False: the directory is missing, or belongs to root. */
+/* Stat the directory.  False: the directory is missing, or belongs to root. */
 static bool
 find_owner(const char *directory, struct stat *found)
 {
     return disk->statat(AT_FDCWD, directory, found) == 0 && found->st_uid != 0;
 }
 
-/* A new disk belongs to root. */
+/* Give a directory to the owner, if the directory belongs to root, as a new disk does. */
 static enum outcome
 give(const char *directory, const struct stat *owner, struct report *report)
 {
@@ -44,7 +44,7 @@ become(const struct stat *owner)
         setresuid(owner->st_uid, owner->st_uid, owner->st_uid) == 0;
 }
 
-/* Finds the user of a server without a workspace. False: root. */
+/* Find the user of a server without a workspace. False: root. */
 static bool
 find_by_configuration(const struct conf *conf, struct stat *owner)
 {
@@ -61,7 +61,7 @@ find_by_configuration(const struct conf *conf, struct stat *owner)
     return owner->st_uid != 0;
 }
 
-/* Finds the server's user for a restore. False: root. */
+/* Find the server's user for a restore. False: root. */
 static bool
 find_for_restore(const struct conf *conf, struct stat *owner)
 {

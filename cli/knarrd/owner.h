@@ -13,13 +13,19 @@
 
 #include <sys/types.h>
 
-/* `may_be_new`: the user also gets a workspace that is missing, or belongs to root. */
+/*
+ * Switch from root to the server's user.  `may_be_new`: the user also gets a workspace that is
+ * missing, or belongs to root.
+ */
 enum outcome owner_become(const struct conf *, bool may_be_new, struct report *);
 
-/* The user of this process after owner_become() with `may_be_new`. */
+/* Return the user of this process after owner_become() with `may_be_new`. */
 uid_t owner_after_restore(const struct conf *);
 
-/* Root makes a directory for the server's user.  The caller checks the result: exFAT has no owners. */
+/*
+ * Create a directory for the server's user, as root.  The caller checks the result: exFAT has no
+ * owners.
+ */
 void owner_provide(const struct conf *, const char *directory);
 
 #endif

@@ -19,7 +19,7 @@ is_same_place(const struct conf_backend *a, const struct conf_backend *b)
     return strcmp(a->kind, b->kind) == 0 && strcmp(a->place, b->place) == 0;
 }
 
-/* A backup with the same place, but with a name that is new in the other configuration. */
+/* Find a backup with the same place, but with a name that is new in the other configuration. */
 static const struct conf_backend *
 find_renamed(const struct conf *in, const struct conf *other, const struct conf_backend *backup)
 {
@@ -73,7 +73,10 @@ count(struct share *share, uint64_t size)
     share->bytes += size;
 }
 
-/* A removed backup keeps its files, so the files do not count. */
+/*
+ * Count a file for each backup that would copy, drop or move the file.  A removed backup keeps its
+ * files, so the files do not count.
+ */
 static void
 judge(struct plan_preview *self, const struct conf *was, const struct conf *is, const char *path,
     uint64_t size)

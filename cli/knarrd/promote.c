@@ -35,7 +35,10 @@ load_worker(struct conf **worker, const char *name, const char *file, struct rep
     return outcome;
 }
 
-/* A worker locks its directory only while a server is connected. */
+/*
+ * Refuse while the old server uses the backup.  A worker locks its directory only while a server is
+ * connected.
+ */
 static enum outcome
 check_unused(const struct conf_backend *backup, struct report *report)
 {
@@ -54,7 +57,10 @@ check_unused(const struct conf_backend *backup, struct report *report)
     return outcome;
 }
 
-/* The package's service makes the empty directory. */
+/*
+ * Return true if the directory may have the server's key.  The package's service creates the
+ * directory without a key.
+ */
 static bool
 has_key(const char *directory)
 {
@@ -65,7 +71,10 @@ has_key(const char *directory)
     return exists;
 }
 
-/* A server needs its key even without a worker. But other workers know only the old key. */
+/*
+ * Create the server's key for workers, if the key is lost and no worker is left. A server needs its
+ * key even without a worker. But other workers know only the old key.
+ */
 static enum outcome
 replace_lost_key(const struct conf *conf, struct report *report)
 {
@@ -89,7 +98,10 @@ replace_lost_key(const struct conf *conf, struct report *report)
     return outcome;
 }
 
-/* Tries each REMOTE in the text, so comments and variables stay. NULL: no attempt was valid. */
+/*
+ * Return the text of ov.conf with backup `b` made local.  Try each REMOTE in the text, so that
+ * comments and variables stay.  NULL: no attempt was valid.
+ */
 static char *
 make_local(const struct conf *conf, size_t b, const char *settings, struct conf **next)
 {

@@ -13,8 +13,8 @@
 #include "conf/conf.h"
 
 /*
- * Replaces the file and `*conf`, if the backup is remote. `worker_file` NULL: the configuration
- * that `knarr-worker join` has written.
+ * Replace the file and `*conf`, if the backup is remote. `worker_file` NULL: the configuration that
+ * `knarr-worker join` has written.
  */
 enum outcome promote_prepare(struct conf **conf, const char *name, const char *worker_file,
     struct report *);

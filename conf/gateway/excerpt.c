@@ -11,7 +11,10 @@
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* The secrets come from `conf`, which marks a secret with an unset variable. */
+/*
+ * Copy the section s3_api.  The secrets come from `conf`, which marks a secret with an unset
+ * variable.
+ */
 static json_t *
 s3_section(const struct conf *conf, bool with_keys)
 {
@@ -88,7 +91,7 @@ excerpt_write(const struct conf *conf, bool is_s3, const struct client_key *key)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* On the heap.  NULL: an empty text, or the end. */
+/* Read the next text to the heap.  NULL: an empty text, or the end. */
 static char *
 take(FILE *excerpt)
 {
@@ -137,7 +140,10 @@ take_facts(FILE *excerpt, struct conf *conf)
         conf->backup_count++;
 }
 
-/* The server has checked the whole file.  Problems come only from the omitted parts. */
+/*
+ * Parse the excerpt, and ignore its problems.  The server has checked the whole file.  Problems
+ * come only from the omitted parts.
+ */
 struct conf *
 excerpt_read(int fd, const char *file, struct client_key *key)
 {

@@ -92,7 +92,7 @@ listed_key_for_http(const struct listed_key *self, const char *root_key)
     return http_key_join(self->account, self->user, named);
 }
 
-/* base64url without padding. */
+/* Encode the text as base64url without padding. */
 static char *
 encode(const char *text)
 {

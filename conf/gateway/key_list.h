@@ -43,22 +43,28 @@ struct listed_key { /* the texts belong to the list */
     char *buckets[KEY_BUCKETS_MAX + 1];
 };
 
-/* For knarr_get(), with a struct bytes. */
+/* Append to a struct bytes; a callback for knarr_get(). */
 bool key_list_collect(void *text, const void *bytes, size_t length, uint64_t size);
-/* NULL: the report has the reason. */
+/* Parse the list.  NULL: the report has the reason. */
 json_t *key_list_parse(struct view text, struct report *);
 
-/* False: the record is NULL, or is not the record of a key. */
+/* Read a key from its record.  False: the record is NULL, or is not the record of a key. */
 bool listed_key_read(struct listed_key *, const char *name, json_t *record);
 bool listed_key_has_ended(const struct listed_key *);
 void listed_key_secret(const struct listed_key *, const char *parent_secret,
     char secret[KEY_SECRET_DIGITS + 1]);
-/* NULL: ov.conf lacks the parent of this S3 key, or the parent lacks a right of the key. */
+/*
+ * Return the key's parent.  NULL: ov.conf lacks the parent of this S3 key, or the parent lacks a
+ * right of the key.
+ */
 const struct conf_s3_key *listed_key_parent(const struct listed_key *, const struct conf_s3 *);
-/* An HTTP key as clients send it, on the heap.  The name follows the secret in the last part. */
+/*
+ * Return an HTTP key as clients send it, on the heap.  The name follows the secret in the last
+ * part.
+ */
 char *listed_key_for_http(const struct listed_key *, const char *root_key);
 
-/* The format of gateway/users/user_key.h, on the heap. */
+/* Join the parts in the format of gateway/users/user_key.h, on the heap. */
 char *http_key_join(const char *account, const char *user, const char *secret);
 
 #endif

@@ -37,7 +37,10 @@ read_pem(const char *path, char **text, struct report *report)
     return outcome;
 }
 
-/* The empty password keeps OpenSSL from asking at the terminal. */
+/*
+ * Return true if the key fits the certificate, and set `days_left`.  The empty password keeps
+ * OpenSSL from asking at the terminal.
+ */
 static bool
 check_pair(struct tls *self)
 {

@@ -22,7 +22,7 @@ struct tls {
 const char *conf_listener_scheme(const struct conf_listener *); /* "http" or "https" */
 bool host_is_loopback(const char *host);                        /* only this machine can connect */
 
-/* Reads the files, and checks that the key fits the certificate. Call tls_fini() in any case. */
+/* Read the files, and check that the key fits the certificate. Call tls_fini() in any case. */
 enum outcome tls_init(struct tls *, const struct conf_listener *, struct report *);
 void tls_fini(struct tls *);
 

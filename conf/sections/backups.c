@@ -1,6 +1,4 @@
-/*
- * storage.agfs.backups: the backups, and when a write counts as successful.
- */
+/* backups - storage.agfs.backups: the backups, and when a write counts as successful. */
 
 #include "conf/sections/sections.h"
 
@@ -40,7 +38,7 @@ static const struct key backups_keys[] = {
 };
 static const struct object backups = OBJECT("storage.agfs.backups", backups_keys);
 
-/* With a count that can never be reached, every write would fail. */
+/* Refuse a count that can never be reached, because every write would fail. */
 static void
 check_ack_count(struct reader *self, const struct spot *above)
 {

@@ -1,6 +1,4 @@
-/*
- * storage.agfs.knarr.cluster: see conf/cluster.h.
- */
+/* cluster - reads storage.agfs.knarr.cluster; see conf/cluster.h. */
 #include "base/memory.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
@@ -30,7 +28,10 @@ read_etcd(struct reader *self, json_t *value, const struct spot *spot, void *tar
             (*url)[strlen(*url) - 1] = '\0';
 }
 
-/* An IPv6 address is in brackets. Clients use the next port. */
+/*
+ * Parse HOST, HOST:PORT or NAME=HOST:PORT. An IPv6 address is in brackets. Clients use the next
+ * port.
+ */
 static bool
 parse_node(const char *text, struct conf_node *node)
 {
@@ -88,7 +89,7 @@ static const struct key cluster_keys[] = {
 };
 const struct object cluster_object = OBJECT("a cluster", cluster_keys);
 
-/* The next leader would lack each of these. */
+/* Refuse the settings that the next leader could not serve. */
 static void
 check_places(struct reader *self, const struct spot *spot)
 {

@@ -1,6 +1,4 @@
-/*
- * encryption: whether files are encrypted, and who keeps the root key.
- */
+/* encryption - whether files are encrypted, and where the root key is stored. */
 
 #include "base/memory.h"
 #include "conf/places.h"
@@ -20,7 +18,7 @@ read_local(struct reader *self, json_t *json, const struct spot *spot, void *tar
     read_object(self, json, spot, &local, target);
 }
 
-/* The table would show the token in messages about changes. */
+/* Read the token outside the table, which would show the token in messages about changes. */
 static void
 read_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
 {
@@ -64,7 +62,10 @@ static const struct key encryption_keys[] = {
 };
 static const struct object encryption = OBJECT("encryption", encryption_keys);
 
-/* The first start creates the file.  A member of the server's group needs no key. */
+/*
+ * Return true if an unreadable key file is no mistake.  The first start creates the file.  A member
+ * of the server's group needs no key.
+ */
 static bool
 is_expected(const struct conf *conf, enum cause cause)
 {
@@ -87,8 +88,8 @@ read_key(struct reader *self, const struct spot *spot)
 }
 
 /*
- * The key is also necessary after encryption was turned off with legacy_plaintext: some files may
- * still be encrypted.
+ * Make the key file's path absolute, and read the key if needed.  The key is also necessary after
+ * encryption was turned off with legacy_plaintext: some files may still be encrypted.
  */
 void
 settle_key(struct reader *self)

@@ -1,6 +1,4 @@
-/*
- * storage.agfs.knarr.folders: local directories that the server keeps a copy of.
- */
+/* folders - storage.agfs.knarr.folders: local directories that the server keeps a copy of. */
 
 #include "base/memory.h"
 #include "base/names/path.h"

@@ -1,13 +1,13 @@
 /*
- * server: the address of the HTTP API, and who may use the API. Settings for other parts of
- * OpenViking are checked but have no effect.
+ * http - the section server: the address of the HTTP API, and who may use the API. Settings for
+ * other parts of OpenViking are checked but have no effect.
  */
 
 #include "base/memory.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 
-/* The table would show the secret in messages about changes. */
+/* Read the secret outside the table, which would show the secret in messages about changes. */
 static void
 read_root_key(struct reader *self, json_t *value, const struct spot *spot, void *target)
 {
@@ -69,7 +69,7 @@ static const struct key server_keys[] = {
 static const struct object server = { "server", server_keys,
     sizeof server_keys / sizeof *server_keys, .is_open = true };
 
-/* For `json` NULL, all settings keep their defaults. */
+/* Read and check the section.  For `json` NULL, all settings keep their defaults. */
 void
 read_server(struct reader *self, json_t *json, const struct spot *spot)
 {

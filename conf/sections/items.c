@@ -1,6 +1,4 @@
-/*
- * storage.agfs.backups.items[]: the list of backups.
- */
+/* items - storage.agfs.backups.items[]: the list of backups. */
 
 #include "base/memory.h"
 #include "conf/sections/kinds.h"
@@ -167,7 +165,10 @@ require(struct reader *self, json_t *json, const struct spot *spot, const char *
         complain(self, &(struct spot){ spot, key, 0 }, "missing: every backup needs one");
 }
 
-/* The key files of a backup's workers are named NAME and NAME..2 (roster.h). */
+/*
+ * Refuse a name with "..".  The key files of a backup's workers are named NAME and NAME..2
+ * (roster.h).
+ */
 static void
 check_remote_name(struct reader *self, const struct spot *item_spot, const char *name)
 {

@@ -24,7 +24,7 @@ struct kind {
 extern const struct kind kinds[];
 extern const size_t kind_count;
 
-/* NULL after a complaint about an unknown or unsupported kind. */
+/* Find a kind by its name.  NULL after a complaint about an unknown or unsupported kind. */
 const struct kind *kind_find(struct reader *, const struct spot *, const char *name);
 
 /* Set the kind, the place and the parameters of a backup. `json` is the object of the backup. */

@@ -1,6 +1,6 @@
 /*
- * storage.agfs.knarr: settings that OpenViking does not have. conf/settings.def has the numbers.
- * This file has the words, the endpoints and read_consistency.
+ * own_settings - storage.agfs.knarr: settings that OpenViking does not have. conf/settings.def has
+ * the numbers. This file has the words, the endpoints and read_consistency.
  */
 
 #include "base/bucket/credentials.h"
@@ -54,7 +54,7 @@ read_consistency(struct reader *self, json_t *value, const struct spot *spot, vo
 
 /* ---- settings ----------------------------------------------------------------------- */
 
-/* The URL is a secret, so a complaint does not show the value. */
+/* Read the URL.  The URL is a secret, so a complaint does not show the value. */
 static void
 read_notify_url(struct reader *self, json_t *value, const struct spot *spot, void *conf)
 {

@@ -1,6 +1,4 @@
-/*
- * The place and the parameters of a backup.
- */
+/* parameters - the place and the parameters of a backup. */
 
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -43,7 +41,10 @@ is_apart_from_backup(struct reader *self, const struct spot *spot, const struct 
     return is_so;
 }
 
-/* Report only the first overlap: a directory around the primary often contains the journal, too. */
+/*
+ * Refuse a directory that overlaps with the primary, the journal or an earlier backup.  Report only
+ * the first overlap: a directory around the primary often contains the journal, too.
+ */
 static void
 check_place(struct reader *self, const struct spot *spot, struct conf_backend *backup)
 {
@@ -63,7 +64,10 @@ check_place(struct reader *self, const struct spot *spot, struct conf_backend *b
     free(own);
 }
 
-/* local_dir and workspace are names of the same setting, so their values must be equal. */
+/*
+ * Return the configured directory, or NULL.  local_dir and workspace are names of the same setting,
+ * so their values must be equal.
+ */
 static const char *
 given_directory(struct reader *self, const struct spot *spot, const struct parameters *parameters)
 {
@@ -126,8 +130,8 @@ key_of_parameters(json_t *json, const struct kind *kind)
 }
 
 /*
- * Other parameters have no effect.  `is_unplaced`: the backup would then be on the primary's disk,
- * although these parameters may name another place.
+ * Report parameters that have no effect.  `is_unplaced`: the backup would then be on the primary's
+ * disk, although these parameters may name another place.
  */
 static void
 check_strays(struct reader *self, json_t *json, const struct spot *item_spot,

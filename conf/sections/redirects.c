@@ -1,5 +1,5 @@
 /*
- * storage.agfs.redirects: read the rules, and compare the rules with the excludes of the targets.
+ * redirects - reads storage.agfs.redirects, and compares the rules with the targets' excludes.
  *
  * Rules distinguish files only by extension, size and path, and name a finite number of each. A
  * contradiction has two rules, so it depends on at most two of the three. The sample files have
@@ -26,7 +26,9 @@ struct comparing {
     uint64_t told[4]; /* a bit for each reported rule */
 };
 
-/* "line 14, storage.agfs.backups.items[1].excludes[0]"; `index` NULL: the line of the list. */
+/*
+ * Return "line 14, storage.agfs.backups.items[1].excludes[0]"; `index` NULL: the line of the list.
+ */
 static char *
 line_in_backup(const struct comparing *c, size_t backup, const char *key, const size_t *index)
 {
@@ -36,7 +38,7 @@ line_in_backup(const struct comparing *c, size_t backup, const char *key, const 
     return spot_line(c->reader, index ? &(struct spot){ &list, NULL, *index } : &list);
 }
 
-/* The position of a name in the targets of a redirect; false if the name is missing. */
+/* Find the position of a name in the targets of a redirect; false if the name is missing. */
 static bool
 find_target(json_t *redirect, const char *name, size_t *place)
 {
@@ -150,7 +152,7 @@ check_receives(struct comparing *c, const struct spot *spot, size_t backup)
     return false;
 }
 
-/* The primary has no copy of redirected files. */
+/* Refuse a volatile target.  The primary has no copy of redirected files. */
 static void
 check_keeps(struct comparing *c, const struct spot *spot, size_t backup)
 {

@@ -14,7 +14,7 @@
 #include "conf/policy.h"
 #include "conf/text/schema.h"
 
-/* `item` is a backup. The rules go to its `excludes`. */
+/* Read the `excludes` of the backup `item`. */
 void read_excludes(struct reader *, json_t *item, const struct spot *item_spot,
     struct conf_backend *);
 
@@ -22,7 +22,7 @@ void read_excludes(struct reader *, json_t *item, const struct spot *item_spot,
 void read_rules(struct reader *, json_t *, const struct spot *, const char *list,
     struct policies **into);
 
-/* Call this function after all backups have been read. `agfs` is storage.agfs. */
+/* Read the redirects, after all backups.  `agfs` is storage.agfs. */
 void read_redirects(struct reader *, json_t *agfs, const struct spot *agfs_spot);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * s3_api: the address of the S3 API, its keys, and the buckets that stand for other directories.
+ * s3_api - the address of the S3 API, its keys, and the buckets that stand for other directories.
  */
 
 #include "base/memory.h"
@@ -50,7 +50,7 @@ read_listener(struct reader *self, struct conf_listener *listener, const struct 
 
 /* ---- keys ------------------------------------------------------------------------------- */
 
-/* The table would show the secret in messages. */
+/* Read the secret outside the table, which would show the secret in messages. */
 static void
 read_secret(struct reader *self, json_t *value, const struct spot *spot, void *target)
 {

@@ -249,7 +249,10 @@ compare_top(struct conf_changes *changes, const struct conf *was, const struct c
     compare_object(changes, "storage", &storage, was, is);
 }
 
-/* Clients without an account or user get these names, so both must be valid in a URI. */
+/*
+ * Check default_account or default_user.  Clients without an account or user get these names, so
+ * both must be valid in a URI.
+ */
 static void
 check_identity(struct reader *self, const char *key, const char *account, const char *user)
 {

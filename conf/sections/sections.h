@@ -44,7 +44,10 @@ void compare_server(struct conf_changes *, const struct conf *was, const struct 
 void compare_s3_api(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_backups(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_own_settings(struct conf_changes *, const struct conf *was, const struct conf *is);
-/* `where` is the path of the object, "" for the file. `was` and `is` are the filled structs. */
+/*
+ * Compare an object by its table. `where` is the path of the object, "" for the file. `was` and
+ * `is` are the filled structs.
+ */
 void compare_object(struct conf_changes *, const char *where, const struct object *,
     const void *was, const void *is);
 

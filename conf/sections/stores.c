@@ -15,7 +15,7 @@ enum { MIB = 1 << 20, GIB = 1 << 30, HEADERS_MAX = 8 };
 
 static const char *const marker_words[] = { "none", "empty", "nonempty", NULL };
 
-/* The table would show the secret in messages. */
+/* Read the secret outside the table, which would show the secret in messages. */
 static void
 read_secret(struct reader *self, json_t *json, const struct spot *spot, char **into)
 {
@@ -39,7 +39,7 @@ read_session_token(struct reader *self, json_t *json, const struct spot *spot, v
     read_secret(self, json, spot, &((struct store_parameters *) target)->session_token);
 }
 
-/* knarr sets these headers itself, so a configuration cannot change them. */
+/* Return true for a header that knarr sets itself, and that a configuration cannot change. */
 static bool
 is_header_ours(const char *name)
 {
@@ -215,7 +215,7 @@ check_given(struct reader *self, const struct spot *spot, struct store_parameter
 
 /* ---- overlaps -------------------------------------------------------------------------------- */
 
-/* The server without the scheme and without a standard port. */
+/* Return the server without the scheme and without a standard port. */
 static struct view
 host_of(const char *server)
 {
@@ -246,7 +246,10 @@ leads_into(const char *prefix, const char *other)
         (strncmp(prefix, other, length) == 0 && (!prefix[length] || prefix[length] == '/'));
 }
 
-/* With nested places, the outer backend would treat the inner files as leftovers. */
+/*
+ * Return true if two places do not overlap in a bucket; else complain.  With nested places, the
+ * outer backend would treat the inner files as leftovers.
+ */
 static bool
 is_apart(struct reader *self, const struct spot *above, const struct conf_backend *backend,
     const struct conf_backend *other, const char *whose)
@@ -268,7 +271,10 @@ is_apart(struct reader *self, const struct spot *above, const struct conf_backen
     return !into && !out_of;
 }
 
-/* The primary is read first. The current backup is always the last in the list. */
+/*
+ * Refuse an overlap with the primary or an earlier backup. The primary is read first. The current
+ * backup is always the last in the list.
+ */
 static void
 check_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backend)
 {

@@ -1,6 +1,6 @@
 /*
- * The configuration of a worker: the address of the server, and a backup as in the configuration of
- * the server. Policies are only in the configuration of the server.
+ * worker - the configuration of a worker: the address of the server, and a backup as in the
+ * configuration of the server. Policies are only in the configuration of the server.
  */
 
 #include "base/memory.h"

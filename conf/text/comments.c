@@ -48,7 +48,7 @@ string_end(const struct pass *self)
     return at < self->end ? at + 1 : self->end;
 }
 
-/* The position after the comment, or NULL for a comment without end. */
+/* Return the position after the comment, or NULL for a comment without end. */
 static const char *
 comment_end(const struct pass *self)
 {
@@ -62,7 +62,10 @@ comment_end(const struct pass *self)
     return end ? end : self->end;
 }
 
-/* Only a comma after a value may be superfluous: [,] and [1,,] remain errors. */
+/*
+ * Copy a byte, and blank a trailing comma before a closing bracket.  Only a comma after a value may
+ * be superfluous: [,] and [1,,] remain errors.
+ */
 static void
 copy_byte(struct pass *self)
 {

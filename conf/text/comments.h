@@ -15,7 +15,7 @@
 
 #include "conf/text/problems.h"
 
-/* Returns text on the heap, at most as long as `text`. NULL after a complaint. */
+/* Return text on the heap, at most as long as `text`. NULL after a complaint. */
 char *comments_blank(struct reader *, struct view text, size_t *length);
 
 #endif

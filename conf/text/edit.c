@@ -8,7 +8,7 @@
 
 /* ---- reading the text ------------------------------------------------------------------------ */
 
-/* Comments count as blanks. */
+/* Skip blanks and comments. */
 static const char *
 skip_blanks(const char *at)
 {
@@ -23,7 +23,7 @@ skip_blanks(const char *at)
     }
 }
 
-/* A string, a single sign, or a word such as 12 or ${PORT}. */
+/* Skip a string, a single sign, or a word such as 12 or ${PORT}. */
 static const char *
 skip_token(const char *at)
 {
@@ -72,7 +72,10 @@ struct member {
     const char *next;                 /* the next member, or the closing bracket */
 };
 
-/* `parent` is an opening bracket.  False: `found` is the last member, or has only `next`. */
+/*
+ * Find the member that the step names.  `parent` is an opening bracket.  False: `found` is the last
+ * member, or has only `next`.
+ */
 static bool
 find(const char *parent, struct step step, struct member *found)
 {
@@ -101,7 +104,7 @@ find(const char *parent, struct step step, struct member *found)
 
 /* ---- changing the text ----------------------------------------------------------------------- */
 
-/* The spaces and tabs before `at`. */
+/* Return the spaces and tabs before `at`. */
 static struct view
 indent_of(const char *text, const char *at)
 {
@@ -119,14 +122,17 @@ begins_line(const char *text, const char *at)
     return at > text && at[-1] == '\n';
 }
 
-/* The text with `middle` in place of the bytes from `begin` to `end`. */
+/* Return the text with `middle` in place of the bytes from `begin` to `end`. */
 static char *
 spliced(const char *text, const char *begin, const char *end, const char *middle)
 {
     return memory_print("%.*s%s%s", (int) (begin - text), text, middle, end);
 }
 
-/* A comma goes with the member, and so does a line that becomes empty. */
+/*
+ * Return the text without the member.  A comma goes with the member, and so does a line that
+ * becomes empty.
+ */
 static char *
 without_member(const char *text, const struct member *member)
 {
@@ -145,7 +151,10 @@ without_member(const char *text, const struct member *member)
     return result;
 }
 
-/* For a closing bracket on a line of its own.  An empty parent gets such a bracket, too. */
+/*
+ * Format a member as an indented line, for a closing bracket on a line of its own.  An empty parent
+ * gets such a bracket, too.
+ */
 static char *
 new_line(const char *text, const struct member *last, const char *label, const char *value)
 {
@@ -164,7 +173,7 @@ new_line(const char *text, const struct member *last, const char *label, const c
     return line;
 }
 
-/* Adds a member after the `last` member.  A list has no `key`. */
+/* Add a member after the `last` member.  A list has no `key`. */
 static char *
 with_member(const char *text, const struct member *last, const char *key, const char *value)
 {
@@ -184,7 +193,7 @@ with_member(const char *text, const struct member *last, const char *key, const 
 
 /* ---- following a key ------------------------------------------------------------------------- */
 
-/* Returns the rest of the key; NULL: the key is malformed. */
+/* Parse the first step, and return the rest of the key.  NULL: the key is malformed. */
 static const char *
 read_step(const char *key, struct step *step)
 {
@@ -213,7 +222,7 @@ replace(char **text, char *take_next)
     *text = take_next;
 }
 
-/* Adds the member of a step to the parent at `offset`.  False: the step cannot name a new member. */
+/* Add the member of a step to the parent at `offset`.  False: the step cannot name a new member. */
 static bool
 add(char **text, size_t offset, struct step step, const char *value, struct member *member)
 {

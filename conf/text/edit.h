@@ -17,12 +17,16 @@
 #include <jansson.h>
 
 /*
- * Replaces *text, which is on the heap.  `value` is JSON; NULL removes the key.  Missing parents are
- * added, and may remain after a refusal.  Any text is safe, but only a valid text has a valid result.
+ * Set a key in *text, which is on the heap.  `value` is JSON; NULL removes the key.  Missing
+ * parents are added, and may remain after a refusal.  Any text is safe, but only a valid text has a
+ * valid result.
  */
 enum outcome edit_text(char **text, const char *key, const char *value, struct report *);
 
-/* json_dumps() with each '$' escaped, so that no text is taken for a variable.  NULL for NULL. */
+/*
+ * Serialise like json_dumps() with each '$' escaped, so that no text is taken for a variable.  NULL
+ * for NULL.
+ */
 char *edit_literal(json_t *take_json, size_t flags);
 
 #endif

@@ -87,7 +87,7 @@ put_value(struct expansion *self, const char *value)
     return true;
 }
 
-/* The value of the variable, or a harmless value after a complaint. */
+/* Return the value of the variable, or a harmless value after a complaint. */
 static const char *
 checked_value(struct expansion *self, struct view reference, const char *value)
 {
@@ -173,7 +173,7 @@ expand(struct reader *reader, struct view text, size_t *length)
     return expansion.into;
 }
 
-/* False: the reference may be a part of a password. */
+/* Return false if the reference may be a part of a password. */
 static bool
 is_surely_meant(const char *reference)
 {

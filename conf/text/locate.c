@@ -25,7 +25,7 @@ accept(struct scan *self, char byte)
     return true;
 }
 
-/* Returns the string with its quotes. */
+/* Skip a string, and return the string with its quotes. */
 static struct view
 scan_string(struct scan *self)
 {
@@ -120,7 +120,10 @@ enter_element(struct scan *self, size_t index, unsigned *line)
     return false;
 }
 
-/* False if a part does not exist. `line` is then the line of the last existing part. */
+/*
+ * Go to the value at a path. False if a part does not exist. `line` is then the line of the last
+ * existing part.
+ */
 static bool
 enter(struct scan *self, const struct spot *spot, unsigned *line)
 {

@@ -11,12 +11,12 @@
 #include "conf/text/problems.h"
 
 /*
- * The line of a key or of a list element, from 1. If the spot does not exist, the line of the
- * nearest existing parent.
+ * Return the line of a key or of a list element, from 1.  For a missing value, return the line of
+ * the nearest existing parent.
  */
 unsigned locate_line(struct view text, const struct spot *);
 
-/* The line of a byte in any text. */
+/* Return the line of a byte in any text. */
 unsigned locate_offset(struct view text, size_t offset);
 
 /* Complain about each duplicate key in an object. */

@@ -11,7 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* jansson refuses text that is not UTF-8. In such a text, every byte above 127 becomes '?'. */
+/*
+ * Return the text as a JSON string. jansson refuses text that is not UTF-8. In such a text, every
+ * byte above 127 becomes '?'.
+ */
 static inline json_t *
 plain_json(const char *text)
 {

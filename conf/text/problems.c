@@ -117,7 +117,10 @@ spot_line(const struct reader *self, const struct spot *spot)
     return line;
 }
 
-/* Finding the line is slow, so skip this step for problems that are only counted. */
+/*
+ * Return the line of a value.  Finding the line is slow, so skip this step for problems that are
+ * only counted.
+ */
 static unsigned
 line_of(struct reader *self, const struct spot *spot)
 {

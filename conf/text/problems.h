@@ -4,8 +4,8 @@
 /*
  * problems - errors and warnings, collected while a configuration is read.
  *
- * A spot is a position in the JSON: a chain of keys and indexes on the stack of the reading
- * functions. NULL is the root.
+ * A json_path names a value: a chain of keys and indexes on the stack of the reading functions.
+ * NULL is the root.
  *
  *     storage.agfs.backups.items[1].name
  */
@@ -39,13 +39,13 @@ void complain(struct reader *, const struct spot *, const char *format, ...)
 void warn_about(struct reader *, const struct spot *, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* The same with a known line (0: the whole file). */
+/* Add an error or a warning with a known line (0: the whole file). */
 void complain_line(struct reader *, unsigned line, const struct spot *, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 void warn_line(struct reader *, unsigned line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* The position of a spot, for messages about other spots: "line 14, storage.agfs". free() it. */
+/* Return "line 14, storage.agfs" on the heap, for a message about a different value. */
 char *spot_line(const struct reader *, const struct spot *);
 
 /* Sort the problems by line, and add the number of unlisted problems. */
@@ -59,7 +59,7 @@ struct shown {
 const char *show_text(const char *text, struct shown *);
 const char *show_value(const json_t *value, struct shown *);
 
-/* True without control characters. */
+/* Return true if the text has no control characters. */
 bool is_printable(const char *text);
 
 #endif

@@ -80,7 +80,7 @@ void set_defaults(const struct object *, void *target);
 void read_list(struct reader *, json_t *, const struct spot *,
     void (*each)(struct reader *, json_t *, const struct spot *, void *target), void *target);
 
-/* A list of texts that ends with NULL. text_list_free() accepts NULL. */
+/* Read a list of texts that ends with NULL. text_list_free() accepts NULL. */
 char **read_text_list(struct reader *, json_t *, const struct spot *);
 void text_list_free(char **);
 

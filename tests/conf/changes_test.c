@@ -144,7 +144,7 @@ parse_store(const char *key, json_t *take_value)
     return parsed;
 }
 
-/* A valid value that differs from the value in parse_store. */
+/* Return a valid value that differs from the value in parse_store. */
 static json_t *
 other_value(const struct key *key)
 {

@@ -48,7 +48,7 @@ below(size_t limit)
 
 static const char *const names[] = { "a", "b", "c", "d" };
 
-/* Each comment has one '#'. */
+/* Add a token, and random blanks and comments.  Each comment has one '#'. */
 static void
 add_token(struct bytes *text, const char *token)
 {
@@ -103,7 +103,7 @@ count_comments(const char *text)
 
 enum deed { ADDED, REPLACED, REMOVED };
 
-/* Changes a random value of the tree, and writes its key. */
+/* Change a random value of the tree, and write its key. */
 static enum deed
 change_tree(json_t *parent, char *key)
 {

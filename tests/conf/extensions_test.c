@@ -2,7 +2,7 @@
 #include "conf/extensions.h"
 #include "tests/check.h"
 
-/* The list as text, "pdf ppt"; or the error, "3: why". */
+/* Return the list as text, "pdf ppt"; or the error, "3: why". */
 static const char *
 said_of(const char *pattern)
 {

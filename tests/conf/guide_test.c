@@ -126,7 +126,7 @@ each_backup_is_encrypted_or_not(void)
     parsed_free(&parsed);
 }
 
-/* An example line is a comment that begins like JSON. */
+/* Uncomment the examples.  An example line is a comment that begins like JSON. */
 static void
 switch_examples_on(char *text)
 {

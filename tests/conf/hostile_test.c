@@ -37,7 +37,7 @@ try_mutation(const char *text, size_t length, size_t at, char byte, size_t backu
 static const char bytes_to_try[] = { 'x', '0', '9', '"', '\\', '{', '}', '[', ']', ',', ':', '$',
     ' ', '\n', '/', '.', '-', '\x01', '\x7f', '\xc3', '\xff', '\0' };
 
-/* The blanks of an indentation are equivalent. */
+/* Return true inside an indentation, whose blanks are equivalent. */
 static bool
 is_indent(const char *at)
 {
@@ -121,7 +121,7 @@ is_refused(const char *text, size_t length, const char *said)
     parsed_free(&parsed);
 }
 
-/* `before`, then `times` copies of `what`, then `behind`. */
+/* Join `before`, then `times` copies of `what`, then `behind`. */
 static char *
 repeat(const char *before, const char *what, size_t times, const char *behind)
 {

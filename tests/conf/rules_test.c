@@ -170,8 +170,8 @@ what_receives_nothing_need_not_exclude(void)
 #define BY_EXTENSION(e) "\"type\":\"FileExtensionPolicy\",\"extensions\":[\"" e "\"]"
 
 /*
- * Line 2: redirects. Lines 3 and 4: excludes of backups "a" and "b". Line 5: "r", which only serves
- * reads.
+ * Parse redirects together with excludes. Line 2: redirects. Lines 3 and 4: excludes of backups "a"
+ * and "b". Line 5: "r", which only serves reads.
  */
 static struct parsed
 parse_both(const char *redirects, const char *a, const char *b)

@@ -58,7 +58,10 @@ access_read(struct call *call, uint64_t *version)
     return list;
 }
 
-/* Waits for no backup, because a backup that is down must not prevent a revocation. */
+/*
+ * Read, edit and write the list, again after a conflict.  Wait for no backup, because a backup that
+ * is down must not prevent a revocation.
+ */
 static enum exit_code
 change_list(struct desk *self, enum exit_code (*edit)(struct desk *, json_t *))
 {
@@ -117,7 +120,9 @@ random_text(void)
     return json_string(text);
 }
 
-/* Another command may have been faster, so *conf is replaced even without a change. */
+/*
+ * End the revision, and replace *conf even without a change: a second command may have been faster.
+ */
 static enum exit_code
 end_setup(struct revision *revision, struct conf **conf)
 {
@@ -186,7 +191,7 @@ access_set_up_s3(struct conf **conf, const char *account, bool maps_resources)
 
 /* ---- add ----------------------------------------------------------------------------------- */
 
-/* Half of the list's room stays free for revoked users. */
+/* Add the new key.  Half of the list's capacity stays free for revoked users. */
 static enum exit_code
 insert_key(struct desk *self, json_t *list)
 {
@@ -305,7 +310,10 @@ new_record(const struct desk *self, uint64_t end_ns)
         "buckets", names, "end", (json_int_t) (end_ns / 1000000000), "salt", random_text());
 }
 
-/* The nodes of a cluster need the same secret, so the operator sets that secret. */
+/*
+ * Switch on the keys for HTTP, or the S3 API, if necessary.  Not in a cluster: all nodes need the
+ * same secret, which the operator sets.
+ */
 static enum exit_code
 set_up(struct desk *self)
 {

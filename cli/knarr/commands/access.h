@@ -8,10 +8,13 @@
 #include "cli/knarr/call.h"
 #include "conf/gateway/key_list.h"
 
-/* Leaves the call connected to the account of the list.  NULL: the reason is printed. */
+/*
+ * Read the list of keys, and leave the call connected to the list's account.  NULL: the reason is
+ * printed.
+ */
 json_t *access_read(struct call *, uint64_t *version);
 
-/* Switches the S3 API on, with a key that has all rights.  Replaces *conf. */
+/* Switch the S3 API on, with a key that has all rights.  Replace *conf. */
 enum exit_code access_set_up_s3(struct conf **, const char *account, bool maps_resources);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * explain: how the policies treat a path, as text or as JSON:
+ * explain - how the policies treat a path, as text or as JSON:
  *
  *     {"uri":..., "path":..., "exists":..., "is_directory":..., "size":...,
  *      "read":..., "redirect":..., "sync":{"required":..., "timeout_ms":...},

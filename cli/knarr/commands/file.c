@@ -1,6 +1,4 @@
-/*
- * write, read, cat, truncate: the content of one file.
- */
+/* file - the commands write, read, cat and truncate, for the content of a single file. */
 
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/several.h"
@@ -12,7 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* Reads the kind of write from --mode, --append and --offset, which exclude each other. */
+/* Read the kind of write from --mode, --append and --offset, which exclude each other. */
 static bool
 read_how(const struct call *call, struct knarr_write_options *wish)
 {
@@ -39,7 +37,7 @@ read_how(const struct call *call, struct knarr_write_options *wish)
     return false;
 }
 
-/* Finds the content: --content or a file.  False: the mistake is printed. */
+/* Find the content: --content or a file.  False: the mistake is printed. */
 static bool
 find_source(struct call *call, const char **file)
 {

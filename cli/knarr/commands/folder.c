@@ -108,7 +108,7 @@ batch_run(struct folder *self)
     batch->count = 0;
 }
 
-/* The batch takes `bytes`. */
+/* Add a file, and run the batch when full.  The batch takes `file.bytes`. */
 static void
 batch_add(struct folder *self, const struct item *item, const char *path, struct knarr_file file)
 {
@@ -174,7 +174,7 @@ put_batch(struct folder *self)
     }
 }
 
-/* False: the file is too large for a batch, or cannot be read. */
+/* Read a whole file for a batch.  False: the file is too large for a batch, or cannot be read. */
 static bool
 read_small(struct folder *self, struct item *item, const char *path, struct knarr_file *file)
 {
@@ -213,7 +213,10 @@ put_file(struct folder *self, struct item *item, const char *path, const char *u
         put_alone(self, path, uri, item->has_grown);
 }
 
-/* A missing quorum is an error, but the directory exists then. */
+/*
+ * Create a missing directory on the server.  Return true if the directory exists then, also after a
+ * missed quorum.
+ */
 static bool
 put_directory(struct folder *self, struct item *item, const char *path, const char *uri)
 {
@@ -236,7 +239,10 @@ put_directory(struct folder *self, struct item *item, const char *path, const ch
     return copy_note(&self->plan, &result) || exists;
 }
 
-/* A bucket keeps no times of directories.  The first directory shows what the primary does. */
+/*
+ * Set the mode on the server, and the time of a directory.  A bucket stores no times of
+ * directories, which the first directory shows.
+ */
 static void
 put_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
@@ -272,7 +278,10 @@ skip_explained_backup(void *context, const struct knarr_explained_backup *fate)
     return true;
 }
 
-/* The server can only wait for all backups, so look at the count from time to time. */
+/*
+ * Wait until enough backups have the tree.  The server can only wait for all backups, so poll the
+ * count.
+ */
 static void
 await_quorum(struct copy_plan *plan, const struct knarr_write_options *wish,
     struct knarr_result *result)
@@ -297,7 +306,10 @@ await_quorum(struct copy_plan *plan, const struct knarr_write_options *wish,
     }
 }
 
-/* Files that were there get the same guarantee as files that were sent. */
+/*
+ * Wait for the backups of the files that the server already had, so that all files get the same
+ * guarantee.
+ */
 static void
 await_earlier_files(struct folder *self)
 {
@@ -320,7 +332,10 @@ static const struct direction upload = { "sent", "to send", put_directory, put_f
 
 /* ---- from the server --------------------------------------------------------------------- */
 
-/* A name that exists, although the listing lacked the name, leads to the entry of another name. */
+/*
+ * Print an error and return true if the path exists, although the listing lacked the name.  The
+ * disk then confuses two names, as exFAT does with "a" and "A".
+ */
 static bool
 refuses_alias(struct folder *self, bool is_new, const char *path, const char *uri)
 {
@@ -396,7 +411,7 @@ get_file(struct folder *self, struct item *item, const char *path, const char *u
             path);
 }
 
-/* Afterwards the path is a real directory.  No rename replaces a directory with a link. */
+/* Make the path a real directory.  No later rename can replace a directory with a link. */
 static bool
 make_directory(const struct item *item, const char *path, mode_t mode)
 {
@@ -406,7 +421,10 @@ make_directory(const struct item *item, const char *path, mode_t mode)
         (errno == EEXIST && !local_is_link(path) && local_is_directory(path));
 }
 
-/* Until the end, the owner may write.  Other users never get more than the final mode allows. */
+/*
+ * Create or prepare a local directory.  Until the end, the owner may write.  Other users never get
+ * more than the final mode allows.
+ */
 static bool
 get_directory(struct folder *self, struct item *item, const char *path, const char *uri)
 {
@@ -426,7 +444,10 @@ get_directory(struct folder *self, struct item *item, const char *path, const ch
     return true;
 }
 
-/* A directory of another user refuses the time; the files are more important. */
+/*
+ * Set the local mode, and the time of a directory.  A foreign directory refuses the time, which is
+ * no error.
+ */
 static void
 get_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
@@ -502,7 +523,10 @@ visit(struct folder *self, bool is_backward,
     }
 }
 
-/* Backward at the end, because the mode of a directory may close the way to its entries. */
+/*
+ * Copy all items, and then set modes and times.  The second pass goes backward, because the mode of
+ * a directory may close the way to its entries.
+ */
 static void
 copy_items(struct folder *self)
 {
@@ -526,7 +550,7 @@ copy_all(struct folder *self)
         await_earlier_files(self);
 }
 
-/* "50,000 files: 12 sent, 49,988 were there".  With --json, standard output has only JSON. */
+/* Print "50,000 files: 12 sent, 49,988 were there".  With --json, standard output has only JSON. */
 static void
 print_counts(const struct folder *self)
 {

@@ -22,7 +22,7 @@ bool folder_has_options(void); /* the user gave one of these options */
 
 enum exit_code folder_put(struct knarr *, const char *directory, const char *uri,
     const struct knarr_write_options *);
-/* For a watcher. folder_send() does the work of a plan, without progress and counts. */
+/* For a watcher.  folder_send() executes a plan, without progress and counts. */
 struct copy_plan;
 void folder_send(struct copy_plan *, const struct knarr_write_options *);
 char *const *folder_excludes(void);

@@ -7,7 +7,10 @@
 #include <czmq.h>
 #include <sys/stat.h>
 
-/* czmq accepts a key pair without a readable secret key, so check both files first. */
+/*
+ * Fail if this user cannot read both files of a key pair.  czmq would accept a pair without its
+ * secret key.
+ */
 static enum exit_code
 check_readable(const char *file)
 {
@@ -50,7 +53,7 @@ keys_forget(struct keys *keys)
     zcert_destroy(&keys->own);
 }
 
-/* The secret key goes there, so a new directory belongs to the owner only. */
+/* Create the file's directory for the owner only, because the secret key goes there. */
 static void
 make_directory_of(const char *file)
 {
@@ -65,7 +68,7 @@ make_directory_of(const char *file)
     free(directory);
 }
 
-/* One public key in 85 begins with '-' and would look like an option.  Create another pair then. */
+/* Create a pair whose public key does not begin with '-', which would look like an option. */
 static zcert_t *
 new_pair(void)
 {

@@ -14,11 +14,11 @@ struct keys {
     zcert_t *server, *own;
 };
 
-/* Loads the keys of --server-key and --key.  The identity borrows the keys until keys_forget(). */
+/* Load the keys of --server-key and --key.  The identity borrows the keys until keys_forget(). */
 enum exit_code keys_load(const struct call *, struct keys *, struct knarr_identity *);
 void keys_forget(struct keys *);
 
-/* Creates a key pair.  Never replaces a pair: its users could no longer connect. */
+/* Create a key pair.  Never replace a pair: its users could no longer connect. */
 enum exit_code pair_make(const char *file);
 
 enum exit_code run_keygen(struct call *);

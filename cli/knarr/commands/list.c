@@ -1,6 +1,4 @@
-/*
- * ls, tree, stat, du: print files and directories.
- */
+/* list - the commands ls, tree, stat and du, which print files and directories. */
 
 #include "base/memory.h"
 #include "cli/knarr/commands/past.h"
@@ -163,7 +161,7 @@ print_sum(const struct sum *sum, const char *uri)
 
 static bool add_entry(void *sum, const struct knarr_entry *);
 
-/* An incomplete sum is not printed. */
+/* Add up the files below the URI, and print the sum if complete. */
 static void
 measure(struct sum *sum, const char *uri)
 {

@@ -48,7 +48,7 @@ refuse(struct knarr_result *result, const struct report *report)
     return result->outcome;
 }
 
-/* The caller frees the path. NULL: see the result. */
+/* Return the path of the URI at the chosen time, on the heap.  NULL: see the result. */
 static char *
 path_of(const char *uri, struct knarr_result *result)
 {
@@ -106,7 +106,10 @@ add_keeper(void *context, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* A partial backup does not know that a path had no file. */
+/*
+ * Return true if `other` has the better answer for the path.  A partial backup does not know that a
+ * path had no file.
+ */
 static bool
 knows_better(const struct keeper *other, const struct keeper *best)
 {
@@ -116,7 +119,10 @@ knows_better(const struct keeper *other, const struct keeper *best)
     return other->entry.since_ns > best->entry.since_ns;
 }
 
-/* A backup that is down may take long to fail, so it is the last resort. False: no answer. */
+/*
+ * Choose the backup with the best answer for the URI.  A backup that is down may take long to fail,
+ * and so is the last resort.  False: no answer.
+ */
 static bool
 choose(struct knarr *knarr, const char *uri)
 {
@@ -134,7 +140,10 @@ choose(struct knarr *knarr, const char *uri)
     return past.chosen;
 }
 
-/* Returns false if a backup has failed for a reason other than having no versions of the time. */
+/*
+ * Print the failed lookups.  Return false if a backup has failed for a reason other than having no
+ * versions of the time.
+ */
 static bool
 print_failures(bool with_limits)
 {
@@ -155,7 +164,10 @@ print_failures(bool with_limits)
     return are_all_seen;
 }
 
-/* Pending changes count only below the URI, and get a moment to arrive. */
+/*
+ * Rank the backups, and choose the best backup.  Pending changes count only below the URI, and get
+ * a moment to arrive.
+ */
 static bool
 find_keepers(struct call *call, const char *uri)
 {
@@ -178,7 +190,10 @@ find_keepers(struct call *call, const char *uri)
     return past.chosen;
 }
 
-/* The versions show the backup's files, also where a scan has found that these are not the rows. */
+/*
+ * Warn of a finding below `top`.  The versions show the backup's files, also where these files
+ * differ from the rows.
+ */
 static bool
 print_finding(void *top, const struct knarr_finding *finding)
 {
@@ -208,7 +223,7 @@ print_findings(struct knarr *knarr, const char *uri)
     free(top);
 }
 
-/* Names the other backups, except a backup that has answered that it keeps no versions. */
+/* Name the other backups, except a backup that has answered that it keeps no versions. */
 static void
 print_others(void)
 {
@@ -265,7 +280,6 @@ begin(struct call *call, const char *uri)
     return true;
 }
 
-/* An age means the same time for all sources of a command. */
 bool
 past_connect(struct call *call, const char *uri)
 {
@@ -308,7 +322,10 @@ struct visit {
 
 static knarr_found visit_entry;
 
-/* Also from inside a callback: between two pages, the connection is free. */
+/*
+ * Visit the entries of a directory, and return true if a file was found.  Also works inside a
+ * callback: between two pages, the connection is free.
+ */
 static bool
 visit_below(struct visit *self, const char *path)
 {

@@ -16,14 +16,20 @@
 extern const struct poptOption past_options[], versions_options[];
 
 /*
- * Chooses the backup for a URI, and prints what the backup may lack, and the other backups to try.
+ * Choose the backup for a URI, and print what the backup may lack, and the other backups to try.
  * NULL: all accounts.
  */
 bool past_connect(struct call *, const char *uri);
-/* EXIT_FAILED instead of EXIT_DONE if a chosen backup is behind, has excludes, or has lost a file. */
+/*
+ * Return eXIT_FAILED instead of EXIT_DONE if a chosen backup is behind, has excludes, or has lost a
+ * file.
+ */
 enum exit_code past_verdict(enum exit_code);
 
-/* A directory exists if it has a file below. `depth` is 1, or 0 for all levels. */
+/*
+ * Stat, list or read the files of the chosen time. A directory exists if it has a file below.
+ * `depth` is 1, or 0 for all levels.
+ */
 enum knarr_outcome past_stat(struct knarr *, const char *uri, knarr_found *, void *context,
     struct knarr_result *);
 enum knarr_outcome past_ls(struct knarr *, const char *uri, uint64_t depth, bool hidden,

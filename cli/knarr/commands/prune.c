@@ -1,5 +1,5 @@
 /*
- * prune: lists and removes files that a backup has and the primary never had, and files that a
+ * prune - lists and removes files that a backup has and the primary never had, and files that a
  * repair has set aside.
  */
 
@@ -102,7 +102,10 @@ count_prunable(void *count, const struct knarr_finding *file)
     return true;
 }
 
-/* A file leaves the list when its removal is durable. */
+/*
+ * Let the server prune, and wait until the list is empty or stops shrinking.  A file leaves the
+ * list when its removal is durable.
+ */
 static enum exit_code
 remove_extras(struct call *call, const char *name)
 {

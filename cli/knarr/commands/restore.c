@@ -1,6 +1,6 @@
 /*
- * restore and drill. Without a running server, the server's program does the work. With a server,
- * the catalog says what the files are, so a restore only finds and mends the missing files.
+ * Without a running server, the server's program does the work.  With a server, the catalog lists
+ * the files, so a restore only finds and repairs the missing files.
  */
 
 #include "cli/knarr/commands/restore.h"
@@ -49,7 +49,10 @@ mend(struct call *call, const char *backup, const char *word)
     return code;
 }
 
-/* --missing and --newer change nothing: every restore brings both kinds of file. */
+/*
+ * Choose the kind of restore by the arguments, and by whether a server runs.  --missing and --newer
+ * change nothing: every restore brings both kinds of file.
+ */
 enum exit_code
 run_restore(struct call *call)
 {
@@ -80,7 +83,10 @@ run_restore(struct call *call)
     return mend(call, backup, uri ? uri : "");
 }
 
-/* The manifests cannot show changes that have not reached a backup, but the server knows. */
+/*
+ * Warn of a backup whose pending changes are stuck; the manifests cannot show such changes.  Set
+ * the context, a bool, if a durable backup is not stuck.
+ */
 static bool
 note_lag(void *context, const struct knarr_backup_status *lag)
 {
@@ -95,7 +101,10 @@ note_lag(void *context, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* The scan keeps the status true (I10). "Not found" means that no backup could be used. */
+/*
+ * End the drill, and start a scan after any damage, so that the status stays true (I10).  "Not
+ * found" means that no backup could be used.
+ */
 static enum exit_code
 end_drill(struct call *call, const struct restored *restored, struct knarr_result *result)
 {

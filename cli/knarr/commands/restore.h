@@ -1,4 +1,4 @@
-/* restore - the commands that bring lost files back, or prove that they could. */
+/* restore - the commands that bring lost files back, or verify that a restore would work. */
 #ifndef CLI_KNARR_COMMANDS_RESTORE_H
 #define CLI_KNARR_COMMANDS_RESTORE_H
 

@@ -1,5 +1,5 @@
 /*
- * restore --at: reads the files of an earlier time like get --at, and writes them to the primary.
+ * restore_at - reads the files of an earlier time like get --at, and writes them to the primary.
  *
  *     the primary has      without --overwrite    with --overwrite
  *     no such file         restored               restored
@@ -33,7 +33,7 @@ struct restoring {
     struct progress progress;
 };
 
-/* Counts and prints a failure, and clears the result. */
+/* Count and print a failure, and clear the result. */
 static bool
 is_done(struct restoring *all, struct knarr_result *result)
 {
@@ -50,7 +50,7 @@ is_done(struct restoring *all, struct knarr_result *result)
 
 enum copy { EARLIER_COPY, PRESENT_COPY };
 
-/* True if the primary's file equals this copy on the backup. */
+/* Return true if the primary's file equals this copy on the backup. */
 static bool
 has_same_content(struct restoring *all, const char *uri, enum copy copy)
 {
@@ -77,7 +77,10 @@ has_same_content(struct restoring *all, const char *uri, enum copy copy)
     return is_same;
 }
 
-/* Replaces only the version `here`, because the backup may miss a later version. NULL: no file. */
+/*
+ * Write the earlier file to the primary.  Replace only the version `here`, because the backup may
+ * miss a later version.  `here` NULL: the primary has no file.
+ */
 static void
 put_back(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
 {
@@ -148,7 +151,10 @@ restore_file(void *context, const struct knarr_entry *then)
 
 /* ---- all files ------------------------------------------------------------------------------- */
 
-/* For the root, the accounts and their scopes. No URI leads into other people's directories. */
+/*
+ * Descend from the root through the accounts, and restore each scope.  No URI leads into other
+ * people's directories.
+ */
 static bool
 restore_scopes(void *context, const struct knarr_entry *then)
 {
@@ -239,7 +245,10 @@ read_arguments(struct restoring *all, const struct call *call)
     return option_moment(call, options.at, &(uint64_t){ 0 }) ? EXIT_DONE : EXIT_USAGE;
 }
 
-/* A single word is a short path, unless a backup has that name. */
+/*
+ * Take the only argument as a backup if this backup has that name.  Otherwise the argument is a
+ * short path.
+ */
 static bool
 try_name(void *context, const struct knarr_backup_status *lag)
 {

@@ -1,6 +1,4 @@
-/*
- * glob and grep: print matching paths and lines.
- */
+/* search - the commands glob and grep, which print matching paths and lines. */
 
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"

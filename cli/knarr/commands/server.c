@@ -1,5 +1,5 @@
 /*
- * Commands about the server itself, such as health and reload, and commands for the
+ * server - commands about the server itself, such as health and reload, and commands for the
  * server's program, such as doctor and plan.
  */
 
@@ -30,7 +30,7 @@ enum { LOOK_MS = 100 }; /* between two requests for the progress */
 /* ---- reload ---------------------------------------------------------------------------------- */
 
 /*
- * reload: the server reads its configuration again, or refuses with the reasons.
+ * The output of a reload, and its counts.
  *
  *     {"findings":[{"what":..., "path":..., "from":..., "to":...}, ...], "status":"done"}
  *
@@ -183,7 +183,7 @@ call_find_server(void)
     return memory_copy(SERVER, strlen(SERVER));
 }
 
-/* Only the server's program can open backends, so this process becomes the server's program. */
+/* Replace this process by the server's program, which alone can open backends. */
 enum exit_code
 become_server(struct call *call)
 {
@@ -211,8 +211,8 @@ become_server(struct call *call)
 }
 
 /*
- * A running server accepts a backup itself.  Without a server, the server's program does the work.
- * For the primary, the server must be stopped.
+ * Accept a new disk or bucket.  A running server accepts a backup itself.  The server's program
+ * handles the primary, and all places without a server.
  */
 static enum exit_code
 run_accept(struct call *call)

@@ -1,8 +1,8 @@
 /*
- * share: prints a presigned link to a file.
+ * share - prints a presigned link to a file.
  *
- * The command signs the link itself, with a key of `knarr access list`. The server only
- * confirms that the file exists, and keeps no record of the link.
+ * The command signs the link itself, with a key of `knarr access list`. The server only confirms
+ * that the file exists, and keeps no record of the link.
  */
 
 #include "base/bucket/sigv4.h"
@@ -37,7 +37,10 @@ find_path(const struct sharing *self, const char *uri, char path[PATH_BYTES_MAX 
     return uri_to_path(view_of(uri), view_of(self->account), view_of(""), path, &report) == DONE;
 }
 
-/* A key of the list stands for its parent. */
+/*
+ * Return true if --access-key permits signing with this key.  A key of the list stands for its
+ * parent.
+ */
 static bool
 is_chosen(const struct sharing *self, const struct conf_s3_key *key, const char *bucket)
 {
@@ -47,7 +50,10 @@ is_chosen(const struct sharing *self, const struct conf_s3_key *key, const char 
         conf_s3_key_allows(&self->listed.s3, bucket) && !listed_key_has_ended(&self->listed);
 }
 
-/* A link shows the name of its key, so a read-only key is better. `key` begins with a slash. */
+/*
+ * Choose the best access key for the bucket.  A link shows the name of its access key, so a
+ * read-only key is better.  `key` is the object's key, and begins with a slash.
+ */
 static void
 try_bucket(struct sharing *self, const char *bucket, struct view key)
 {
@@ -101,7 +107,7 @@ try_mapped_buckets(struct sharing *self)
             try_bucket(self, s3->buckets[i].name, view_of(self->path + strlen(directory)));
 }
 
-/* The Host header that a browser sends for the URL: small letters, and no default port. */
+/* Return the Host header that a browser sends for the URL: small letters, and no default port. */
 static char *
 host_of(const char *url)
 {
@@ -178,7 +184,7 @@ keep_file(void *uri, const struct knarr_entry *entry)
     return false;
 }
 
-/* False: the reason is printed. */
+/* Look up --access-key in the list, unless ov.conf has that key.  False: the reason is printed. */
 static bool
 find_listed(struct sharing *self, struct call *call)
 {

@@ -1,6 +1,4 @@
-/*
- * sync: the state of the backups, their limits, and waiting for them.
- */
+/* sync - the state of the backups, their limits, and waiting for them. */
 
 #include "base/health/assess.h"
 #include "base/memory.h"
@@ -37,7 +35,7 @@ enum { LOOK_AGAIN_MS = 500 };
 
 enum { PATIENCE_MS = 5000 }; /* monitors give up a check after 10 s */
 
-/* Asks for the verdict. A failure to ask becomes a problem in the verdict. */
+/* Ask for the verdict. A failure to ask becomes a problem in the verdict. */
 static struct health
 fetch_health(struct call *call, uint64_t max_lag_ms)
 {
@@ -120,7 +118,7 @@ run_resume(struct call *call)
     return send_limit(call, (struct message_limit){ .action = LIMIT_RESUME });
 }
 
-/* "off", or a number with K, M or G: 500K, 1.5M, 10MiB/s. */
+/* Parse "off", or a number with K, M or G: 500K, 1.5M, 10MiB/s. */
 static bool
 parse_rate(const char *text, uint64_t *rate)
 {
@@ -143,7 +141,7 @@ parse_rate(const char *text, uint64_t *rate)
     return true;
 }
 
-/* "8:00" or "08:00", followed by `last`.  Returns the text after `last`, or NULL. */
+/* Parse "8:00" or "08:00", followed by `last`.  Return the text after `last`, or NULL. */
 static const char *
 parse_minute(const char *text, char last, uint64_t *minute)
 {
@@ -199,7 +197,7 @@ first_argument(const struct call *call)
     return call->count > 0 ? call->arguments[0] : NULL;
 }
 
-/* The path of the URI on the backends; "" if the URI is invalid. */
+/* Write the path of the URI on the backends; "" if the URI is invalid. */
 static void
 find_path(const char *uri, char path[PATH_BYTES_MAX + 1])
 {
@@ -243,7 +241,7 @@ run_status(struct call *call)
     return print_status(call);
 }
 
-/* Some backups still lack changes, and none of these backups is paused. */
+/* Return true if some backups still lack changes, and none of these backups is paused. */
 static bool
 is_worth_waiting(const struct knarr_result *result)
 {
@@ -253,7 +251,7 @@ is_worth_waiting(const struct knarr_result *result)
     return strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0;
 }
 
-/* Waits for the backups, and shows their progress. */
+/* Wait for the backups, and show their progress. */
 static void
 wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
 {

@@ -1,5 +1,6 @@
 /*
- * put and get: whole files, and with -r whole directories.  import is put -r.
+ * transfer - the commands put and get: whole files, and with -r whole directories.  import is put
+ * -r.
  */
 
 #include "cli/knarr/commands/folder.h"
@@ -21,7 +22,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Adds the file's name to a URI that ends with a slash: "viking://dir/file". */
+/* Add the file's name to a URI that ends with a slash: "viking://dir/file". */
 static char *
 uri_for(const char *uri, const char *file)
 {
@@ -40,8 +41,8 @@ uri_for(const char *uri, const char *file)
 }
 
 /*
- * The file gets the present time.  With its own time, new content of the old size could look
- * unchanged when a backup is compared with the primary.
+ * Upload a single file.  The file gets the present time.  With its own time, new content of the old
+ * size could look unchanged when a backup is compared with the primary.
  */
 static enum exit_code
 put_file(struct call *call, const char *file, const char *uri, struct knarr_write_options *wish)
@@ -116,7 +117,10 @@ run_import(struct call *call)
     return run_put(call);
 }
 
-/* get follows a path that the user has typed, so such a path never becomes a link. */
+/*
+ * Download a file, or with -r recreate a symbolic link.  get follows a path that the user has
+ * typed, so such a path never becomes a link.
+ */
 static void
 get_link_or_file(struct call *call, const struct knarr_entry *entry, const char *target,
     const struct knarr_read_options *need, struct knarr_result *result)

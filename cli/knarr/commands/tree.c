@@ -1,6 +1,4 @@
-/*
- * mkdir, rm, mv, chmod: change names and modes.
- */
+/* names - the commands mkdir, rm, mv and chmod, which change names and modes. */
 
 #include "base/memory.h"
 #include "cli/knarr/line/several.h"
@@ -44,7 +42,10 @@ run_rm(struct call *call)
     return receipt_end(call->arguments[0], &result);
 }
 
-/* "mv a dir/" moves into the directory. Only a directory takes the name "dir" if that name is free. */
+/*
+ * Return the new URI, on the heap. "mv a dir/" moves into the directory. Only a directory takes the
+ * name "dir" if that name is free.
+ */
 static char *
 target_of_move(struct call *call)
 {

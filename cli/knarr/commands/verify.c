@@ -58,7 +58,10 @@ ask(struct verify *self, enum verify_work work, struct knarr_result *result)
                result) == KNARR_DONE;
 }
 
-/* Waits also for the run of another client.  False: the failure is printed. */
+/*
+ * Start the work on the server and wait for its end, also for the run of a second client.  False:
+ * the failure is printed.
+ */
 static bool
 await_work(struct verify *self, enum verify_work work)
 {
@@ -88,7 +91,10 @@ json_view(struct json *json, const char *key, struct view view)
     free(text);
 }
 
-/* Kept content has an internal path, but the URI of its file. */
+/*
+ * Return true if the finding is below the command's URI.  Redirected content has an internal path,
+ * but the URI of its file.
+ */
 static bool
 is_in_tree(const struct verify *self, const struct knarr_finding *finding)
 {
@@ -226,7 +232,7 @@ print_place(struct verify *self, const struct message_verified *m)
             m->files == 1 ? "" : "s");
 }
 
-/* True: all places were seen, and are well. */
+/* Print the result of each place.  True: all places were seen, and are well. */
 static bool
 print_places(struct verify *self)
 {
@@ -272,7 +278,7 @@ conclude(struct verify *self, enum verify_work scan, enum verify_work remedy)
         (remedy == VERIFY_REPORT || await_remedy(self, remedy)) && print_places(self);
 }
 
-/* A URI without a file is a mistake. */
+/* Fail if a URI was given, and no file is there. */
 static enum exit_code
 check_exists(const struct verify *self, const char *uri)
 {

@@ -4,7 +4,8 @@
 /*
  * verify - the commands that let the server scan all places: verify, adopt and key audit.
  *
- * The server finds, mends and judges (actors/journal/findings/findings.h).  The commands only print.
+ * The server scans, classifies and repairs (actors/journal/findings/findings.h).  The commands only
+ * print.
  */
 #include "cli/knarr/call.h"
 #include "transport/verify.h"

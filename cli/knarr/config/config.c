@@ -60,7 +60,10 @@ config_warn_of_disks(const char *name)
 
 /* ---- backups --------------------------------------------------------------------------------- */
 
-/* Only knarrd can open a place or the catalog: see draft_check_backup().  Returns its exit status. */
+/*
+ * Let knarrd check an added or removed backup, and return its exit status.  Only knarrd can open a
+ * place or the catalog: see draft_check_backup().
+ */
 static int
 check_backup(struct revision *revision, const char *name)
 {
@@ -103,7 +106,10 @@ judge_newest(void *context, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* The server has other rights and variables than this command, and remembers earlier disks. */
+/*
+ * Poll the status for a second, and fail if the server cannot use the new backup.  The server has
+ * other rights and variables than this command, and remembers earlier disks.
+ */
 static void
 watch_newest(struct revision *revision)
 {
@@ -262,7 +268,10 @@ remove_item(struct revision *revision, const struct conf_backend *backup)
     revision_edit(revision, key, NULL);
 }
 
-/* After a refused reload, only the server still has the lost backup. */
+/*
+ * Remove a backup from ov.conf.  --lost also accepts a backup that only the server still has, after
+ * a refused reload.
+ */
 enum exit_code
 run_remove_backup(struct call *call)
 {
@@ -287,7 +296,7 @@ run_remove_backup(struct call *call)
 
 /* ---- single settings ------------------------------------------------------------------------- */
 
-/* Expands "knarr.KEY" and "backup.NAME.KEY".  A name may have dots, so the longest name counts. */
+/* Expand "knarr.KEY" and "backup.NAME.KEY".  A name may have dots, so the longest name counts. */
 static char *
 full_key(const struct conf *conf, const char *key)
 {
@@ -315,7 +324,10 @@ is_secret(const char *key)
     return strstr(key, "notify_url") || strstr(key, "secret_key") || strstr(key, "api_key");
 }
 
-/* A '$' in a word stays a variable. */
+/*
+ * Set a value from the command line: JSON, a plain text, or "-" for standard input.  A '$' stays a
+ * variable.
+ */
 static void
 set_word(struct revision *revision, const char *key, const char *word)
 {

@@ -17,10 +17,15 @@ enum exit_code run_remove_backup(struct call *);
 enum exit_code run_config_set(struct call *);
 enum exit_code run_config_unset(struct call *);
 
-/* Warns of a backup on the primary's disk, in this machine's configuration.  NULL: of all backups. */
+/*
+ * Warn of a backup on the primary's disk, in this machine's configuration.  NULL: of all backups.
+ */
 void config_warn_of_disks(const char *name);
 
-/* A change of excludes or redirects moves no file, and the status does not show that. */
+/*
+ * Return true for a setting of excludes or redirects.  Such a change moves no file, and the status
+ * does not show that, so the command prints advice.
+ */
 bool config_is_rule(const char *key);
 void config_advise_apply(void);
 

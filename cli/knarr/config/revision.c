@@ -38,7 +38,7 @@ lock_and_read(struct revision *self, const char *name)
     return EXIT_DONE;
 }
 
-/* Connects first, because the new text may have another endpoint. */
+/* Lock and read the file, and connect now: the new text may have a different endpoint. */
 bool
 revision_begin(struct revision *self)
 {

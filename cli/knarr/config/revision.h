@@ -33,11 +33,14 @@ struct revision {
     bool is_noticed;  /* the reload has changed a setting */
 };
 
-/* Each function with a bool returns false after a failure.  revision_end() follows in any case. */
+/*
+ * Begin and edit a revision.  Each function with a bool returns false after a failure.
+ * revision_end() follows in any case.
+ */
 bool revision_begin(struct revision *);
 void revision_edit(struct revision *, const char *key, const char *value); /* conf/text/edit.h */
 void revision_set(struct revision *, const char *key, json_t *take_value);
-/* Sets a line of standard input as the value.  A terminal does not show the line. */
+/* Set a line of standard input as the value.  A terminal does not show the line. */
 void revision_ask(struct revision *, const char *key, const char *question);
 bool revision_check(struct revision *);
 bool revision_apply(struct revision *); /* checks, too */

@@ -1,6 +1,4 @@
-/*
- * cp: copies files and directories on the server.
- */
+/* cp - copies files and directories on the server. */
 
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -26,7 +24,10 @@ struct copying {
     enum exit_code code;
 };
 
-/* The size of the entry may be out of date, so the upload announces no size. */
+/*
+ * Copy a file with its attributes.  The size of the entry may be out of date, so the upload
+ * announces no size.
+ */
 static void
 copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct knarr_result *result)
@@ -48,7 +49,10 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     receipt_print(to, result, self->source.is_directory);
 }
 
-/* Compares paths, because a file has several URIs.  The server refuses an invalid URI later. */
+/*
+ * Return true if the URI is at or below `outer_uri`.  Compare paths, because a file has several
+ * URIs.  The server refuses an invalid URI later.
+ */
 static bool
 is_within(const char *uri, const char *outer_uri)
 {
@@ -59,7 +63,7 @@ is_within(const char *uri, const char *outer_uri)
         (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
 }
 
-/* False: the server is gone. */
+/* Copy a file, or create a directory.  False: the server is gone. */
 static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {

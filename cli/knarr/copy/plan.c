@@ -53,8 +53,8 @@ copy_uri(const struct copy_plan *self, const struct item *item)
 }
 
 /*
- * A network error may concern only one file, for example a redirected file on a dead backup, so a
- * ping tells whether the server is gone.
+ * Print a failure, and end the plan if a ping shows that the server is gone.  A network error alone
+ * may concern only a single file, such as a redirected file on a dead backup.
  */
 bool
 copy_note(struct copy_plan *self, struct knarr_result *result)
@@ -149,7 +149,7 @@ take_entry(void *context, const struct knarr_entry *entry)
     return false;
 }
 
-/* Fills in the item from the server. */
+/* Fill in the item from the server. */
 static enum knarr_outcome
 look_remote(struct copy_plan *self, struct item *item, struct knarr_result *result)
 {
@@ -210,7 +210,7 @@ struct remote_list {
     struct items *into;
 };
 
-/* A listing of the past has no attributes.  False: a printed error. */
+/* Set `is_link`.  A listing of the past has no attributes.  False: a printed error. */
 static bool
 take_kind(struct copy_plan *self, struct item *item, const struct knarr_entry *entry)
 {
@@ -221,7 +221,7 @@ take_kind(struct copy_plan *self, struct item *item, const struct knarr_entry *e
     return !options.at || copy_note(self, &result);
 }
 
-/* Never creates a file outside the named directory, whatever names the server sends. */
+/* Add an entry of the server's listing.  Skip a name that could lead outside the directory. */
 static bool
 add_remote(void *context, const struct knarr_entry *entry)
 {
@@ -289,7 +289,7 @@ is_excluded(const struct copy_plan *self, const struct item *item)
 
 /* ---- knarr's own directories ----------------------------------------------------------------- */
 
-/* The marker shows a primary or a backup under any path, and without a configuration. */
+/* Return true if the directory has the marker of a primary or a backup.  Needs no configuration. */
 static bool
 is_place(struct view directory)
 {
@@ -300,7 +300,10 @@ is_place(struct view directory)
     return has_marker;
 }
 
-/* True, with a notice, for a place and for the state of a server or of this command. */
+/*
+ * Return true, and print a notice, if an upload meets a place, or the state of a server or of this
+ * command.
+ */
 static bool
 leaves_out(struct copy_plan *self, const struct item *item)
 {
@@ -321,7 +324,7 @@ leaves_out(struct copy_plan *self, const struct item *item)
     return is_own;
 }
 
-/* The user may name a directory inside a place, unless the copy would arrive below that directory. */
+/* Return true if the local top is inside a place, and the copy would arrive below that top. */
 static bool
 contains_target(const struct copy_plan *self)
 {
@@ -339,7 +342,10 @@ contains_target(const struct copy_plan *self)
 
 /* ---- the comparison -------------------------------------------------------------------------- */
 
-/* Linux rounds down, so a later time in the target is another time. */
+/*
+ * Return true if the target has the source's time, as exactly as its file system allows.  Linux
+ * rounds down, so a later time in the target is another time.
+ */
 static bool
 is_same_time(uint64_t source_ns, uint64_t target_ns)
 {
@@ -398,7 +404,10 @@ refuse_special(struct copy_plan *self, const struct item *item)
                         : "it is neither a file nor a directory nor a link");
 }
 
-/* The plan takes the path of an item with work. */
+/*
+ * Compare an item with the target's entries, and add any work to the plan.  The plan then takes the
+ * item's path.
+ */
 static void
 consider(struct copy_plan *self, struct item *item, const struct items *target)
 {
@@ -455,7 +464,10 @@ compare_directory(struct copy_plan *self, size_t index)
     items_fini(&target);
 }
 
-/* An existing top may be the user's home directory or a scope, so mode and time stay. */
+/*
+ * Check both tops, and add the top as the first item.  An existing top may be the user's home
+ * directory or a scope, so mode and time stay.
+ */
 static void
 compare_tops(struct copy_plan *self)
 {
@@ -490,7 +502,10 @@ compare_tops(struct copy_plan *self)
     items_add(&self->items, top);
 }
 
-/* Follows links, because the user has typed this path. The top of a download may be missing. */
+/*
+ * Open the local top, through links, because the user has typed this path.  The top of a download
+ * may be missing.
+ */
 static void
 open_top(struct copy_plan *self)
 {

@@ -61,46 +61,47 @@ struct copy_plan {
     uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
     struct progress progress;
     enum exit_code code;
-    bool is_glancing; /* a file without a proof is not read, and counts as different */
+    bool is_glancing; /* a file that the cache lacks is not read, and counts as different */
     bool is_over;     /* the server is gone, or a top cannot be used */
 };
 
-/* Prints every problem, and sets `code`. */
+/* Compare the two trees, and fill `items`.  Print every problem, and set `code`. */
 void copy_plan_make(struct copy_plan *);
 void copy_plan_close_top(struct copy_plan *);
 void copy_plan_fini(struct copy_plan *);
 
 /* ---- for a watcher, which uploads with many small plans ---- */
 
-/* Leaves only the top in the plan, and clears the errors. */
+/* Leave only the top in the plan, and clear the errors. */
 void copy_plan_clear(struct copy_plan *);
-/* Checks the two tops, and creates a new plan with the top. */
+/* Check the two tops, and create a new plan with the top. */
 void copy_plan_tops(struct copy_plan *);
-/* Fills in an item from its path. False: nothing is there; or an error, in `code`. */
+/* Fill in an item from its path. False: nothing is there; or an error, in `code`. */
 bool copy_look_here(struct copy_plan *, struct item *);
 bool copy_look_there(struct copy_plan *, struct item *); /* the caller frees `hash` */
 bool copy_ignores(struct copy_plan *, const struct item *);
-/* Compares a local item without its entries, and adds the work. */
+/* Compare a local item without its entries, and add the work. */
 void copy_plan_item(struct copy_plan *, struct item *);
 /*
- * Names the entries of a directory that need a closer look, and all subdirectories. `is_extra`: only
- * the server has the entry. Reads no file. True: the directory is empty here, but not on the server.
+ * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
+ * only the server has the entry. Reads no file. True: the directory is empty here, but not on the
+ * server.
  */
 typedef void copy_differs(void *context, const struct item *, bool is_extra);
 bool copy_glance(struct copy_plan *, const struct item *directory, copy_differs *, void *context);
 
-/* The local path and the URI of an item.  The caller frees the result. */
+/* Return the local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct item *);
 char *copy_uri(const struct copy_plan *, const struct item *);
-/* The entry at a result of copy_path(), for reading. Borrows `path`. */
+/* Return the entry at a result of copy_path(), for reading. Borrows `path`. */
 struct tree_file copy_tree_file(const struct copy_plan *, const char *path);
 
-/* Prints the error of a request, if there is an error, and clears the result.  True: no error. */
+/* Print the error of a request, if there is an error, and clear the result.  True: no error. */
 bool copy_note(struct copy_plan *, struct knarr_result *);
-/* Prints "PATH cannot be ACT: " and the text of errno. */
+/* Print "PATH cannot be ACT: " and the text of errno. */
 void copy_note_errno(struct copy_plan *, const char *path, const char *act);
 
-/* True if the directory on the server has the time of the item. */
+/* Return true if the directory on the server has the time of the item. */
 bool copy_has_time(struct copy_plan *, const struct item *);
 
 #endif

@@ -19,7 +19,7 @@ struct relay {
     struct progress *progress;
 };
 
-/* After a failed read, the result has the reason of the read. */
+/* Copy the source to `uri`.  After a failed read, the result has the reason of the read. */
 enum knarr_outcome relay_put(struct relay *, struct knarr *writer, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
 

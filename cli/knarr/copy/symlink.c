@@ -47,7 +47,7 @@ symlink_ask(struct knarr *knarr, const struct knarr_entry *entry, struct knarr_r
     return is_link;
 }
 
-/* Like readlink(), together with lstat(). */
+/* Read the target and the status of a link, like readlink() and lstat(). */
 static ssize_t
 read_link(struct tree_file link, char target[PATH_MAX], struct stat *found)
 {
@@ -95,7 +95,10 @@ symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
     return knarr_write(knarr, uri, target, (size_t) length, &wish, result);
 }
 
-/* Content that is too long, or has a NUL, leaves the target empty. */
+/*
+ * Append downloaded bytes to the link's target.  Content that is too long, or has a NUL, leaves the
+ * target empty.
+ */
 static bool
 take_target(void *target, const void *bytes, size_t length, uint64_t size)
 {
@@ -109,7 +112,7 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
     return fits;
 }
 
-/* Returns 0 or an errno. */
+/* Create the link under a temporary name, and rename the link.  Return 0 or an errno. */
 static int
 publish(const char *target, const char *path, uint64_t mtime_ns)
 {
@@ -130,7 +133,10 @@ publish(const char *target, const char *path, uint64_t mtime_ns)
     return error;
 }
 
-/* The read is fresh, because an older version may have been a file. */
+/*
+ * Download the target, and create the link.  The read is fresh, because an older version may have
+ * been a file.
+ */
 enum knarr_outcome
 symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *path,
     struct knarr_result *result)

@@ -11,18 +11,21 @@
 #include "cli/knarr/local.h"
 #include "client/knarr.h"
 
-/* The entry must come with its attributes. */
+/* Return true if the entry stands for a link.  The entry must come with its attributes. */
 bool symlink_is_marked(const struct knarr_entry *);
-/* For an entry without attributes: asks the server, also with --at.  Errors are in the result. */
+/*
+ * Ask the server the same about an entry without attributes, also with --at.  Errors are in the
+ * result.
+ */
 bool symlink_ask(struct knarr *, const struct knarr_entry *, struct knarr_result *);
 
-/* True if the target of the local link has the hash, which is in hexadecimal. */
+/* Return true if the target of the local link has the hash, which is in hexadecimal. */
 bool symlink_has_hash(struct tree_file, const char *hash);
 
-/* An error of the local link becomes the result's reason. */
+/* Upload a local link.  An error of the local link becomes the result's reason. */
 enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
-/* Replaces a file or a link at `path` in one step, but never a directory. */
+/* Replace a file or a link at `path` in one step, but never a directory. */
 enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, const char *path,
     struct knarr_result *);
 

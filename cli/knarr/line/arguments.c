@@ -16,7 +16,7 @@
 
 #define RESOURCES "viking://resources/"
 
-/* True for a percent sign with two hexadecimal digits that is none of the six escapes. */
+/* Return true for a percent sign with two hexadecimal digits that is none of the six escapes. */
 static bool
 is_other_escape(const char *at)
 {
@@ -50,7 +50,7 @@ arguments_has_scheme(const char *word)
     return view_begins(view_of(word), "viking://") || view_begins(view_of(word), URI_S3);
 }
 
-/* A configured bucket may stand for another directory. The server knows only that directory. */
+/* Replace a mapped bucket in the URI by its directory.  The server knows only that directory. */
 static char *
 resolve_bucket(const char *uri)
 {
@@ -78,7 +78,10 @@ arguments_uri(const char *word)
     return memory_print(RESOURCES "%s", strcmp(word, ".") == 0 ? "" : word);
 }
 
-/* Other commands keep the typed signs, because listings have these signs, too. */
+/*
+ * Return true if the command's short paths need escapes.  Other commands keep the typed signs,
+ * because listings have these signs, too.
+ */
 static bool
 writes_files(const struct command *command)
 {
@@ -90,7 +93,10 @@ writes_files(const struct command *command)
     return false;
 }
 
-/* "sync wait 12x" is a mistyped number.  A wait for the path "12x" would succeed at once. */
+/*
+ * Return the word on the heap, with a short path expanded.  "sync wait 12x" is a mistyped number.
+ * A wait for the path "12x" would succeed at once.
+ */
 static char *
 expand(const char *placeholder, const char *word)
 {
@@ -148,7 +154,10 @@ try_backup(void *context, const char *name)
     guess->best = NULL;
 }
 
-/* A short path that begins with "resources" is often a URI without its scheme. */
+/*
+ * Suggest a correction for an argument.  A short path that begins with "resources" is often a URI
+ * without its scheme.
+ */
 static void
 hint(const char *placeholder, const char *word)
 {
@@ -173,7 +182,10 @@ is_digits(const char *word)
     return *word && strspn(word, "0123456789") == strlen(word);
 }
 
-/* "chmod URI 600" is accepted too, because the other commands begin with the URI. */
+/*
+ * Turn "chmod URI 600" into "chmod 600 URI".  Users expect that order, because the other commands
+ * begin with the URI.
+ */
 static void
 put_mode_first(const struct usage *usage, const char **words, int count)
 {
@@ -224,7 +236,7 @@ arguments_run(struct call *call)
 
 /* ---- commands of knarrd -------------------------------------------------------------------- */
 
-/* The client describes its own options, and knarrd describes the other options. */
+/* Print the client's own options, and let knarrd print the other options. */
 static enum exit_code
 print_help(const struct call *call, const struct usage *usage)
 {
@@ -247,7 +259,7 @@ print_help(const struct call *call, const struct usage *usage)
     return become_server(&asking);
 }
 
-/* Takes --config and --help from the start of `words`.  Returns the number of these words. */
+/* Take --config and --help from the start of `words`.  Return the number of these words. */
 static int
 take_own_option(const char **words)
 {
@@ -264,7 +276,10 @@ take_own_option(const char **words)
     return is_joined ? 1 : 2;
 }
 
-/* knarrd judges the options.  But the usage may have options that only the client knows. */
+/*
+ * Run the command, unless an option is a misspelt option of the usage.  knarrd checks the other
+ * options, but does not know the client's options.
+ */
 static enum exit_code
 run_unless_misspelt(struct call *call, const struct usage *usage)
 {

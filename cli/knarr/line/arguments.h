@@ -10,28 +10,28 @@
 #include "cli/knarr/call.h"
 
 /*
- * The URI for a word of the user, on the heap.  A short path begins below viking://resources, and
- * "." is this directory.  A word with a scheme or with a slash at the start stays unchanged.  So
- * does the empty word, which must not mean "all files".
+ * Return the URI for a word of the user, on the heap.  A short path begins below
+ * viking://resources, and "." is this directory.  A word with a scheme or with a slash at the start
+ * stays unchanged.  So does the empty word, which must not mean "all files".
  */
 char *arguments_uri(const char *word);
 
 /*
- * The same path, with escapes for the signs that only a write refuses: "C#.md" becomes "C%23.md".
- * Escapes and calendar variables stay.  The caller frees the result.
+ * Return the same path, with escapes for the signs that only a write refuses: "C#.md" becomes
+ * "C%23.md". Escapes and calendar variables stay.  The caller frees the result.
  */
 char *arguments_writable(const char *uri);
 
-/* Checks the number of arguments, and runs the command.  popt has removed the options before. */
+/* Check the number of arguments, and run the command.  popt has removed the options before. */
 enum exit_code arguments_run(struct call *);
 
-/* The same for a command that passes its words to knarrd.  Reads only --config and --help. */
+/* Run a command that passes its words to knarrd.  Read only --config and --help. */
 enum exit_code arguments_pass_on(struct call *);
 
-/* Calls `found` with the name of each backup in the configuration.  Prints no errors. */
+/* Call `found` with the name of each backup in the configuration.  Print no errors. */
 void arguments_backups(void (*found)(void *context, const char *name), void *context);
 
-/* True if the word begins with viking:// or s3://. */
+/* Return true if the word begins with viking:// or s3://. */
 bool arguments_has_scheme(const char *word);
 
 #endif

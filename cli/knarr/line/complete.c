@@ -39,7 +39,7 @@ struct completion {
 
 /* ---- the line ---------------------------------------------------------------------------- */
 
-/* Splits like a shell, with quotes and backslashes, but expands nothing. */
+/* Split like a shell, with quotes and backslashes, but expand nothing. */
 static struct line
 line_split(const char *text, size_t length)
 {
@@ -80,7 +80,10 @@ begins_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* Names come from other users.  A name must not move the cursor, or end an open quote. */
+/*
+ * Return true if the text can neither move the cursor nor end an open quote.  Names come from other
+ * users.
+ */
 static bool
 is_harmless(const struct completion *self, const char *text)
 {
@@ -105,7 +108,7 @@ print_for_bash(const struct completion *self, const char *word)
     }
 }
 
-/* Prints `text` if the typed value is its beginning.  `description` may be NULL. */
+/* Print `text` if the typed value is its beginning.  `description` may be NULL. */
 static void
 offer(struct completion *self, const char *text, const char *description)
 {
@@ -123,7 +126,9 @@ offer(struct completion *self, const char *text, const char *description)
     free(word);
 }
 
-/* The next word of all commands that begin with `words`.  The rows of a group are neighbours. */
+/*
+ * Offer the next word of all commands that begin with `words`.  The rows of a group are neighbours.
+ */
 static void
 offer_commands(struct completion *self, const char **words)
 {
@@ -157,7 +162,9 @@ offer_lag(void *self, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* The configuration has the names even without a running server. */
+/*
+ * Offer the names of the backups.  The configuration has the names even without a running server.
+ */
 static void
 offer_backups(struct completion *self)
 {
@@ -173,7 +180,7 @@ offer_backups(struct completion *self)
     knarr_close(&call.knarr);
 }
 
-/* The length of "photos/" in "photos/a". */
+/* Return the length of "photos/" in "photos/a". */
 static int
 directory_bytes(const char *path)
 {
@@ -194,7 +201,10 @@ offer_entry(void *context, const struct knarr_entry *entry)
     return self->count < CANDIDATES_MAX;
 }
 
-/* A candidate keeps the form of the typed word: a short path or a URI. */
+/*
+ * Offer the entries of the typed directory.  A candidate keeps the form of the typed word: a short
+ * path or a URI.
+ */
 static void
 offer_paths(struct completion *self)
 {
@@ -235,7 +245,7 @@ offer_values(struct completion *self, const char *placeholder)
 
 /* ---- the meaning of the last word ---------------------------------------------------------- */
 
-/* Applies an option such as --config, so that the candidates come from the right server. */
+/* Apply an option such as --config, so that the candidates come from the right server. */
 static void
 apply_option(const char **word)
 {
@@ -253,7 +263,7 @@ apply_option(const char **word)
     *value = memory_print("%s", text);
 }
 
-/* Skips options.  Sets *pending if the word at the cursor is the value of an option. */
+/* Skip options.  Set *pending if the word at the cursor is the value of an option. */
 static const char **
 skip_options(const struct usage *usage, const char **words, const char **pending)
 {
@@ -283,7 +293,10 @@ offer_options(struct completion *self, const struct usage *usage)
     return EXIT_DONE;
 }
 
-/* After the first of several sources, the word is the target, or else a further source. */
+/*
+ * Offer the values of argument `index`.  After the first of several sources, the word is the
+ * target, or else a further source.
+ */
 static enum exit_code
 offer_argument(struct completion *self, const struct usage *usage, int index)
 {
@@ -329,7 +342,7 @@ offer_all(struct completion *self, const char **words)
     return offer_argument(self, &usage, index);
 }
 
-/* The bytes of the last word before `part`, without quotes. */
+/* Count the bytes of the last word before `part`, without quotes. */
 static size_t
 count_kept(const char *text, const char *part, const struct line *whole)
 {

@@ -20,7 +20,7 @@
 
 #include "cli/knarr/call.h"
 
-/* `words`: LINE, perhaps PART, and NULL. */
+/* Print the candidates.  `words`: LINE, perhaps PART, and NULL. */
 enum exit_code complete(const char **words);
 
 #endif

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* "a/b/" has the name "b". */
+/* Return the last name of a path: "b" for "a/b/". */
 static struct view
 name_of(const char *path)
 {
@@ -59,7 +59,7 @@ several_is_directory(struct call *call, const char *uri)
     return is_directory;
 }
 
-/* "s3://photos" of "s3://photos/a". */
+/* Return "s3://photos" for "s3://photos/a". */
 static struct view
 bucket_of(const char *uri)
 {
@@ -96,7 +96,7 @@ several_announce_bucket(struct call *call, const char *uri)
         call_notice("%.*s is a new bucket", VIEW(bucket_of(uri)));
 }
 
-/* Removes the last name of the URI.  False: the URI has no parent. */
+/* Remove the last name of the URI.  False: the URI has no parent. */
 static bool
 go_up(char *uri)
 {
@@ -108,7 +108,10 @@ go_up(char *uri)
     return true;
 }
 
-/* The server's rule for names of directories.  The server itself reports an invalid URI. */
+/*
+ * Return true if the server forbids this name for a directory.  The server itself reports an
+ * invalid URI.
+ */
 static bool
 is_forbidden(const char *uri, struct report *report)
 {
@@ -118,7 +121,10 @@ is_forbidden(const char *uri, struct report *report)
         uri_permits(URI_DIRECTORY, view_of(uri), view_of(path), report) != DONE;
 }
 
-/* For a new directory, the nearest existing parent must be a directory. */
+/*
+ * Fail unless the target is a directory on the server.  For a new directory, the nearest existing
+ * parent must be a directory.
+ */
 static enum exit_code
 check_remote_target(struct call *call, const char *target, bool may_be_new)
 {
@@ -151,7 +157,10 @@ check_remote_target(struct call *call, const char *target, bool may_be_new)
     return code;
 }
 
-/* The owner of a directory can change the mode, so a read-only directory is no mistake yet. */
+/*
+ * Fail if this user cannot write to the directory.  The owner of a directory can change the mode,
+ * so a read-only directory is no mistake yet.
+ */
 static enum exit_code
 check_writable(const char *directory)
 {
@@ -163,7 +172,10 @@ check_writable(const char *directory)
     return call_failed("%s cannot be written: %s", directory, strerror(errno));
 }
 
-/* A wrong target for a whole directory would fail once for each file. */
+/*
+ * Check the target of a recursive put or get in advance.  A wrong target would fail once for each
+ * file.
+ */
 static enum exit_code
 check_folder_target(struct call *call, const struct usage *usage)
 {
@@ -189,7 +201,10 @@ compare_names(const void *a, const void *b)
     return memcmp(one.at, two.at, one.length);
 }
 
-/* Of two sources with the same name, the second source would replace the first source. */
+/*
+ * Fail if a source has no name, or if two sources have the same name and so would replace each
+ * other.
+ */
 static enum exit_code
 check_names(const struct call *call, const char **sources, size_t count)
 {
@@ -224,7 +239,7 @@ check_target(struct call *call, const struct usage *usage)
 
 /* ---- the sources --------------------------------------------------------------------------- */
 
-/* True if the next source would fail for the same reason. */
+/* Return true if the next source would fail for the same reason. */
 static bool
 is_hopeless(const struct call *call, enum exit_code code)
 {
@@ -235,7 +250,10 @@ is_hopeless(const struct call *call, enum exit_code code)
     return call->knarr ? knarr_ping(call->knarr, &ping) != KNARR_DONE : call->status != EXIT_DONE;
 }
 
-/* put and get turn a local name into a URI and back, so they get the directory where possible. */
+/*
+ * Return the target for a single source.  put and get turn a local name into a URI and back, so
+ * they get the directory where possible.
+ */
 static char *
 target_for(struct call *call, const struct usage *usage, const char *source, const char *target)
 {

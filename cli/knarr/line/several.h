@@ -16,13 +16,15 @@
 
 enum exit_code several_run(struct call *, const struct usage *);
 
-/* "DIRECTORY/NAME" on the heap, with the last name in the path or URI `source`. */
+/* Return "DIRECTORY/NAME" on the heap, with the last name in the path or URI `source`. */
 char *several_join(const char *directory, const char *source);
 
-/* True if the server has a directory at the URI.  Needs a connection, and prints no errors. */
+/*
+ * Return true if the server has a directory at the URI.  Needs a connection, and prints no errors.
+ */
 bool several_is_directory(struct call *, const char *uri);
 
-/* True if the URI names a bucket that does not exist, or something in that bucket. */
+/* Return true if the URI names a bucket that does not exist, or something in that bucket. */
 bool several_lacks_bucket(struct call *, const char *uri);
 enum exit_code several_refuse_bucket(const char *uri);
 void several_announce_bucket(struct call *, const char *uri); /* if the bucket does not exist */

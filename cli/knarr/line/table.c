@@ -103,7 +103,7 @@ table_print_group(const char **words, int count)
 
 /* ---- mistakes ---------------------------------------------------------------------------- */
 
-/* For "pause": the command "sync pause". */
+/* Find "sync pause" for "pause". */
 static const struct command *
 find_by_last_word(const char *word)
 {
@@ -116,7 +116,7 @@ find_by_last_word(const char *word)
     return NULL;
 }
 
-/* Writes the name that is most similar to the `count` words of a group and the next word. */
+/* Write the name that is most similar to the `count` words of a group and the next word. */
 static bool
 find_similar(const char **words, int count, char best[NAME_BYTES])
 {

@@ -19,23 +19,28 @@ struct section { /* of the help text */
 extern const struct section sections[];
 extern const size_t section_count;
 
-/* The commands of all sections in order; NULL after the last command. */
+/* Return a command by its index in all sections; NULL after the last command. */
 const struct command *table_at(size_t index);
 
-/* The rest of the command's name after the first `count` words; NULL if the words differ. */
+/* Return the rest of the command's name after the first `count` words; NULL if the words differ. */
 const char *table_rest(const struct command *, const char **words, int count);
 
-/* The command at the start of `words`, and in *count the number of words in its name; or NULL. */
+/*
+ * Return the command at the start of `words`, and in *count the number of words in its name; or
+ * NULL.
+ */
 const struct command *table_find(const char **words, int *count);
 
-/* The number of words at the start of `words` that name a group. */
+/* Return the number of words at the start of `words` that name a group. */
 int table_group_words(const char **words);
 
 void table_print_all(void);
-/* Prints the commands of the group that the first `count` words name. */
+/* Print the commands of the group that the first `count` words name. */
 void table_print_group(const char **words, int count);
 
-/* For words that name no command: prints the most similar command, or the commands of the group. */
+/*
+ * Refuse words that name no command.  Print the most similar command, or the commands of the group.
+ */
 enum exit_code table_refuse(const char **words);
 
 #endif

@@ -41,7 +41,7 @@ read_table(struct usage *self, const struct poptOption *row)
     }
 }
 
-/* Copies the next word of the text.  Returns the rest of the text. */
+/* Copy the next word of the text.  Return the rest of the text. */
 static const char *
 take_word(const char *text, const char *ends, char word[USAGE_WORD_BYTES])
 {

@@ -42,21 +42,26 @@ struct usage {
     int option_count;
 };
 
-/* `command` NULL: only the options that may come before a command. */
+/*
+ * Read the arguments and options of a command.  `command` NULL: only the options that may come
+ * before a command.
+ */
 void usage_read(struct usage *, const struct command *);
 
-/* The placeholder for argument `index` of `count` arguments; "" for a surplus argument. */
+/* Return the placeholder for argument `index` of `count` arguments; "" for a surplus argument. */
 const char *usage_slot(const struct usage *, int index, int count);
 
 enum role usage_role(const char *placeholder);
 
-/* The option in "--depth", "--depth=2", "-L" or "-aL"; else NULL. */
+/* Return the option in "--depth", "--depth=2", "-L" or "-aL"; else NULL. */
 const struct usage_option *usage_option(const struct usage *, const char *word);
 
-/* The placeholder of the next word if `word` is an option that lacks its value; else NULL. */
+/*
+ * Return the placeholder of the next word if `word` is an option that lacks its value; else NULL.
+ */
 const char *usage_value_after(const struct usage *, const char *word);
 
-/* "-" is an argument. */
+/* Return true if the word begins with a dash.  "-" alone is an argument. */
 bool usage_is_option(const char *word);
 
 #endif

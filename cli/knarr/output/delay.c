@@ -34,7 +34,9 @@ add_backlog(void *context, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* New changes raise the totals, so the counts never go back. */
+/*
+ * Update the progress from the status.  New changes raise the totals, so the counts never go back.
+ */
 void
 delay_show(struct progress *progress, struct knarr *knarr, const char *backup)
 {
@@ -56,7 +58,7 @@ delay_show(struct progress *progress, struct knarr *knarr, const char *backup)
     knarr_result_clear(&result);
 }
 
-/* The line may be from the other process. */
+/* Clear the progress line, which may be from the other process. */
 static void
 clear_line(void)
 {
@@ -72,7 +74,7 @@ struct told {
     char causes[BACKUPS_MAX][32];
 };
 
-/* Most reasons already begin with the name of the backup. */
+/* Print why a backup is late.  Most reasons already begin with the name of the backup. */
 static void
 print_line(const struct knarr_copy *copy)
 {

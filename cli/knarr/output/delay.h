@@ -23,7 +23,7 @@ void delay_watch(const struct delay *, const char *endpoint, const struct knarr_
 void delay_end(void); /* does nothing if no child runs */
 
 /*
- * On a terminal, shows how many paths the backups have copied since the first call, as a sum.
+ * Show on a terminal how many paths the backups have copied since the first call, as a sum.
  * `backup` NULL: all backups.  The progress begins with progress_begin(), and a total of 0.
  */
 void delay_show(struct progress *, struct knarr *, const char *backup);

@@ -32,7 +32,7 @@ entry_name(const struct knarr_entry *entry, const char *base)
     text_line(stdout, "%s%s", *name ? name : entry->uri, entry->is_directory ? "/" : "");
 }
 
-/* "drwxr-xr-x" */
+/* Write the mode as "drwxr-xr-x". */
 static const char *
 mode_text(const struct knarr_entry *entry, char into[11])
 {
@@ -56,7 +56,7 @@ entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
     entry_name(entry, base);
 }
 
-/* Prints to `json`, or with NULL as lines of a sheet. */
+/* Print to `json`, or with NULL as lines of a sheet. */
 static void
 print_attributes(struct json *json, const char *attributes)
 {
@@ -156,7 +156,7 @@ branches_add(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* Compares bytes, but '/' comes before every character: "a", "a/b", "a.txt". */
+/* Compare bytes, but '/' comes before every character: "a", "a/b", "a.txt". */
 static int
 compare(const void *a, const void *b)
 {

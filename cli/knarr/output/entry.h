@@ -17,7 +17,7 @@ void entry_sheet(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
 
 /*
- * The part of the URI after `base`, without the leading slash.  Returns "" for the base itself, and
+ * Return the part of the URI after `base`, without the leading slash: "" for the base itself, and
  * the whole URI for an entry outside the base.
  */
 const char *entry_below(const char *uri, const char *base);

@@ -31,7 +31,7 @@ draw_rest(const struct progress *self, uint64_t rate)
         fprintf(stderr, "  %s", text_duration((self->total - self->done) / rate * 1000, left));
 }
 
-/* "41 of 79 MiB" */
+/* Draw "41 of 79 MiB". */
 static void
 draw_bytes(uint64_t done, uint64_t total)
 {
@@ -43,8 +43,9 @@ draw_bytes(uint64_t done, uint64_t total)
 }
 
 /*
- * Small files cost time by number, large files by size.  The remaining time is estimated from both.
- * Files can grow during the work, so a count may pass its total.
+ * Draw the line for many files.  Small files cost time by number, large files by size.  The
+ * remaining time is estimated from both. Files can grow during the work, so a count may pass its
+ * total.
  */
 static void
 draw_files(const struct progress *self, uint64_t spent_ms)

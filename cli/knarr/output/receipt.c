@@ -36,7 +36,7 @@ print_copies_json(struct json *json, const struct knarr_result *result)
     json_close(json, ']');
 }
 
-/* The first fields of every receipt. */
+/* Print the first fields of every receipt. */
 static void
 begin_json(struct json *json, const char *uri, const struct knarr_result *result)
 {
@@ -82,7 +82,7 @@ print_plain(const struct knarr_result *result)
     }
 }
 
-/* The number exists as soon as the primary has the change, even if backups lack the change. */
+/* Return true if the primary has the change, even if backups lack the change. */
 static bool
 has_receipt(const struct knarr_result *result)
 {

@@ -7,14 +7,14 @@
 
 #include "cli/knarr/call.h"
 
-/* Prints nothing without --receipt or --json. */
+/* Print the receipt of a change, if --receipt or --json asks for a receipt. */
 void receipt_print(const char *uri, const struct knarr_result *, bool is_one_of_many);
 
-/* The last statement of every command that changes files; clears the result. */
+/* Print the receipt and any error, and clear the result.  The last step of every change. */
 enum exit_code receipt_end(const char *uri, struct knarr_result *);
 
 /*
- * The last statement of a read.  `is_printed`: the file goes to stdout, so the receipt goes to
+ * End a read in the same way.  `is_printed`: the file goes to stdout, so the receipt goes to
  * stderr.
  */
 enum exit_code receipt_end_read(const char *uri, bool is_printed, struct knarr_result *);

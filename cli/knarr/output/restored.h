@@ -22,7 +22,7 @@ struct restored {
     bool is_ok;           /* the result has come, and nothing lacks */
 };
 
-/* The callback of knarr_drill() and serve_restore(). */
+/* Print a report of progress, or the result.  The callback of knarr_drill() and serve_restore(). */
 bool restored_show(void *restored, const char *json);
 
 #endif

@@ -1,7 +1,3 @@
-/*
- * The status as a table.
- */
-
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
@@ -23,7 +19,7 @@ print_oldest(const struct knarr_backup_status *lag)
         printf("    next try in %.1f s\n", (double) lag->probe_ms / 1000);
 }
 
-/* Prints the state of the files that are older than the backup. */
+/* Print the state of the files that are older than the backup. */
 static void
 print_older(const struct knarr_backup_status *lag)
 {

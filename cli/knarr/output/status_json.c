@@ -1,5 +1,5 @@
 /*
- * The status as JSON, printed without a buffer.
+ * status_json - the status as JSON, printed without a buffer.
  *
  *     {"path":..., "backups":[ lag, ... ], "entries":[ {path, ..., "targets":[ ... ],
  *      "excluded":[ ... ], "all_synced":...}, ... ], "entry_count":...,

@@ -18,14 +18,14 @@
 bool text_is_terminal(FILE *);
 
 void text_print(FILE *, const char *);
-/* Formats a line, prints the line like text_print(), and adds a newline. */
+/* Format a line, print the line like text_print(), and add a newline. */
 void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Prints at most `characters` characters, always escaped; for a line that is redrawn. */
+/* Print at most `characters` characters, always escaped; for a line that is redrawn. */
 void text_print_cut(FILE *, const char *, size_t characters);
 
 /*
- * Bytes of the UTF-8 character at the start of the text; 0 if the character is invalid or not
- * printable.
+ * Return the bytes of the UTF-8 character at the start of the text; 0 if the character is invalid
+ * or not printable.
  */
 size_t text_character(const char *);
 
@@ -34,10 +34,10 @@ enum { TEXT_FIELD_BYTES = SIZE_TEXT_BYTES };
 /* Write a count as "12,304", and return `into`. */
 const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
 
-/* "1:35" or "2:01:35" */
+/* Write a duration as "1:35" or "2:01:35". */
 const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
 
-/* "2026-11-22 19:30:01", local time */
+/* Write a local time as "2026-11-22 19:30:01". */
 const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
 
 /*
@@ -46,7 +46,7 @@ const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
  * Only a terminal gets colours.  $NO_COLOR (no-color.org) and TERM=dumb switch the colours off.
  */
 
-/* Blanks fill the state up to `width`.  An unknown state has no colour. */
+/* Print the state, and blanks up to `width`.  An unknown state has no colour. */
 void colour_print(FILE *, const char *state, int width);
 
 #endif

@@ -18,7 +18,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 }; /* the rest of a file that stays open */
+enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 }; /* the delay for a file that stays open */
 
 struct mark {
     UT_hash_handle hh;
@@ -53,7 +53,7 @@ events_open(struct watcher *self)
         self->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 }
 
-/* Like inotify_add_watch(), which takes no descriptor and would follow links in the parents. */
+/* Watch a directory below the top.  inotify_add_watch() alone would follow links in the parents. */
 static int
 add_watch(struct watcher *self, const char *path)
 {
@@ -90,7 +90,7 @@ events_mark(struct watcher *self, const struct item *directory)
     mark->path = memory_print("%s", directory->path);
 }
 
-/* `to` NULL: the directory has left. */
+/* Update the paths of the watches after a rename.  `to` NULL: the directory has left. */
 static void
 move_marks(struct watcher *self, const char *from, const char *to)
 {
@@ -109,7 +109,7 @@ move_marks(struct watcher *self, const char *from, const char *to)
     }
 }
 
-/* NULL: the directory is not watched any more. */
+/* Return the event's path, on the heap.  NULL: the directory is not watched any more. */
 static char *
 path_of(const struct watcher *self, const struct inotify_event *event)
 {
@@ -143,7 +143,10 @@ may_move_file(struct copy_plan *plan, char *from, char *to)
     return may;
 }
 
-/* The move only saves an upload. Both names are compared afterwards. */
+/*
+ * Repeat a local rename on the server. The move only saves an upload. Both names are compared
+ * afterwards.
+ */
 static void
 follow_rename(struct watcher *self, char *from, const struct inotify_event *event, const void *end)
 {
@@ -172,7 +175,10 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     free(target.path);
 }
 
-/* The end of the writes is a better moment, but a log or a database is never closed. */
+/*
+ * Schedule a file that is being written.  The end of the writes is a better moment, but a log or a
+ * database is never closed.
+ */
 static void
 note_write(struct watcher *self, char *path)
 {
@@ -226,7 +232,7 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
     free(path);
 }
 
-/* Reads the whole queue, to have both halves of a rename. */
+/* Read the whole queue, to have both halves of a rename. */
 void
 events_read(struct watcher *self)
 {

@@ -1,12 +1,12 @@
 /*
  * guard - decides whether the server follows the removals in a folder.
  *
- *     lost ──a pause in the removals──▶ little: doomed ─────────────────▶ removed
- *                                  └──▶ much: held ──knarr sync confirm──▶ doomed
+ *     lost ──a pause in the removals──▶ few: approved ──────────────────▶ removed
+ *                                  └──▶ many: held ──knarr sync confirm──▶ approved
  *                                               └────the files return────▶ well
  *
  * The pause lets the guard see the whole of a slow rm -rf. Earlier removals count too, so longer
- * pauses cannot empty the copy piece by piece. With --no-delete, no path is doomed.
+ * pauses cannot empty the copy piece by piece. With --no-delete, no removal is approved.
  *
  * The first comparison of a new folder, or after a restore of the primary, holds every removal. The
  * server may then have the only copy of a file that this directory never had.
@@ -41,7 +41,7 @@ guard_note(struct watcher *self, const char *path, bool was_directory)
         self->is_held = self->has_dropped = true;
 }
 
-/* An error proves no absence. */
+/* Return true if the local entry is gone, or has changed its kind.  An error is no absence. */
 static bool
 is_absent(struct watcher *self, struct job *job)
 {
@@ -89,7 +89,10 @@ is_much(uint64_t lost, uint64_t all)
         (lost >= QUARTER_FROM_FILES && 4 * lost > all);
 }
 
-/* The counts do not show this if the server has many other files. */
+/*
+ * Return true if the local directory has no entry.  The counts do not show this if the server has
+ * many other files.
+ */
 static bool
 is_empty(const char *path)
 {
@@ -105,7 +108,10 @@ is_empty(const char *path)
     return !has_entry;
 }
 
-/* Only the jobs that are counted here may be removed. A lost directory counts for its entries. */
+/*
+ * Count the lost files, and hold or approve their removal. Only the jobs that are counted here may
+ * be removed. A lost directory counts for its entries.
+ */
 static void
 weigh(struct watcher *self)
 {
@@ -134,7 +140,10 @@ weigh(struct watcher *self)
     self->shrunk = sum;
 }
 
-/* A directory that has returned may still lack entries, so listings come first. */
+/*
+ * Decide about the lost paths, if a decision is due.  A directory that has returned may still lack
+ * entries, so listings come first.
+ */
 void
 guard_judge(struct watcher *self)
 {

@@ -33,7 +33,7 @@ static volatile sig_atomic_t is_stopping;
 
 /* ---- the top --------------------------------------------------------------------------------- */
 
-/* Counts the mounts above and below the top. */
+/* Count the mounts above and below the top. */
 static void
 count_mounts(struct watcher *self)
 {
@@ -58,8 +58,8 @@ identity_of(const struct watcher *self)
 }
 
 /*
- * Opens the top, and begins again if the top is another directory now, or has other mounts.
- * False: no usable top.
+ * Open the top, and begin again if the top is another directory now, or has other mounts. False: no
+ * usable top.
  */
 static bool
 follow_top(struct watcher *self)
@@ -99,7 +99,7 @@ follow_top(struct watcher *self)
     return true;
 }
 
-/* The writes of other machines cause no events. */
+/* Return true on a network file system, where the writes of other machines cause no events. */
 static bool
 is_shared(const char *path)
 {
@@ -160,7 +160,7 @@ tell(struct knarr *knarr, const char *uri, enum folder_action action, struct fol
     return call_end(&result) == EXIT_DONE;
 }
 
-/* Names the open loss; or NULL. */
+/* Describe the unconfirmed loss; or return NULL. */
 static const char *
 describe_loss(const struct watcher *self)
 {
@@ -173,7 +173,7 @@ describe_loss(const struct watcher *self)
     return self->is_held ? "has lost many files, or all files of a directory" : NULL;
 }
 
-/* The worst trouble of the folder. */
+/* Return the worst problem of the folder. */
 static struct folder_trouble
 describe(const struct watcher *self)
 {
@@ -200,7 +200,7 @@ describe(const struct watcher *self)
     return no_trouble;
 }
 
-/* Prints the state of the watcher, if the state has changed. */
+/* Print the state of the watcher, if the state has changed. */
 static void
 log_state(struct watcher *self, const struct folder_trouble *trouble)
 {
@@ -290,7 +290,7 @@ rest(struct watcher *self)
         poll(NULL, 0, SETTLE_MS);
 }
 
-/* False: nothing is left to do now. */
+/* Do a slice of all work.  False: nothing is left to do now. */
 static bool
 step(struct watcher *self)
 {
@@ -306,7 +306,7 @@ step(struct watcher *self)
     return self->doomed || work_is_ready(self);
 }
 
-/* The alarm ends a wait for a dead server. */
+/* Ask the loop to stop.  The alarm ends a wait for a dead server. */
 static void
 on_stop(int number)
 {

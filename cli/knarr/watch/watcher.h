@@ -31,7 +31,7 @@ struct job {
     bool is_early;      /* the file is created, but not yet closed */
     bool was_directory; /* in `lost`: on the server */
     unsigned failures;  /* in `later`, like the next fields */
-    bool is_excused;    /* the first failure is no trouble */
+    bool is_excused;    /* the first failure is not reported */
     uint64_t due_ms;
     char *reason;
     char path[]; /* below the top */
@@ -46,7 +46,7 @@ struct lane {
     struct copy_plan plan;
     struct report error;
     atomic_bool is_cancelled, is_done;
-    bool is_stale; /* the path needs another look afterwards */
+    bool is_stale; /* the path needs a new comparison afterwards */
 };
 
 struct watcher {
@@ -56,13 +56,13 @@ struct watcher {
     char top[PATH_MAX];    /* without links */
 
     /* watcher.c */
-    struct report unusable; /* why the work rests; or "" */
+    struct report unusable; /* why the work has stopped; or "" */
     FILE *mount_table;
-    uint64_t identity; /* of the top and its mounts; 0: look again */
+    uint64_t identity; /* of the top and its mounts; 0: check the top again */
     unsigned mounts, most_mounts;
     uint64_t report_ms, compare_ms; /* when these are due */
     bool is_comparing, has_compared;
-    char *told; /* the last printed trouble */
+    char *told; /* the last printed state */
 
     /* events.c */
     int inotify;

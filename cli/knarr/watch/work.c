@@ -86,7 +86,10 @@ watch_reaches(const struct watcher *self, const char *path)
     return reaches;
 }
 
-/* After an event, the first failure is excused: often the file has just changed, or has gone. */
+/*
+ * Record the result for a path, and schedule a retry after an error.  After an event, the first
+ * failure is excused: often the file has just changed, or has gone.
+ */
 void
 work_note(struct watcher *self, const char *path, const char *error)
 {
@@ -138,7 +141,10 @@ lane_run(void *context)
     wakeup_set(lane->wakeup);
 }
 
-/* Two uploads of one path could overtake each other, so the second upload waits. */
+/*
+ * Return true if a lane is sending the path, and queue the path behind that upload.  Two uploads
+ * could overtake each other.
+ */
 static bool
 waits_for_lane(struct watcher *self, const char *path)
 {
@@ -183,7 +189,10 @@ lane_end(struct watcher *self, struct lane *lane)
     lane->path = NULL;
 }
 
-/* The first lane stays free for urgent files of a moderate size. */
+/*
+ * Collect the finished lanes, and start waiting files.  The first lane stays free for urgent files
+ * of a moderate size.
+ */
 static void
 keep_lanes(struct watcher *self)
 {
@@ -209,7 +218,10 @@ work_cancel(struct watcher *self, const char *path)
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
-/* False: a listing or a lane continues the job. */
+/*
+ * Compare a path, and pass its work to the plan, a queue or the guard.  False: a listing or a lane
+ * continues the job.
+ */
 static bool
 examine(struct watcher *self, struct job *job, enum rank rank)
 {
@@ -250,7 +262,7 @@ examine(struct watcher *self, struct job *job, enum rank rank)
     return !is_large;
 }
 
-/* Sends at most `most` paths together. After an error, each path goes alone, to find the culprit. */
+/* Send at most `most` paths together. After an error, each path goes alone, to find the culprit. */
 static void
 send_paths(struct watcher *self, enum rank rank, size_t most)
 {
@@ -285,7 +297,10 @@ struct listing {
     bool has_news; /* of a loss */
 };
 
-/* With --no-delete, extra files on the server are normal. */
+/*
+ * Queue an entry that differs, or report a lost entry to the guard.  With --no-delete, extra files
+ * on the server are normal.
+ */
 static void
 take_difference(void *context, const struct item *item, bool is_extra)
 {
@@ -301,7 +316,10 @@ take_difference(void *context, const struct item *item, bool is_extra)
     }
 }
 
-/* A directory that has become empty without events may be the mount point of an absent disk. */
+/*
+ * Watch and compare the next queued directory.  A directory that has become empty without events
+ * may be the mount point of an absent disk.
+ */
 static void
 list_directory(struct watcher *self, enum rank rank)
 {
@@ -325,7 +343,10 @@ list_directory(struct watcher *self, enum rank rank)
     job_drop(&self->listings[rank], self->listings[rank]);
 }
 
-/* A listing fills the other queues, and so waits until these queues are short. */
+/*
+ * Return true if a listing can run.  A listing fills the other queues, and so waits until these
+ * queues are short.
+ */
 static bool
 may_list(const struct watcher *self, enum rank rank)
 {

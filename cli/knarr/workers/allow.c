@@ -30,8 +30,8 @@ workers_conf(void)
 }
 
 /*
- * The directory with the workers' keys; NULL if the configuration has none, and the reason is
- * printed.
+ * Return the directory with the workers' keys; NULL if the configuration has none, and the reason
+ * is printed.
  */
 static char *
 worker_directory(void)
@@ -48,7 +48,10 @@ worker_directory(void)
     return directory;
 }
 
-/* "server" is the file with the server's own key, in the same directory. */
+/*
+ * Return true if the name is safe for a key file.  "server" is the file with the server's own key,
+ * in the same directory.
+ */
 static bool
 is_backup_name(const char *name)
 {
@@ -70,7 +73,7 @@ public_key(const char *given)
     return key;
 }
 
-/* Reads the arguments BACKUP [KEY]. */
+/* Read the arguments BACKUP [KEY]. */
 static enum exit_code
 desk_open(struct desk *self, const struct call *call)
 {
@@ -127,7 +130,10 @@ add_key(struct desk *self)
     return code;
 }
 
-/* A worker can have only one backup, so the second backup with this key would be down. */
+/*
+ * Warn if a second backup has the same key.  A worker can have only one backup, so the second
+ * backup with this key would be down.
+ */
 static void
 warn_of_twin(const struct desk *self)
 {

@@ -1,6 +1,6 @@
 /*
- * knarr worker invite: creates an invitation (conf/invitation.h).  Standard output has only the
- * line, for scripts.  The explanation goes to standard error.
+ * invite - `knarr worker invite` creates an invitation (conf/invitation.h).  Standard output has
+ * only the line, for scripts.  The explanation goes to standard error.
  */
 #include "cli/knarr/workers/workers.h"
 
@@ -36,7 +36,10 @@ is_same_directory(const char *path, const char *other_path)
             found.st_ino == other.st_ino);
 }
 
-/* False: the reason is printed. */
+/*
+ * Return true if the configuration allows an invitation for this backup.  False: the reason is
+ * printed.
+ */
 static bool
 is_prepared(const struct conf *conf, const char *name)
 {
@@ -67,7 +70,10 @@ is_prepared(const struct conf *conf, const char *name)
     return false;
 }
 
-/* The endpoint is "tcp://ADDRESS:PORT".  A wildcard address is of no use to a worker. */
+/*
+ * Choose the address that the worker will dial.  The endpoint is "tcp://ADDRESS:PORT".  A wildcard
+ * address is of no use to a worker.
+ */
 static void
 choose_address(struct invitation *invitation, const char *endpoint)
 {
@@ -84,7 +90,10 @@ choose_address(struct invitation *invitation, const char *endpoint)
     snprintf(invitation->address, sizeof invitation->address, "%s%s", host ? host : address, port);
 }
 
-/* With sudo, new files belong to the user of the server, which owns the workspace. */
+/*
+ * Return the owner for new key files.  With sudo, new files belong to the user of the server, which
+ * owns the workspace.
+ */
 static uid_t
 owner_of(const struct conf *conf)
 {
@@ -129,7 +138,10 @@ load_server_key(const struct conf *conf, struct invitation *invitation, struct r
     return outcome;
 }
 
-/* The server keeps only the public key.  The new invitation replaces the previous invitation. */
+/*
+ * Create the invitation's key pair.  The server keeps only the public key.  The new invitation
+ * replaces the previous invitation.
+ */
 static enum outcome
 record(const struct conf *conf, struct invitation *invitation, uint64_t expires_s,
     struct report *report)

@@ -1,6 +1,6 @@
 /*
- * knarr worker list: a row for each key and each invitation.  Without keys, a row for each remote
- * backup.  The hub of the running server knows the last visit of each worker.
+ * list - `knarr worker list` prints a row for each key and each invitation.  Without keys, a row
+ * for each remote backup.  The hub of the running server knows the last contact with each worker.
  */
 #include "cli/knarr/workers/workers.h"
 
@@ -33,7 +33,10 @@ struct row {
     char address[64], version[64];
 };
 
-/* The worker chooses the text, so only printable characters are kept. */
+/*
+ * Copy the text without its prefix.  The worker chooses the text, so only printable characters are
+ * kept.
+ */
 static void
 copy_after(char into[64], struct view text, const char *prefix)
 {
@@ -139,7 +142,7 @@ print_rows(struct listing *self, const struct conf *conf, const char *backup)
     roster_clear(&keys);
 }
 
-/* NULL without a server.  The socket admits only the server's user and root. */
+/* Connect to the hub; NULL without a server.  The socket admits only the server's user and root. */
 static zsock_t *
 reach_hub(const struct conf *conf)
 {

@@ -9,14 +9,16 @@
 #include "cli/knarr/call.h"
 #include "conf/conf.h"
 
-/* The configuration, if this user may change the workers' keys; else NULL, with a message. */
+/*
+ * Return the configuration, if this user may change the workers' keys; else NULL, with a message.
+ */
 struct conf *workers_conf(void);
 
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 
 extern const struct poptOption invite_options[];
-/* Checks the words of an invitation, and makes the server's key if necessary. */
+/* Check the words of an invitation, and make the server's key if necessary. */
 enum exit_code invite_prepare(const struct call *, const struct conf *);
 enum exit_code run_worker_invite(struct call *);
 enum exit_code run_worker_list(struct call *);

@@ -18,7 +18,7 @@ enum { WORKSPACE_MS = 10000 };
 static const char config_fix[] =
     "correct these settings; ov.conf(5) and docs/reference/configuration.md have the values";
 
-/* All problems, one per line. */
+/* List all problems, one per line. */
 static char *
 list_problems(const struct conf_problems *problems)
 {
@@ -55,7 +55,10 @@ look_at_config(const char *named, struct checks *checks)
     return conf;
 }
 
-/* Runs in a child process, because the workspace may hang.  All later checks need the workspace. */
+/*
+ * Stat the workspace.  Runs in a child process, because the workspace may hang.  All later checks
+ * need the workspace.
+ */
 static bool
 look_there(void *context)
 {
@@ -105,7 +108,7 @@ look_at_all(const struct conf *conf, struct checks *checks)
     free(patient);
 }
 
-/* Without the root key, encrypted places cannot be checked. */
+/* Fetch the root key.  Without the root key, encrypted places cannot be checked. */
 static bool
 look_at_key(struct conf *conf, struct checks *checks)
 {
@@ -123,7 +126,10 @@ look_at_key(struct conf *conf, struct checks *checks)
     return true;
 }
 
-/* A member of the server's group may use the socket, but neither the places nor the keys. */
+/*
+ * Print only the server's verdict.  A member of the server's group may use the socket, but neither
+ * the places nor the keys.
+ */
 static void
 look_as_client(const struct conf *conf, struct checks *checks)
 {
@@ -132,7 +138,10 @@ look_as_client(const struct conf *conf, struct checks *checks)
     look_at_health(conf, checks);
 }
 
-/* Root may do everything, so only the rights of the server's user are worth a check. */
+/*
+ * Become the server's user, and run the checks.  Root may do everything, so only the rights of the
+ * server's user are worth a check.
+ */
 static void
 look_as_owner(struct conf *conf, struct checks *checks)
 {

@@ -17,7 +17,7 @@
 
 #include <stdbool.h>
 
-/* `config`: the argument of --config, or NULL.  True if no check failed. */
+/* Run all checks.  `config`: the argument of --config, or NULL.  True if no check failed. */
 bool doctor(const char *config, bool is_json);
 
 #endif

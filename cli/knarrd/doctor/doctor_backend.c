@@ -1,6 +1,4 @@
-/*
- * Checks one backend with real requests.
- */
+/* doctor_backend - checks a backend with real requests. */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
@@ -220,7 +218,10 @@ look_at_space(struct tested *self)
         check_pass(checks, label, "%s free", size);
 }
 
-/* True if everybody may enter the directory, and each directory above.  The server closes a new place. */
+/*
+ * Return true if everybody may enter the directory, and each directory above.  The server closes a
+ * new place.
+ */
 static bool
 is_open_to_all(const char *place)
 {
@@ -269,7 +270,10 @@ look_at_access(struct tested *self)
     free(fix);
 }
 
-/* A name may have several rows.  Prefer a row that is not retired, else the newest row. */
+/*
+ * Find the catalog's row for a backup.  Of several rows, prefer a row that is not retired, else the
+ * newest row.
+ */
 static const struct catalog_backup *
 find_known(const struct patient *self, const char *name)
 {
@@ -284,7 +288,7 @@ find_known(const struct patient *self, const char *name)
     return best;
 }
 
-/* Judges the place like the backup's actor. */
+/* Classify the place by its marker, as the backup's actor would. */
 static enum verdict
 judge(const struct tested *self, struct report *report)
 {
@@ -363,7 +367,7 @@ fix_there(const struct tested *self, enum cause cause)
     return self->conf->bucket ? fix_at_store(cause) : fix_of(cause);
 }
 
-/* Says nothing if the place keeps the attributes of a file. */
+/* Warn if the place cannot store the attributes of a file. */
 static void
 look_at_attributes(struct tested *self)
 {

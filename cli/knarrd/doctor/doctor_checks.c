@@ -1,6 +1,4 @@
-/*
- * Results, as text or as JSON.  A child sends every result to its parent, as one line.
- */
+/* Results appear as text or as JSON.  A child sends each result to its parent, as a line. */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
@@ -20,7 +18,7 @@ enum { LABEL_WIDTH = 22 }; /* fits most labels */
 
 /* ---- one result ------------------------------------------------------------------- */
 
-/* Indents all lines but the first. */
+/* Print the text, and indent all lines but the first. */
 static void
 print_lines(const char *text)
 {

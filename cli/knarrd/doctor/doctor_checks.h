@@ -36,7 +36,7 @@ void check_warn(struct checks *, const char *label, const char *fix, const char 
 void check_fail(struct checks *, const char *label, const char *fix, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* The solution for a failure at a place, as far as the cause is known. */
+/* Return the solution for a failure at a place, as far as the cause is known. */
 const char *fix_of(enum cause);
 
 /* The installation under test, as far as known. */
@@ -97,20 +97,20 @@ void look_at_endpoints(struct patient *);
 
 /* doctor_mount.c: warns if a disk is not mounted. */
 void look_at_mount(struct patient *, const struct resolved_path *, const char *label);
-/* The mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
+/* Return the mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
 char *find_unmounted(const struct resolved_path *, bool *is_listed);
 
 /* doctor_store.c: only for object stores. */
 const char *fix_at_store(enum cause);
 void look_at_service(struct patient *, const struct backend_args *, const char *label);
 
-/* Does the bucket keep versions for `keep_days` days? */
+/* Check that the bucket keeps versions for `keep_days` days. */
 void look_at_versions(struct patient *, const struct backend_args *, uint64_t keep_days,
     const char *label);
 void look_at_speed(struct patient *, const struct backend_kind *, struct backend *,
     const char *label);
 void look_for_uploads(struct patient *, const struct backend_args *, const char *label);
-/* True if a file that is written through one address appears at the other address. */
+/* Return true if a file that is written through one address appears at the other address. */
 bool are_one_store(const struct patient *, const struct conf_backend *,
     const struct conf_backend *);
 

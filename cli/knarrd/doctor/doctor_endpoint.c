@@ -1,6 +1,6 @@
 /*
- * Tests whether the TCP ports of the configuration are free, whether HTTP is served, and whether
- * the S3 API has its secrets and files.
+ * doctor_endpoint - tests whether the TCP ports of the configuration are free, whether HTTP is
+ * served, and whether the S3 API has its secrets and files.
  */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
@@ -42,7 +42,10 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 static const char http_fix[] = "stop the program that has the port ('ss -ltnp' names it), or set "
                                "server.port; then run: knarr reload";
 
-/* Every answer of a gateway names the program. The certificate is for the public name. */
+/*
+ * Return true if knarr's gateway answers at the address.  Skip the certificate, which is for the
+ * public name.
+ */
 static bool
 is_gateway(const struct conf_http *http)
 {
@@ -95,7 +98,10 @@ try_http(struct patient *patient)
 
 /* ---- the S3 API -------------------------------------------------------------------------- */
 
-/* A running server may have another environment and another user than this command. */
+/*
+ * Report a failure, or only a warning while a server runs.  A running server may have another
+ * environment and another user than this command.
+ */
 static void
 report_unusable(struct patient *patient, const char *label, const char *fix, const char *reason)
 {

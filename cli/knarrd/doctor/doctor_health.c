@@ -1,5 +1,5 @@
 /*
- * Prints the verdict: the running server's verdict, or the verdict about a start.
+ * doctor_health - prints the verdict: the running server's verdict, or the verdict about a start.
  *
  * A problem is a FAIL, and a note is a WARN. The exception is `no_backup`: the guide runs doctor
  * before a backup is configured.
@@ -52,7 +52,7 @@ report_items(struct checks *checks, const struct health *health)
 
 /* ---- a running server ---------------------------------------------------------------------- */
 
-/* Prints the state of each configured backup that has no problem. */
+/* Print the state of each configured backup that has no problem. */
 static void
 report_backups(const struct conf *conf, struct checks *checks, const struct health *health)
 {
@@ -88,7 +88,10 @@ look_at_health(const struct conf *conf, struct checks *checks)
 
 /* ---- a start ------------------------------------------------------------------------------- */
 
-/* Runs in a child process, because the primary may hang. Its own check then fails. */
+/*
+ * Report the verdict about a start. Runs in a child process, because the primary may hang. Its own
+ * check then fails.
+ */
 static bool
 assess_start(void *context)
 {

@@ -1,6 +1,4 @@
-/*
- * Finds disks that are not mounted.
- */
+/* doctor_mount - finds disks that are not mounted. */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
@@ -22,7 +20,7 @@ is_mount_point(const struct mounts *mounts, const char *path)
     return mount && strcmp(mount->point, path) == 0;
 }
 
-/* A mount point of /etc/fstab at or above the place, without a mount. */
+/* Find a mount point of /etc/fstab at or above the place, without a mount. */
 static char *
 find_in_fstab(const struct mounts *mounts, const char *place)
 {
@@ -40,7 +38,10 @@ find_in_fstab(const struct mounts *mounts, const char *place)
     return found;
 }
 
-/* A missing directory counts as empty: a desktop creates the directory when it mounts the disk. */
+/*
+ * Return true if the directory is empty or missing.  A desktop creates the directory only for a
+ * mount.
+ */
 static bool
 is_empty(const char *path)
 {

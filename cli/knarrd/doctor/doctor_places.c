@@ -1,5 +1,6 @@
 /*
- * Checks all places at the same time, each in a child process.  Then compares the places.
+ * doctor_places - checks all places at the same time, each in a child process.  Then compares the
+ * places.
  */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
@@ -120,7 +121,7 @@ are_one_place(const struct patient *self, size_t a, size_t b)
     return *id && strcmp(id, self->sights[b].place.marker.id) == 0;
 }
 
-/* Two buckets are compared with a test file. */
+/* Fail for any two backends with the same place.  Two buckets are compared with a test file. */
 static bool
 are_places_apart(struct patient *self)
 {
@@ -143,7 +144,10 @@ are_places_apart(struct patient *self)
     return is_apart;
 }
 
-/* Runs in a child process.  Skips places without a complete check, because they may hang. */
+/*
+ * Compare the places, and remove the created directories, in a child process.  Skip places without
+ * a complete check, which may hang.
+ */
 static bool
 finish_places(void *context)
 {
@@ -158,7 +162,10 @@ finish_places(void *context)
     return true;
 }
 
-/* New files replace the backup's old files, so the space of the old files counts as free. */
+/*
+ * Warn if a backup is too small for its files.  New files replace the backup's old files, so the
+ * space of the old files counts as free.
+ */
 static void
 compare_sizes(struct patient *self, size_t number)
 {

@@ -1,5 +1,5 @@
 /*
- * The whole life of a small file, in a directory that clients never see.
+ * doctor_probe - tries each operation on a small file, in a directory that clients never see.
  *
  *     clear ─▶ mkdir ─▶ write ─▶ read ─▶ overwrite ─▶ read ─▶ rename ─▶ list ─▶ delete ─▶ flush
  *

@@ -1,6 +1,4 @@
-/*
- * Checks only for object stores: features, speed, and unfinished uploads.
- */
+/* doctor_store - checks only for object stores: features, speed, and unfinished uploads. */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 

@@ -1,6 +1,4 @@
-/*
- * Checks the machine, the workspace, and the server's files in the workspace.
- */
+/* doctor_workspace - checks the machine, the workspace, and the server's files in the workspace. */
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
@@ -31,7 +29,7 @@ enum { LEAST_PERCENT = 5 };
 
 /* The directories with the keys of clients and of workers. */
 
-/* A line for each copied key file; or NULL. */
+/* Return a line for each copied key file; or NULL. */
 static char *
 list_twins(const struct roster *keys)
 {
@@ -141,7 +139,7 @@ build_workspace(struct patient *self)
 }
 
 /*
- * Takes the lock, or reads the pid of the process that has the lock.  False: the error is reported.
+ * Take the lock, or read the pid of the process that has the lock.  False: the error is reported.
  */
 static bool
 take_lock(struct patient *self, char holder[32])
@@ -298,7 +296,7 @@ look_at_catalog(struct patient *self)
 
 /* ---- the disk -------------------------------------------------------------------------- */
 
-/* The workspace, or the nearest existing directory above. */
+/* Open the workspace, or the nearest existing directory above. */
 static int
 open_nearest(const char *path)
 {
@@ -350,7 +348,7 @@ look_at_disk(struct patient *self)
 
 enum { PLACE_MODE = 0700 };
 
-/* Like mkdir -p; remembers the first created directory. */
+/* Create the directory like mkdir -p, and remember the first created directory. */
 enum outcome
 scaffold_build(struct scaffold *self, const char *place, struct report *report)
 {
@@ -380,7 +378,7 @@ scaffold_build(struct scaffold *self, const char *place, struct report *report)
     return outcome;
 }
 
-/* Removes the created directories, the innermost first. */
+/* Remove the created directories, the innermost first. */
 void
 scaffold_remove(const struct scaffold *self, const char *place)
 {

@@ -23,7 +23,10 @@
 
 /* ---- the text ------------------------------------------------------------------------------ */
 
-/* NULL if a text is missing or is not UTF-8; json_pack() then fails, too. */
+/*
+ * Return the absolute path as JSON.  NULL if a text is missing or is not UTF-8; json_pack() then
+ * fails, too.
+ */
 static json_t *
 path_json(const char *given)
 {
@@ -66,7 +69,7 @@ draft_json(const struct draft *self)
         "workspace", failed ? NULL : path_json(self->directory), "agfs", agfs);
 }
 
-/* Plain JSON, which OpenViking can read, too. */
+/* Write the configuration as plain JSON, which OpenViking can read, too. */
 static enum outcome
 draft_text(const struct draft *self, char **text, struct report *report)
 {
@@ -103,7 +106,10 @@ check_empty(const char *path, struct report *report)
     return outcome;
 }
 
-/* The first start creates a missing directory, so the nearest existing parent counts. */
+/*
+ * Refuse a directory that this user cannot write to.  The first start creates a missing directory,
+ * so the nearest existing parent counts.
+ */
 static enum outcome
 check_writable(const char *path, struct report *report)
 {
@@ -199,7 +205,7 @@ draft_check(struct draft *self, struct report *report)
 
 enum { ANSWER_MS = 20000 };
 
-/* An earlier backup of this workspace may return. */
+/* Refuse a place with foreign files.  An earlier backup of this workspace may return. */
 static enum outcome
 check_unused(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
@@ -285,12 +291,15 @@ draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
                                                                         : EXIT_SUCCESS;
     else
         fprintf(stderr, "knarr: %s\n", report.text);
-    _exit(status); /* a look at the place may still hang */
+    _exit(status); /* the probe of the place may still hang */
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */
 
-/* O_EXCL also refuses a file or a link that has appeared during the questions. */
+/*
+ * Create the file, and never replace a file.  O_EXCL also refuses a file or a link that has
+ * appeared during the questions.
+ */
 static enum outcome
 write_new(const char *file, const char *text, struct report *report)
 {

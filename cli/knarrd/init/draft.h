@@ -20,18 +20,21 @@ struct draft {
     bool has_versioning; /* set by draft_check(): the bucket keeps versions for KEEP_DAYS */
 };
 
-/* DONE: the configuration is valid, and every place answers and has no files.  Writes nothing. */
+/*
+ * Check that the configuration is valid, and that every place answers and has no files.  Write
+ * nothing.
+ */
 enum outcome draft_check(struct draft *, struct report *);
 
-/* Creates `file` with mode 0600, and its directory with mode 0700.  REFUSED if the file exists. */
+/* Create `file` with mode 0600, and its directory with mode 0700.  REFUSED if the file exists. */
 enum outcome draft_save(const struct draft *, const char *file, struct report *);
 
 void draft_fini(struct draft *);
 
 /*
- * For `knarr backup add` and `remove`; standard input has the next configuration.  Checks the place of
- * a new backup as the server's user, or the files of a removed backup.  `is_forced`: files may lose
- * their last backup.  The exit status is the answer.
+ * Check the place of a new backup as the server's user, or the files of a removed backup.  For
+ * `knarr backup add` and `remove`; standard input has the next configuration.  `is_forced`: files
+ * may lose their last backup.  The exit status is the answer.
  */
 _Noreturn void draft_check_backup(const struct conf *, const char *name, bool is_forced);
 

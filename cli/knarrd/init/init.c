@@ -80,7 +80,7 @@ read_answer(char **answer)
 }
 
 /*
- * Replaces *answer by the next line without blanks at its ends, on the heap.  After an empty line,
+ * Replace *answer by the next line without blanks at its ends, on the heap.  After an empty line,
  * *answer stays; the question shows that default.  False: the input has ended.
  */
 static bool
@@ -93,7 +93,7 @@ prompt_line(const char *question, char **answer)
     return read_answer(answer);
 }
 
-/* Ctrl-C must not leave the terminal without an echo. */
+/* Restore the terminal's echo, and end with the signal. */
 static void
 on_interrupt(int number)
 {
@@ -110,7 +110,7 @@ handle_interrupts(void (*handler)(int))
     signal(SIGTERM, handler);
 }
 
-/* The same without an echo and without a default. */
+/* Ask like prompt_line(), without an echo and without a default. */
 static bool
 prompt_secret(const char *question, char **answer)
 {
@@ -134,7 +134,10 @@ prompt_secret(const char *question, char **answer)
 
 /* ---- the file ------------------------------------------------------------------------------ */
 
-/* The user's own file comes first in the search, so the user's commands would leave the service. */
+/*
+ * Refuse if the service has a configuration, unless the user confirms.  The user's own file comes
+ * first in the search, so the user's commands would leave the service.
+ */
 static enum outcome
 check_service(struct setup *self)
 {
@@ -158,7 +161,7 @@ check_service(struct setup *self)
               "backup --help. For a server of your own: knarr init --config " USER_FILE);
 }
 
-/* The file that all other commands will find. */
+/* Choose the file that all other commands will find. */
 static enum outcome
 choose_file(struct setup *self)
 {
@@ -201,7 +204,10 @@ ask_disk(struct draft *draft)
         &draft->disk);
 }
 
-/* After a failure, the address and the region keep their values as defaults. */
+/*
+ * Ask for a bucket and its keys.  After a failure, the address and the region keep their values as
+ * defaults.
+ */
 static bool
 ask_bucket(struct draft *draft)
 {
@@ -222,7 +228,7 @@ ask_bucket(struct draft *draft)
         (!draft->access_key || prompt_secret("  Secret key (not shown)", &draft->secret_key));
 }
 
-/* Repeats the question until the answer passes the check. */
+/* Repeat the question until the answer passes the check. */
 static enum outcome
 ask(struct setup *self, bool (*question)(struct draft *))
 {
@@ -245,7 +251,10 @@ ask_all(struct setup *self)
     return outcome == DONE ? ask(self, ask_bucket) : outcome;
 }
 
-/* Every user can read the arguments of a process, so the secret key has no option. */
+/*
+ * Complete and check the answers from the options.  Every user can read the arguments of a process,
+ * so the secret key has no option.
+ */
 static enum outcome
 take_options(struct setup *self)
 {
@@ -262,7 +271,7 @@ take_options(struct setup *self)
 
 /* ---- the end ------------------------------------------------------------------------------- */
 
-/* Prints a command with --config, if the command would not find the file by itself. */
+/* Print a command with --config, if the command would not find the file by itself. */
 static void
 print_command(const struct setup *self, const char *program, const char *rest)
 {

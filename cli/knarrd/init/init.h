@@ -9,7 +9,7 @@
  * configuration, and accepts only places without files.  Only the owner can read the new file.
  */
 
-/* `argv` begins with "init".  Returns the exit status. */
+/* Run the command, and return the exit status.  `argv` begins with "init". */
 int init(int argc, const char **argv);
 
 #endif

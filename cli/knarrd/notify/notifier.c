@@ -53,7 +53,10 @@ struct notifier {
 
 /* ---- the verdict --------------------------------------------------------------------------- */
 
-/* Adds a check. Only a row of good checks cancels bad checks, so a flickering fault is told once. */
+/*
+ * Add a check.  Only a series of good checks cancels bad checks, so a flapping problem is reported
+ * once.
+ */
 static void
 trend_add(struct trend *self, bool is_well)
 {
@@ -65,7 +68,7 @@ trend_add(struct trend *self, bool is_well)
         self->verdict = NOT_WELL;
 }
 
-/* Finds or adds the incident of a problem. */
+/* Find or add the incident of a problem. */
 static struct incident *
 incident_of(struct notifier *self, const struct health_item *problem)
 {
@@ -164,7 +167,10 @@ is_message_due(const struct notifier *self, bool is_well)
         clock_ms() >= self->repeat_ms;
 }
 
-/* Takes one check. A standby reports only the lack of a leader, and the recovery from that lack. */
+/*
+ * Record a verdict, and send a message if due. A standby reports only the lack of a leader, and the
+ * recovery from that lack.
+ */
 static void
 follow(struct notifier *self, const struct health *health)
 {

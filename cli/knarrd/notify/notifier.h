@@ -15,9 +15,9 @@
 
 #include <sys/types.h>
 
-/* Ends with the server, which must be the parent. */
+/* Check and notify until the server ends.  The server must be the parent. */
 enum outcome notifier_run(const struct conf *, pid_t server, bool is_standby, struct report *);
-/* Sends a test message, and prints the result. */
+/* Send a test message, and print the result. */
 enum outcome notifier_test(const struct conf *, struct report *);
 
 #endif

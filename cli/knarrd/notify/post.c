@@ -54,7 +54,7 @@ headers_for(enum news news)
     return curl_slist_append(curl_slist_append(headers, title), forms[news].priority);
 }
 
-/* Cuts before a character of UTF-8. */
+/* Return the length to send, without splitting a character of UTF-8. */
 static long
 sent_length(const char *text)
 {
@@ -65,7 +65,10 @@ sent_length(const char *text)
     return (long) length;
 }
 
-/* Healthchecks may ignore a ping with the status 200: "OK (not found)", "OK (rate limited)". */
+/*
+ * Detect an ignored ping in the response.  Healthchecks may ignore a ping with the status 200: "OK
+ * (not found)", "OK (rate limited)".
+ */
 static size_t
 take_answer(char *bytes, size_t size, size_t count, void *is_ignored)
 {

@@ -14,7 +14,7 @@
 enum news { NEWS_PING, NEWS_FAULT, NEWS_RECOVERY, NEWS_TEST };
 
 bool post_is_for_healthchecks(const struct conf *);
-/* Takes at most 10 s. */
+/* Send the message.  Takes at most 10 s. */
 enum outcome post_news(const struct conf *, enum news, const char *text, struct report *);
 
 #endif

@@ -42,7 +42,10 @@ refuse_unfinished(struct report *report)
         "`knarr export` again");
 }
 
-/* Creates no files at the primary's place, because the disk may not be mounted. */
+/*
+ * Open the primary, if its marker is the known marker.  Create no files, because the disk may not
+ * be mounted.
+ */
 static enum outcome
 open_primary(struct exporting *self, struct report *report)
 {
@@ -105,7 +108,10 @@ check_redirects(struct exporting *self, struct report *report)
         self->redirected);
 }
 
-/* A start gives a place the guard of its files, and OpenViking refuses any other guard. */
+/*
+ * Refuse if the primary's backend_meta.json contradicts encryption.enabled.  OpenViking would
+ * refuse, too.
+ */
 static enum outcome
 check_guard(const struct exporting *self, struct report *report)
 {
@@ -114,7 +120,10 @@ check_guard(const struct exporting *self, struct report *report)
     return self->shape == wanted ? DONE : refuse_unfinished(report);
 }
 
-/* OpenViking mends no file, and can delete the copies of a file that the primary lacks. */
+/*
+ * Refuse if the place has missing or damaged files.  OpenViking repairs no file, and can delete the
+ * copies of a file that the primary lacks.
+ */
 static enum outcome
 check_findings(struct catalog *catalog, uint32_t place, const char *name, struct report *report)
 {
@@ -168,7 +177,10 @@ warn_of_account(void *context, const char *name, const struct entry *entry)
     return true;
 }
 
-/* A registry that cannot be read names no account. */
+/*
+ * Warn of each account that OpenViking's registry lacks.  A registry that cannot be read names no
+ * account.
+ */
 static void
 warn_of_accounts(const struct metafile_home *primary)
 {

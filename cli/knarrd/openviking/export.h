@@ -4,15 +4,15 @@
 /*
  * export - prepares the workspace for OpenViking of any version.  Works only without a server.
  *
- * OpenViking knows nothing of knarr's pending changes, and its later versions have no redirects.
- * So the export refuses, with the necessary commands, unless
+ * OpenViking knows nothing of knarr's pending changes, and its later versions have no redirects. So
+ * the export refuses, with the necessary commands, unless
  *
  *     the last stop was clean, and every backup was idle
  *     no file is redirected, and no finding calls a file missing or damaged
  *     OpenViking can read every file (export_files.c)
  *
  * The server moves and converts files (`knarr plan --apply`).  The export never opens a backup.
- * After an export, the next start takes the files over again (actors/journal/recovery/import.c).
+ * After an export, the next start imports the files again (actors/journal/recovery/import.c).
  */
 
 #include "backends/openviking/metafile.h"

@@ -1,5 +1,5 @@
 /*
- * The files of the primary that OpenViking cannot read.  The header of a file tells.
+ * export_files - finds the files of the primary that OpenViking cannot read, by their headers.
  *
  * The server converts the files of clients.  The server never changes OpenViking's own files in
  * /_system, so the export writes such a file again, with the current key.

@@ -1,6 +1,6 @@
 /*
- * Copies between OpenViking's directory and knarr's bucket. The backends decrypt and encrypt.
- * Every copy is read again, and compared with its source.
+ * files - copies between OpenViking's directory and knarr's bucket. The backends decrypt and
+ * encrypt. Every copy is read again, and compared with its source.
  */
 
 #include "cli/knarrd/openviking/move.h"
@@ -215,7 +215,10 @@ send_entry(void *context, const char *name, const struct entry *entry)
     return self->is_well;
 }
 
-/* Each directory gets OpenViking's marker, and the root gets the guard of a plain place. */
+/*
+ * Copy a directory with its content.  Each directory gets OpenViking's directory marker, and the
+ * root gets the backend_meta.json of a plain place.
+ */
 static bool
 send_directory(struct copy *self, const char *path)
 {
@@ -325,7 +328,10 @@ copy_all(struct move *move, const struct conf *conf, const char *directory, bool
     return is_copied;
 }
 
-/* OpenViking follows a link, but the listing of a backend would skip the link. */
+/*
+ * Print a symbolic link, and end the walk.  OpenViking follows a link, but the listing of a backend
+ * would skip the link.
+ */
 static int
 name_link(const char *path, const struct stat *about, int type, struct FTW *where)
 {

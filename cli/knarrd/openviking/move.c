@@ -95,7 +95,10 @@ count_troubled(void *count, const struct knarr_backup_status *lag)
     return true;
 }
 
-/* A slow backup may take any time. A failing backup must not keep OpenViking stopped. */
+/*
+ * Wait until the backups have all files. A slow backup may take any time. A failing backup must not
+ * keep OpenViking stopped.
+ */
 static bool
 wait_for_backups(struct move *self)
 {

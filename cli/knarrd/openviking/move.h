@@ -44,10 +44,13 @@ struct move {
 #define MOVE_FAIL(move, ...) \
     (report_set(&(move)->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), false)
 
-/* `directory` is knarr's workspace, or NULL. Prints the steps and the error. */
+/*
+ * Move the installation, and print the steps and any error.  `directory` is knarr's workspace, or
+ * NULL.
+ */
 bool move_openviking(const char *file, const char *directory, bool goes_back);
 
-/* The text lives as long as the move. */
+/* Format a text that lives as long as the move. */
 const char *move_text(struct move *, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool move_errno(struct move *, const char *verb, const char *path); /* false */
 bool move_read(const char *file, struct bytes *);                   /* sets errno, not the report */

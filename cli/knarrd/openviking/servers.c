@@ -1,8 +1,8 @@
 /*
- * Starts knarr; stops OpenViking, and starts OpenViking again in the same way.
+ * servers - starts knarr; stops OpenViking, and starts OpenViking again in the same way.
  *
- * OpenViking holds a flock() on a file in its workspace. The lock leads to the process, and keeps
- * a new OpenViking out during the copy. $PATH is never used to find a server, because knarr also
+ * OpenViking holds a flock() on a file in its workspace. The lock leads to the process, and keeps a
+ * new OpenViking out during the copy. $PATH is never used to find a server, because knarr also
  * installs a program with the name openviking-server.
  */
 
@@ -36,7 +36,7 @@ words_of(const struct bytes *texts)
     return words;
 }
 
-/* A launch with a log leaves the terminal. */
+/* Start a program.  A launch with a log leaves the terminal. */
 static bool
 spawn(struct move *self, const struct launch *how, const void *arguments, char **environment,
     pid_t *child)
@@ -83,7 +83,7 @@ listens(const char *host, uint64_t port)
     return fd >= 0 && close(fd) == 0;
 }
 
-/* `child` may be 0. */
+/* Wait until the port listens.  False after a timeout, or when `child` ends; `child` may be 0. */
 static bool
 comes_up(const char *host, uint64_t port, pid_t child)
 {
@@ -135,7 +135,7 @@ link_of(struct move *self, pid_t process, const char *name)
         : "";
 }
 
-/* Another process that has opened the file, or 0. */
+/* Return another process that has opened the file, or 0. */
 static pid_t
 holder_of(const char *file)
 {
@@ -155,7 +155,10 @@ holder_of(const char *file)
     return holder;
 }
 
-/* Terminals run in services, too. So only the main process of a service counts. */
+/*
+ * Record the process's systemd unit. Terminals run in services, too. So only the main process of a
+ * service counts.
+ */
 static void
 note_unit(struct move *self, pid_t process)
 {

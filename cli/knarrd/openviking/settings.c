@@ -1,6 +1,6 @@
 /*
- * One configuration becomes two. knarr.conf gets the backups, the redirects and the encryption.
- * ov.conf keeps all other settings, and gets a bucket of knarr as its storage.
+ * settings - splits OpenViking's configuration in two.  knarr.conf gets the backups, the redirects
+ * and the encryption.  ov.conf keeps all other settings, and gets a bucket of knarr as its storage.
  */
 
 #include "cli/knarrd/openviking/move.h"
@@ -24,7 +24,7 @@
 
 enum { HTTP_PORT = 1943, S3_PORT = 1946, PORT_STEP = 10, PORT_MAX = 3000, SECRET_BYTES = 20 };
 
-/* Creates a missing section. */
+/* Return a section, and create the section if missing. */
 static json_t *
 section(json_t *json, const char *name)
 {
@@ -39,7 +39,7 @@ agfs_of(json_t *json)
     return section(section(json, "storage"), "agfs");
 }
 
-/* Also the absence of a member. */
+/* Copy a member, or remove the member if `from` has none. */
 static void
 copy_member(json_t *into, const json_t *from, const char *name)
 {
@@ -123,7 +123,10 @@ settings_are_moved(const struct move *self)
 
 /* ---- knarr.conf ---------------------------------------------------------------------------- */
 
-/* A chosen port stays free until knarr starts. The name keeps other moves away, until the exit. */
+/*
+ * Reserve a port against other moves until the exit, with an abstract socket name.  The port itself
+ * stays free for knarr.
+ */
 static bool
 reserve_port(unsigned port)
 {
@@ -147,7 +150,10 @@ free_port(struct move *self, unsigned port)
     return (int) port;
 }
 
-/* Below the old place, because a place beside a mount point would be on another disk. */
+/*
+ * Put the new backup below the old place, because a place beside a mount point would be on another
+ * disk.
+ */
 static void
 place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
 {
@@ -164,7 +170,9 @@ place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
         json_object_set_new(item, key, json_pack("{s:s}", "local_dir", place));
 }
 
-/* HTTP has a key, too: without a key, knarr would bypass OpenViking's own keys. */
+/*
+ * Build knarr.conf.  HTTP has a key, too: without a key, knarr would bypass OpenViking's own keys.
+ */
 static json_t *
 knarr_json(struct move *self, const char *workspace, const char *secret)
 {
@@ -260,7 +268,10 @@ settings_switch(struct move *self)
     return is_kept && save_json(self, self->file, json);
 }
 
-/* Later changes of other settings stay. The encryption must fit the files that knarr has written. */
+/*
+ * Restore storage.agfs in ov.conf. Later changes of other settings stay. The encryption must fit
+ * the files that knarr has written.
+ */
 bool
 settings_switch_back(struct move *self)
 {

@@ -153,7 +153,7 @@ stamp_of(const char *path, const struct stat *about)
         (json_int_t) (wal.st_size > 0 ? disk_ns(&wal.st_mtim) : 0));
 }
 
-/* Either the databases and their directories, or the rest. */
+/* List either the databases and their directories, or the other entries, with stamps. */
 static bool
 scan(json_t *into, bool wants_databases, struct report *report)
 {
@@ -203,7 +203,7 @@ save_piece(struct snapshot *self, struct view piece, json_t *pieces)
     return result_is_done(&result, self->report);
 }
 
-/* Opens a file of the workspace. Only its top, such as "vectordb", may be a link. */
+/* Open a file of the workspace. Only its top, such as "vectordb", may be a link. */
 static int
 open_file(const char *path)
 {
@@ -218,7 +218,10 @@ open_file(const char *path)
     return fd;
 }
 
-/* LevelDB only appends to its files, so their first bytes are still the content of the stamp. */
+/*
+ * Save a file in pieces, and fail if the file has changed since its stamp.  LevelDB only appends to
+ * its files, so their first bytes are still the content of the stamp.
+ */
 static bool
 save_content(struct snapshot *self, const char *path, const json_t *stamp, json_t *pieces)
 {
@@ -298,7 +301,10 @@ save_file(struct snapshot *self, const char *path, json_t *file)
         json_object_set(self->known, path, file) == 0;
 }
 
-/* Two equal scans prove that the files had these stamps at one moment. */
+/*
+ * Save the databases, or the other files.  Two equal scans show that the other files had their
+ * stamps at the same moment.
+ */
 static bool
 save_files(struct snapshot *self, bool wants_databases)
 {
@@ -320,7 +326,10 @@ save_files(struct snapshot *self, bool wants_databases)
     return is_well;
 }
 
-/* An absent backup must not stop the snapshots of the others. That backup has its whole point. */
+/*
+ * Collect the names of the working backups.  An absent backup has its whole point, and must not
+ * stop the snapshots.
+ */
 static bool
 note_working(void *names, const struct knarr_backup_status *lag)
 {
@@ -380,7 +389,10 @@ commit(struct snapshot *self)
     return true; /* the next snapshot removes the rest */
 }
 
-/* The queue is older than the index. So after a restore, OpenViking repeats work and skips none. */
+/*
+ * Save a snapshot, the databases first. The queue is older than the index. So after a restore,
+ * OpenViking repeats work and skips none.
+ */
 bool
 state_save(struct knarr *knarr, const char *workspace, struct report *report)
 {
@@ -411,7 +423,7 @@ struct heartbeat {
     struct report last;
 };
 
-/* `news` may be NULL. */
+/* Report the result of the last snapshot to the server.  `news` is a new result, or NULL. */
 static void
 beat(struct heartbeat *self, const struct report *news)
 {
@@ -484,7 +496,10 @@ state_keep(const struct conf *conf)
 
 /* ---- restoring ----------------------------------------------------------------------------- */
 
-/* The list may come from a hostile backup. */
+/*
+ * Return true if the path is below a directory of the state.  The list may come from a hostile
+ * backup.
+ */
 static bool
 is_state_path(const char *path)
 {

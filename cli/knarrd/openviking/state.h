@@ -28,10 +28,10 @@ bool state_is_marked(const char *workspace);
 bool state_mark(const char *workspace, bool is_marked, struct report *);
 
 bool state_save(struct knarr *, const char *workspace, struct report *);
-/* Sets the present state aside, and marks the workspace at the end. */
+/* Set the present state aside, and mark the workspace at the end. */
 bool state_restore(struct knarr *, const char *workspace, struct report *);
 
-/* Forks a process that saves `openviking_workspace` until the server ends. Call before threads. */
+/* Fork a process that saves `openviking_workspace` until the server ends. Call before threads. */
 void state_keep(const struct conf *);
 
 #endif

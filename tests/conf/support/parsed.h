@@ -27,7 +27,7 @@ void leave_directory(void);
  */
 void expect_problems(const struct parsed *, const char *const *wanted);
 
-/* tests/conf/data/NAME, on the heap. */
+/* Read tests/conf/data/NAME, on the heap. */
 char *read_data(const char *name);
 
 #endif
