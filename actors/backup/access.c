@@ -63,7 +63,7 @@ accesses_drop(struct backup *self)
     }
 }
 
-/* On a slow link, small parts show the server that the worker is alive. */
+/* Send the ACCESSED. On a slow link, small parts show the server that the worker is alive. */
 static void
 answer(struct backup *self, struct access *access, enum outcome outcome,
     const struct report *report)
@@ -164,7 +164,7 @@ bookmarks_drop(struct backup *self)
         drop_oldest_bookmark(self);
 }
 
-/* Zeros if no listing has stopped at this name. */
+/* Continue the listing that has stopped at this name. Returns zeros if there is none. */
 static struct names
 take_bookmark(struct backup *self, const char *path, const char *after)
 {
@@ -180,7 +180,7 @@ take_bookmark(struct backup *self, const char *path, const char *after)
     return names;
 }
 
-/* The names of an abandoned listing must not continue a newer listing. */
+/* Remember an unfinished listing. An abandoned listing at the same name is dropped. */
 static void
 add_bookmark(struct backup *self, const char *path, struct names take)
 {
@@ -270,7 +270,10 @@ change(struct backup *self, struct access *access, const struct message_access *
     return outcome;
 }
 
-/* An unmounted disk has no directory. Only the check of a place may take that for "not found". */
+/*
+ * Open a closed place for this request. An unmounted disk has no directory. Only the check of a
+ * place may take that for "not found".
+ */
 static enum outcome
 open_for_now(struct backup *self, struct fiber *fiber, const struct message_access *m,
     struct report *report)
@@ -353,7 +356,10 @@ on_access(void *arg, struct envelope *envelope)
     DL_APPEND(self->accesses, access);
 }
 
-/* A drill must see the acknowledged changes that only the intake log has so far. */
+/*
+ * Return true if the request must wait for a segment, and ask for that segment. A drill must see
+ * the acknowledged changes that only the intake log has so far.
+ */
 static bool
 awaits_round(struct backup *self, const struct access *access)
 {
@@ -365,7 +371,7 @@ awaits_round(struct backup *self, const struct access *access)
     return true;
 }
 
-/* While a place is being judged, the requests wait. */
+/* Start the waiting requests, except during the check of the place's marker. */
 void
 accesses_work(struct backup *self)
 {

@@ -27,6 +27,7 @@ has_items_below(const struct job *job, enum item_query query)
 
 /* ---- the path and its parents -------------------------------------------------------------- */
 
+/* Look the path up. Read the attributes, too, if the file may stay. */
 static enum outcome
 look(struct job *job, struct inspection *here, struct report *report)
 {
@@ -52,7 +53,7 @@ look(struct job *job, struct inspection *here, struct report *report)
     return DONE;
 }
 
-/* A lookup costs a bucket a request, so the index answers where that is safe. */
+/* Return false if the index can safely replace the lookup. That saves a bucket a request. */
 static bool
 needs_look(const struct job *job)
 {
@@ -67,7 +68,10 @@ needs_look(const struct job *job)
         has_items_below(job, ITEMS_BELOW);
 }
 
-/* The backend would remove a file in the way. Only the row of that path may do so. */
+/*
+ * Defer the row if a file is in the way of a parent directory. The backend would remove that file,
+ * but only the file's own row may do so.
+ */
 static enum outcome
 check_parents(struct job *job, struct report *report)
 {
@@ -99,6 +103,7 @@ check_parents(struct job *job, struct report *report)
     return DONE;
 }
 
+/* Return true if later rows may still empty the directory. */
 static bool
 awaits_children(const struct job *job)
 {
@@ -109,7 +114,7 @@ awaits_children(const struct job *job)
     return !job->backup->jobs.has_all || has_items_below(job, ITEMS_FAILED);
 }
 
-/* A directory with files that no row explains stays. */
+/* Remove the file or the empty directory. A directory with files that no row explains stays. */
 static enum outcome
 remove_path(struct job *job, struct report *report)
 {
@@ -133,7 +138,7 @@ remove_path(struct job *job, struct report *report)
         name, path_excerpt(job->item.path).text, name);
 }
 
-/* The leftover's directories go as soon as they are empty. */
+/* Set a copy from before a restore aside, and remove its directories if they are empty. */
 static enum outcome
 set_leftover_aside(struct job *job, struct item *leftover, struct report *report)
 {
@@ -160,7 +165,10 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     return DONE;
 }
 
-/* A restore makes no tombstones. So copies from before the restore may be in the way of a file. */
+/*
+ * Remove a directory, because a file needs the path. A restore makes no tombstones. So copies from
+ * before the restore may be in the way of a file.
+ */
 static enum outcome
 give_up_directory(struct job *job, struct report *report)
 {
@@ -181,7 +189,10 @@ give_up_directory(struct job *job, struct report *report)
 
 /* ---- the file at the path ------------------------------------------------------------------ */
 
-/* A mode may forbid every read. Such a file stays if nothing shows a difference. */
+/*
+ * Identify the file by its hash. A mode may forbid every read. Such a file stays if nothing shows a
+ * difference.
+ */
 static enum outcome
 examine(struct job *job, struct inspection *here, struct report *report)
 {
@@ -229,7 +240,10 @@ has_attributes(const struct job *job, const struct inspection *here)
     return has_label && (here->attributes.are_unsupported || may_differ_by_encryption);
 }
 
-/* After a failed flush, a disk's cache may show bytes that the disk lacks. */
+/*
+ * Keep the right copy, and give it the row's mode, time and attributes. A copy without a known
+ * flush is written again: a disk's cache may show bytes that the disk lacks.
+ */
 static enum outcome
 keep_file(struct job *job, const struct inspection *here, struct report *report)
 {
@@ -256,7 +270,7 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
     return DONE;
 }
 
-/* An append in place needs no prior. */
+/* Write the content from the cheapest source. An append in place needs no prior. */
 static enum outcome
 bring_content(struct job *job, const struct inspection *here, struct report *report)
 {
@@ -275,7 +289,7 @@ bring_content(struct job *job, const struct inspection *here, struct report *rep
     return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
 }
 
-/* A comparison also finds files that have vanished from the primary. */
+/* Ask whether the primary has the file. If the file has vanished there, report the copy as held. */
 static enum outcome
 ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     struct report *report)
@@ -315,7 +329,10 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     return outcome;
 }
 
-/* A rename may have brought the file under the rule. Its copy then still has the old name. */
+/*
+ * Return true if any copy may have the row's content. If a rename has brought the file under a
+ * rule, its copy still has the old name.
+ */
 static bool
 has_content_elsewhere(const struct job *job)
 {
@@ -357,7 +374,7 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
     return remove_path(job, report);
 }
 
-/* Only root could reach the copies in a directory that its owner may not enter. */
+/* Create the directory. The owner keeps the right to enter, unless the process is root. */
 static enum outcome
 make_directory(struct job *job, struct report *report)
 {

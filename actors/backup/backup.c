@@ -46,7 +46,7 @@ backup_mailbox(const struct conf_backend *backup, char name[MAILBOX_NAME_BYTES])
     return backup_has_worker(backup) ? "hub" : name;
 }
 
-/* Each message to the server begins with the field `backup`. */
+/* Send a message to the server. Each such message begins with the field `backup`. */
 void
 backup_post(struct backup *self, const char *to, struct message message, struct body *take)
 {
@@ -82,7 +82,7 @@ backup_fail(struct backup *self, const struct report *report)
     self->outages++;
 }
 
-/* Unanswered reads begin again with the next handle. */
+/* Close the backend. Unanswered reads begin again with the next handle. */
 static void
 close_handle(struct backup *self)
 {
@@ -118,7 +118,10 @@ end_session(struct backup *self)
     self->phase = CLOSED;
 }
 
-/* A bucket could delay the end. Its next session repeats the last rows instead. */
+/*
+ * Save the manifest of a disk, and end the session. A bucket could delay the end. Its next session
+ * repeats the last rows instead.
+ */
 static void
 end_session_cleanly(struct backup *self)
 {
@@ -171,7 +174,10 @@ remove_index(const char *path)
     disk->close(directory);
 }
 
-/* A faulty index is removed. If a new index fails, too, its disk may be full: use memory. */
+/*
+ * Open the manifest with its index. A faulty index is removed. If a new index fails, too, its disk
+ * may be full: use memory.
+ */
 static enum outcome
 open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -226,7 +232,7 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return DONE;
 }
 
-/* A backup that receives no changes has no session. Only its state is reported. */
+/* Check that the place opens. A backup that receives no changes has a state, but no session. */
 static void
 try_reader(struct backup *self)
 {
@@ -245,6 +251,7 @@ try_reader(struct backup *self)
 static void
 begin_session(struct backup *self)
 {
+    assert(self->phase == CLOSED && !self->jobs.all && !self->intake);
     close_handle(self);
     self->phase = OPENING;
     self->session++;
@@ -336,7 +343,7 @@ follow(struct backup *self)
         host_wake_at(self->host, 0);
 }
 
-/* The journal takes a long silence for a place that hangs. */
+/* Send a PROGRESS now and then. The journal takes a long silence for a place that hangs. */
 static void
 report_state(struct backup *self)
 {
@@ -376,7 +383,9 @@ backup_settled(void *arg)
         report_state(self);
 }
 
-/* The place may hang, so only the actor's own thread touches a disk or a bucket. */
+/*
+ * Prepare the actor. A disk or a bucket may hang, so the actor's own thread opens the place later.
+ */
 static enum outcome
 backup_open(void *arg, struct host *host, const void *backup_args, struct report *report)
 {

@@ -8,7 +8,7 @@
  *               ACCESS                                          from a proxy
  *     sends     FOLLOW PROGRESS RESEND                          to the journal
  *               PULL                                            to the reader
- *               VERIFY_COPY ACCESSED                                  to the verifier
+ *               VERIFY_COPY ACCESSED                            to the verifier
  *
  *     OFFER ──▶ announced in the manifest ──▶ applied ──▶ flushed ──▶ PROGRESS: the cursor moves
  *                                                └─ failed: the path is asked for again later
@@ -89,11 +89,11 @@ enum result_kind {
 };
 
 enum task_kind {
-    TASK_KEEP,       /* prove the copy at the path, and link the copy to the kept name */
-    TASK_VERIFY,     /* prove kept content, and set wrong bytes aside */
-    TASK_CHECK_FORM, /* CONFLICT: a new copy of kept content would be encrypted differently */
-    TASK_SWEEP,  /* remove kept content up to `seq` and `mtime_ns`, except the ids in the body */
-    TASK_REMOVE, /* a file without a row, and its empty parents without a row */
+    TASK_KEEP,       /* verify the copy at the path, and link the copy to its content id */
+    TASK_VERIFY,     /* verify redirected content, and set wrong bytes aside */
+    TASK_CHECK_FORM, /* CONFLICT: a new copy of redirected content would be encrypted differently */
+    TASK_SWEEP, /* remove redirected content up to `seq` and `mtime_ns`, except the ids in the body */
+    TASK_REMOVE,      /* a file without a row, and its empty parents without a row */
     TASK_REMOVE_EMPTY /* the same for an empty directory */
 };
 

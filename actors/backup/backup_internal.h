@@ -1,24 +1,24 @@
 #ifndef ACTORS_BACKUP_BACKUP_INTERNAL_H
 #define ACTORS_BACKUP_BACKUP_INTERNAL_H
 /*
- * The state of a backup, shared by
+ * backup_internal - the state of a backup, shared by
  *
- *     backup.c    the actor: a session begins and ends
- *     claim.c     the marker: is this place ours?
- *     jobs.c      the rows under way, and their order
- *     rounds.c    segment, flush, PROGRESS
- *     apply.c     makes one path equal to its row
- *     decide.c    destroy, keep or set aside? Pure functions, without this state
- *     content.c   proves, reuses and writes files
- *     pulls.c     content from the server, within the window and the rate
- *     moved.c     content that a renamed file still needs
- *     whole.c     whole points
- *     prior.c     earlier rows and content, until the next whole point
- *     retries.c   failed paths
- *     tasks.c     redirected content, and prunes
- *     scan.c      compares the place with the manifest
- *     access.c    reads and listings for the server
- *     versions.c  times, proofs and the size of kept versions
+ *     backup.c       the actor: a session begins and ends
+ *     claim.c        the marker: is this place ours?
+ *     jobs.c         the rows under way, and their order
+ *     rounds.c       segment, flush, PROGRESS
+ *     apply.c        makes one path equal to its row
+ *     decide.c       destroy, keep or set aside? Pure functions, without this state
+ *     content.c      verifies, reuses and writes files
+ *     pulls.c        content from the server, within the window and the rate
+ *     moved.c        content that a renamed file still needs
+ *     whole.c        whole points
+ *     prior.c        earlier rows and content, until the next whole point
+ *     retries.c      failed paths
+ *     tasks.c        redirected content, and prunes
+ *     backup_scan.c  compares the place with the manifest
+ *     access.c       reads and listings for the server
+ *     versions.c     times, hashes and the size of versions
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
@@ -108,7 +108,7 @@ struct rounds {
     bool is_saving;       /* the index must not change */
     bool is_quiet;        /* no job has asked for this round */
     bool is_urgent;       /* a job waits for the next segment */
-    bool is_full;         /* the place had no room for the last segment */
+    bool is_full;         /* the place had no space for the last segment */
 };
 
 /* A state of the primary: the backup has got all rows up to the end of the catalog. */
@@ -136,15 +136,15 @@ struct whole {
 struct claim {
     struct key_holder holder; /* first: place.c hands back a pointer to it */
     struct backup *backup;
-    struct fiber *fiber; /* of the judgement */
+    struct fiber *fiber; /* of the check */
     struct known_places places;
     unsigned index;                          /* of this backup in `places` */
     struct bytes accounts, guard;            /* each account with a NUL */
-    struct marker marker;                    /* as last written; no id: not judged yet */
+    struct marker marker;                    /* as last written; no id: not checked yet */
     uint64_t highest;                        /* for the next marker */
     uint64_t read_ms, written_ms;            /* of the marker */
-    bool is_foreign, is_promoted, was_empty; /* at the last judgement */
-    bool is_absent; /* the last judged place had no marker, and was refused */
+    bool is_foreign, is_promoted, was_empty; /* at the last check */
+    bool is_absent; /* the last checked place had no marker, and was refused */
 };
 
 struct pulls {
@@ -234,10 +234,10 @@ backup_pool(const struct backup *self)
 }
 
 /* backup.c */
-void backup_post(struct backup *, const char *to, struct message,
-    struct body *take); /* sets `backup` */
-void backup_fail(struct backup *,
-    const struct report *); /* close the place soon; try again later */
+/* Send to an actor of the server. Sets the message's field `backup`. */
+void backup_post(struct backup *, const char *to, struct message, struct body *take);
+/* End the session soon, and try again later. */
+void backup_fail(struct backup *, const struct report *);
 uint64_t backup_backoff_ms(const struct backup *, uint64_t doublings, uint64_t most_ms);
 /* Repeat the changes in the log of a place that is not open for changes. */
 void backup_settle(struct backup *);
@@ -246,10 +246,10 @@ void backup_settle(struct backup *);
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);
 void claim_free(struct claim **);
 enum outcome claim_check(struct backup *, struct fiber *, struct report *); /* before the open */
-/* Check that the new handle has the judged place: the disk may have gone since claim_check(). */
+/* Check that the new handle has the checked place: the disk may have gone since claim_check(). */
 enum outcome claim_check_writer(struct backup *, struct report *);
-enum outcome claim_check_reader(struct backup *, struct fiber *,
-    struct report *); /* while CLOSED */
+/* Check the marker of a closed place before a read. */
+enum outcome claim_check_reader(struct backup *, struct fiber *, struct report *);
 bool claim_has_account(const struct claim *, const char *name);
 enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
 uint64_t claim_due_ms(const struct backup *);
@@ -310,8 +310,8 @@ struct change content_change(const struct job *, uint64_t stored_size); /* the P
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
-bool content_reuse(struct job *, enum outcome *,
-    struct report *); /* false: no right copy is here */
+/* False: the place has no right copy. */
+bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
 
@@ -322,8 +322,8 @@ struct piece {
     struct fingerprint whole; /* size and hash as in PIECE */
 };
 struct pull *pull_begin(struct job *, uint64_t offset);
-enum outcome pull_next(struct pull *, struct piece *,
-    struct report *); /* the caller clears the body */
+/* Wait for the next piece. The caller clears the body. */
+enum outcome pull_next(struct pull *, struct piece *, struct report *);
 void pull_end(struct pull **);
 enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
 enum outcome pull_proof(struct backup *, struct fiber *, struct message_verify_copy,
@@ -333,16 +333,16 @@ size_t pulls_count(const struct backup *);
 uint64_t pulls_work(struct backup *); /* returns the next due time */
 
 /* moved.c */
-enum outcome moved_identify(struct job *, const struct entry *,
-    struct report *);                                      /* sets both copies */
+/* Hash the file at the path, and record the result in both of the job's items. */
+enum outcome moved_identify(struct job *, const struct entry *, struct report *);
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
 /* whole.c */
 void whole_begin(struct backup *, uint64_t series); /* before the head gets this series */
 void whole_note_offered(struct backup *, const struct message_offered *);
-void whole_note_row(struct backup *, const struct item *old,
-    const struct item *new); /* is announced */
+/* Call when a row is announced. */
+void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);
 void whole_advance(struct backup *); /* in the head, for the next segment */
@@ -370,7 +370,7 @@ void on_retry_now(void *, struct envelope *);
 /* tasks.c */
 enum outcome task_run(struct job *, struct report *);
 
-/* scan.c */
+/* backup_scan.c */
 void on_scan(void *, struct envelope *);
 
 /* versions.c */

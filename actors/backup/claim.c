@@ -112,7 +112,7 @@ on_found(void *context, const char *name, const struct entry *entry)
     return !search->has_others;
 }
 
-/* Does the place contain more than copies of the primary's accounts, as made by rclone? */
+/* Check whether the place has more than copies of the primary's accounts, as made by rclone. */
 static enum outcome
 find_others(struct backup *self, struct search *search, struct report *report)
 {
@@ -129,7 +129,7 @@ find_others(struct backup *self, struct search *search, struct report *report)
     return outcome;
 }
 
-/* ---- the judgement ------------------------------------------------------------------------- */
+/* ---- the check ----------------------------------------------------------------------------- */
 
 static void
 log_name(const struct marker *found, const char *name)
@@ -143,8 +143,9 @@ log_name(const struct marker *found, const char *name)
 }
 
 /*
- * A full disk keeps its old marker and stays usable, because files can still be removed. But the
- * first marker of a place may not be durable yet, so the server must not learn its id.
+ * Write this backup's marker. A full disk keeps its old marker and stays usable, because files can
+ * still be removed. But the first marker of a place may not be durable yet, so the server must not
+ * learn its id.
  */
 static enum outcome
 take_place(struct backup *self, struct place *place, struct report *report)
@@ -175,7 +176,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     return outcome == DONE ? place_check_shape(place, &self->args.backend, report) : outcome;
 }
 
-/* The disks change their roles, so the first disk may come back. */
+/* Record the present disk. The former disk stays known, so rotating disks may come back. */
 static void
 note_disk(struct claim *self, const char *id)
 {
@@ -214,7 +215,7 @@ judge(struct backup *self, struct report *report)
     return DONE;
 }
 
-/* true: no other server has written to the place since this backup judged the place. */
+/* Return true if both markers are of the same place, and of the same run of the server. */
 static bool
 is_same(const struct marker *one, const struct marker *other)
 {
@@ -283,8 +284,9 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
 /* ---- an open place ------------------------------------------------------------------------- */
 
 /*
- * An unmounted disk (umount -l) or a replaced directory still accepts changes through the old
- * handle. If the path cannot be opened, its target is unknown, and the handle is reopened, too.
+ * Return true if the path still names the open directory. An unmounted disk (umount -l) or a
+ * replaced directory still accepts changes through the old handle. If the path cannot be opened,
+ * its target is unknown, and the handle is reopened, too.
  */
 static bool
 leads_here(int directory, const char *path)
@@ -314,7 +316,10 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
-/* With skips_syncs, a power cut may shorten the journal, so no number shows which side is ahead. */
+/*
+ * Return true if the marker needs a higher seq. With skips_syncs, a power cut may shorten the
+ * journal, so no number shows which side is ahead.
+ */
 static bool
 has_news(const struct claim *self)
 {
@@ -332,7 +337,10 @@ claim_due_ms(const struct backup *self)
                                  : self->claim->read_ms + WATCH_MS;
 }
 
-/* A full disk may have kept the marker of an earlier life. A lower number shows a snapshot. */
+/*
+ * Return true if this backup has written the marker. A full disk may have kept the marker of an
+ * earlier run. A lower seq shows a snapshot.
+ */
 static bool
 is_our_marker(const struct claim *self, const struct marker *found)
 {
@@ -376,7 +384,7 @@ claim_tend(struct fiber *fiber, void *owner, void *arg, struct report *report)
     self->claim->read_ms = self->claim->written_ms = clock_ms();
     if (outcome == DONE && blocking_read(backup_place(self, fiber), &reading, report) != DONE &&
         !cause_is_absent(report->cause))
-        return RETRY; /* no verdict */
+        return RETRY; /* the marker may still be ours */
     marker_parse(&found, (struct view){ text, reading.got });
     if (outcome == DONE && !is_our_marker(self->claim, &found))
         outcome = place_report_replaced(args, report);

@@ -1,5 +1,5 @@
 /*
- * content - proves files, and brings the content of a row to its path.
+ * content - verifies files, and brings the content of a row to its path.
  *
  *     source                      checked against
  *     ------------------------    ---------------------------------------------------------
@@ -33,9 +33,9 @@ refuse(const struct job *job, const char *place, struct report *report)
         place, path_excerpt(job->item.path).text);
 }
 
-/* ---- proofs -------------------------------------------------------------------------------- */
+/* ---- verification -------------------------------------------------------------------------- */
 
-/* Only the server can look into an encrypted file that the manifest does not explain. */
+/* Have the server verify an encrypted file that the manifest does not explain. */
 static enum outcome
 prove_with_key(struct job *job, const char *path, struct copy *found, struct report *report)
 {
@@ -178,7 +178,21 @@ read_here(struct job *job, const struct source *source, struct body *body, struc
     return outcome;
 }
 
-/* DAMAGED instead of the last piece of wrong content. An unknown hash fits all content. */
+/* Return true if the content has ended too early, or is complete with another hash. */
+static bool
+is_wrong(struct source *source, size_t last_piece_bytes)
+{
+    const bool has_hash = source->pull || fingerprint_is_known(&source->whole);
+
+    if (source->offset < source->whole.size)
+        return last_piece_bytes == 0;
+    return has_hash && !content_hash_is(source->hash, source->whole.hash);
+}
+
+/*
+ * Get and hash the next piece. Wrong content ends in DAMAGED instead of its last piece. An unknown
+ * hash fits all content.
+ */
 static enum outcome
 next_piece(struct job *job, struct source *source, struct body *body, struct report *report)
 {
@@ -191,11 +205,7 @@ next_piece(struct job *job, struct source *source, struct body *body, struct rep
         source->whole = piece.whole;
     content_hash_add(source->hash, bytes.at, bytes.length);
     source->offset += bytes.length;
-    if (outcome == DONE &&
-        (source->offset < source->whole.size
-                ? bytes.length == 0
-                : (source->pull || fingerprint_is_known(&source->whole)) &&
-                    !content_hash_is(source->hash, source->whole.hash)))
+    if (outcome == DONE && is_wrong(source, bytes.length))
         outcome = refuse(job, source->pull ? "primary" : job->backup->args.backend.name, report);
     source->has_failed = outcome != DONE;
     body_move(body, &piece.body);
@@ -265,7 +275,10 @@ content_fetch(struct job *job, struct report *report)
     return outcome;
 }
 
-/* Only the row's hash shows that the copy is the head of the file. */
+/*
+ * Append the new bytes to the copy. False: transfer the whole file. Only the row's hash shows that
+ * the copy is the head of the file.
+ */
 bool
 content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct report *report)
@@ -273,10 +286,12 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
     struct source source = { .path = job->item.path, .whole.size = head->size };
+    const bool can_extend = backup_has(self, EXTENDS) && is_plain(job);
+    const bool has_same_metadata =
+        job->old.row.mode == row->mode && job->old.copy.label == row->label;
     struct body body;
 
-    if (!backup_has(self, EXTENDS) || !is_plain(job) || head->size >= row->size ||
-        job->old.row.mode != row->mode || job->old.copy.label != row->label || job->offer.moved)
+    if (!can_extend || !has_same_metadata || head->size >= row->size || job->offer.moved)
         return false;
     source.hash = content_hash_new();
     if (prefixes_get(&self->prefixes, job->item.path, head, source.hash))
@@ -293,7 +308,10 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
 
 /* ---- content that is already here ---------------------------------------------------------- */
 
-/* A mode may forbid every read. The link then moves the copy as it is, and no copy is lost. */
+/*
+ * Verify the other copy, and link that copy to the job's path. A mode may forbid every read. The
+ * link then moves the copy as it is, and no copy is lost.
+ */
 static enum outcome
 link_from(struct job *job, const struct item *other, const struct entry *entry, bool is_equal,
     struct report *report)
@@ -322,8 +340,9 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
 }
 
 /*
- * Two names of one file share mode, time and attributes, and also bytes that a failed flush has
- * lost (LABEL_UNKNOWN). A bucket copies without a transfer.
+ * Make the row's file from another copy, by a link if possible. Two names of one file share mode,
+ * time and attributes, and also bytes that a failed flush has lost (LABEL_UNKNOWN). A bucket copies
+ * without a transfer.
  */
 static enum outcome
 copy_from(struct job *job, const struct item *other, struct report *report)
@@ -337,6 +356,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     const bool is_equal =
         !entry_difference(&found.entry, &wanted) && other->copy.label == row->label;
 
+    assert(copy_has(&other->copy, row->hash) && job->source == other->path); /* rule 3 */
     if (outcome != DONE)
         return outcome;
     if (is_equal || !backup_has(job->backup, IS_NEAR))
@@ -344,7 +364,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     return content_rewrite(job, other->path, &other->copy, report);
 }
 
-/* A running job may replace its file between the proof and the link. A later job waits instead. */
+/* Return true if a running job may replace the file at any moment. Later jobs wait instead. */
 static bool
 is_changing(const struct job *job, const char *path)
 {

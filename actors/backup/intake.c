@@ -112,13 +112,13 @@ intake_free(struct intake **freed)
     *freed = NULL;
 }
 
-/* Opening the place redid all old records, so this record comes from another process. */
+/* Refuse any record in a new log. All old records are redone, so the writer is another process. */
 static enum outcome
 refuse(void *context, const struct wal_record *record, struct report *report)
 {
     (void) context;
     (void) record;
-    return report_set(report, REFUSED, CAUSE_CONFLICT, "somebody else has logged something there");
+    return report_set(report, REFUSED, CAUSE_CONFLICT, "another process writes to the log");
 }
 
 static enum outcome
@@ -137,7 +137,7 @@ open_log(struct intake *intake, struct report *report)
     return wal_open(&intake->wal, &args, refuse, NULL, &found, report);
 }
 
-/* Without the log, every group is flushed. That is slower, but not a failure. */
+/* Turn the log off for a while. Every group is then flushed, which is only slower. */
 static enum outcome
 give_up(struct intake *intake, const struct report *report)
 {

@@ -5,7 +5,7 @@
  * intake - a log in a backup's own place, for small changes that a client waits for.
  *
  * To make one small file durable at its path, a journaling file system writes twice, to several
- * locations. A record in a preallocated log needs one write to one location. So an awaited change
+ * blocks. A record in a preallocated log needs one write to one block. So an awaited change
  * is logged, applied, and acknowledged without a flush. The flush follows after a short idle time,
  * or when the log is full. Then a "flushed" record says that all earlier changes are durable at
  * their paths.

@@ -2,7 +2,7 @@
 #define ACTORS_BACKUP_INTAKE_INTERNAL_H
 
 /*
- * Shared by intake.c and intake_redo.c: the record types and the files.
+ * intake_internal - shared by intake.c and intake_redo.c: the record types and the files.
  */
 
 #include "actors/backup/intake.h"

@@ -1,5 +1,5 @@
 /*
- * Redo the changes that a crash left in the log of a place.
+ * intake_redo - redoes the changes that a crash left in the log of a place.
  *
  * All records are read before the first redo, so an unreadable log changes nothing. Only the last
  * record of each path is redone, in log order. So the place never returns to an older state.
@@ -141,7 +141,7 @@ read_log(struct redoing *self, int directory, struct report *report)
 
 /* ---- redo ----------------------------------------------------------------------------- */
 
-/* Harmless refusals. A REMOVE is obsolete if later records filled or removed the directory. */
+/* Return true for a harmless refusal. Later records may have filled or removed a directory. */
 static bool
 is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
 {
@@ -150,7 +150,7 @@ is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
     return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* refused before, too */
 }
 
-/* The manifest may lack the item. */
+/* Append the record's item, which the manifest may lack. */
 static void
 add_item(struct redoing *self, const struct record *record, bool is_applied)
 {

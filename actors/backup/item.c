@@ -51,14 +51,20 @@ read_copy(struct item *self)
     copy->exists = fingerprint_is_known(&copy->stored);
 }
 
-/* A manifest may come from a hostile place, and a PULL from a hostile worker. */
+/*
+ * Check the fields of an item. A manifest may come from a hostile place, and a PULL from a hostile
+ * worker.
+ */
 static bool
 is_valid(const struct message_item *m)
 {
-    return !path_flaw(m->path) && (m->origin.length == 0 || !path_flaw(m->origin)) &&
-        m->kind <= NO_ROW && m->state <= ITEM_FAILED &&
-        m->attributes.length <= ATTRIBUTES_STORED_BYTES && m->reason.length < REPORT_TEXT_BYTES &&
+    const bool has_valid_paths =
+        !path_flaw(m->path) && (m->origin.length == 0 || !path_flaw(m->origin));
+    const bool has_valid_lengths = m->attributes.length <= ATTRIBUTES_STORED_BYTES &&
+        m->reason.length < REPORT_TEXT_BYTES &&
         (m->hash.length == 0 || m->hash.length == CONTENT_HASH_BYTES);
+
+    return has_valid_paths && has_valid_lengths && m->kind <= NO_ROW && m->state <= ITEM_FAILED;
 }
 
 bool
@@ -122,7 +128,7 @@ item_origin(const struct item *self)
     return self->row.origin.length > 0 ? self->row.origin : self->row.path;
 }
 
-/* Until a new series has a whole point, the rows of the last whole point count, too. */
+/* Accept rows of the present series, and of the series of the last whole point. */
 bool
 item_is_valid_row(const struct item *self, const struct message_segment *head)
 {
@@ -137,12 +143,17 @@ bool
 item_is_in_whole(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
+    const bool was_current =
+        row->seq <= head->whole_seq && (row->until == 0 || head->whole_seq < row->until);
 
     return head->whole_ns > 0 && item_is_valid_row(self, head) && row->kind != REMOVE &&
-        row->seq <= head->whole_seq && (row->until == 0 || head->whole_seq < row->until);
+        was_current;
 }
 
-/* ALREADY_EXISTS: the place cannot tell the name from another name. */
+/*
+ * Count unfinished files, except names that the place can never take. ALREADY_EXISTS: the place
+ * cannot tell the name from another name.
+ */
 bool
 item_is_lacking(const struct item *self)
 {

@@ -4,8 +4,8 @@
  *     offered ──OFFERED──▶ new ──▶ announced ──flush──▶ locking ──▶ ready ──▶ running ──▶ ended
  *
  * A job locks its path with the whole subtree, so overlapping rows keep their order. Each job runs
- * in a fiber. Large files wait for memory in a line of their own, and delay no small file. A row
- * that a client waits for goes to the front of its line.
+ * in a fiber. Large files wait for memory in a queue of their own, and delay no small file. A row
+ * that a client waits for goes to the front of its queue.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -55,6 +55,7 @@ job_move(struct job *job, enum job_state state)
 {
     struct job **list = list_of(job);
 
+    assert(state > job->state);
     DL_DELETE(*list, job);
     job->state = state;
     list = list_of(job);
@@ -140,7 +141,10 @@ jobs_drop(struct backup *self)
 
 /* ---- arrival ------------------------------------------------------------------------------- */
 
-/* NULL: the message belongs to an earlier session, or makes no sense. */
+/*
+ * Create the job for an OFFER or a TASK. NULL: the message belongs to an earlier session, or makes
+ * no sense.
+ */
 static struct job *
 receive(struct backup *self, uint64_t session, struct view item, struct envelope *envelope)
 {
@@ -184,7 +188,7 @@ on_task(void *arg, struct envelope *envelope)
     job->result.kind = RESULT_TASK;
 }
 
-/* In a backlog, more rows come only after a report. So a delay would gather no rows. */
+/* Return true if a backlog waits for the next report. A delay would then gather no rows. */
 static bool
 is_starved(const struct jobs *jobs)
 {
@@ -266,6 +270,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
 void
 job_record(struct job *job, enum outcome outcome, const struct report *report)
 {
+    assert(!job->backup->rounds.is_saving && !job->source);
     if (job->run == apply_row && outcome == DONE)
         versions_note_row(job);
     if (job->run == apply_row)
@@ -279,12 +284,23 @@ job_record(struct job *job, enum outcome outcome, const struct report *report)
 
 /* ---- running ------------------------------------------------------------------------------- */
 
-/* The new row takes the place of the old row, so the cursor waits for the new row. */
+static bool
+may_supersede(const struct job *old, const struct job *new)
+{
+    const bool is_overwrite =
+        old->item.row.kind == PUT && new->item.row.kind == PUT && !new->item.row.excluded;
+
+    return old->state < JOB_RUNNING && is_overwrite &&
+        whole_may_skip(old->backup, &old->item, &new->item);
+}
+
+/* Skip the old row. The new row inherits its turn, so the cursor waits for the new row. */
 static void
 supersede(struct job *old, struct job *new)
 {
     struct jobs *jobs = &old->backup->jobs;
 
+    assert(old->state < JOB_RUNNING);
     whole_note_skipped(old->backup, &old->item, &new->item);
     new->floor = old->floor;
     new->offer.awaited |= old->offer.awaited;
@@ -298,7 +314,10 @@ supersede(struct job *old, struct job *new)
     job_free(old);
 }
 
-/* A repeated row may be part of the whole point, so even a skipped row becomes a prior. */
+/*
+ * Put the row into the next segment, and skip an older row of the path that has not begun. A
+ * repeated row may be part of the whole point, so even a skipped row becomes a prior.
+ */
 static void
 announce(struct job *job)
 {
@@ -314,9 +333,7 @@ announce(struct job *job)
     whole_note_row(self, old, &job->item);
     prior_keep_row(self, old, job->item.row.seq);
     manifest_announce(&self->manifest, &job->item);
-    if (earlier && earlier->state < JOB_RUNNING && old->row.kind == PUT &&
-        job->item.row.kind == PUT && !job->item.row.excluded &&
-        whole_may_skip(self, old, &job->item))
+    if (earlier && may_supersede(earlier, job))
         supersede(earlier, job);
 }
 
@@ -360,6 +377,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         return outcome;
     }
     self->jobs.running_count -= job->item.path != NULL;
+    assert(self->jobs.reserved >= job->reserved);
     self->jobs.reserved -= job->reserved;
     if (outcome != DONE)
         versions_advise(self, report);
@@ -368,11 +386,24 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return outcome;
 }
 
+/* Assert rule 1. The cost grows with the running jobs, so only builds for tests do this. */
+static void
+assert_no_overlap(const struct job *job)
+{
+#ifdef KNARR_FAULT_POINTS
+    for (const struct job *other = job->backup->jobs.running; other; other = other->next)
+        assert(!job->item.path || !other->item.path ||
+            !path_overlaps(job->item.row.path, other->item.row.path));
+#endif
+    (void) job;
+}
+
 static void
 start(struct job *job)
 {
     struct jobs *jobs = &job->backup->jobs;
 
+    assert_no_overlap(job);
     jobs->running_count += job->item.path != NULL;
     jobs->reserved += job->reserved;
     job_move(job, JOB_RUNNING);
@@ -385,7 +416,7 @@ job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct repo
     start(job_new(self, run));
 }
 
-/* Without a long way, more pulls only make a longer line before a row that a client waits for. */
+/* Return true if more pulls would only delay a row that a client waits for. */
 static bool
 has_enough_pulls(const struct backup *self)
 {
@@ -393,7 +424,9 @@ has_enough_pulls(const struct backup *self)
         pulls_count(self) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
 }
 
-/* Rows that clients wait for may use some more fibers. */
+/*
+ * Return the job that may start now; or NULL. Rows that clients wait for may use some more fibers.
+ */
 static struct job *
 next_ready(const struct backup *self)
 {
@@ -449,7 +482,10 @@ job_await_index(struct job *job)
     return !fiber_is_cancelled(job->fiber);
 }
 
-/* One flush wakes many jobs. Between these jobs, newer rows must arrive and supersede older rows. */
+/*
+ * Wait for the next flush, and then yield. One flush wakes many jobs. Between these jobs, newer
+ * rows must arrive and supersede older rows.
+ */
 enum outcome
 job_await_round(struct job *job, struct report *report)
 {
@@ -459,7 +495,7 @@ job_await_round(struct job *job, struct report *report)
     rounds_want(self, job->offer.awaited);
     while (self->rounds.flushed < round)
         if (!job_await_news(job))
-            return report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
+            return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
     if (!job->offer.awaited)
         fiber_pause(job->fiber);
     return DONE;
@@ -468,6 +504,7 @@ job_await_round(struct job *job, struct report *report)
 void
 job_hold_source(struct job *job, const char *path)
 {
+    assert(!job->source);
     job->source = path;
     job->backup->jobs.source_count++;
 }
@@ -475,6 +512,7 @@ job_hold_source(struct job *job, const char *path)
 void
 job_drop_source(struct job *job)
 {
+    assert(job->source && job->backup->jobs.source_count > 0);
     job->source = NULL;
     job->backup->jobs.source_count--;
     if (job->is_awaited_source)

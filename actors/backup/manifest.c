@@ -23,7 +23,7 @@ enum {
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     FIRST_READ_BYTES = 1 << 20,
     SEGMENT_BYTES_MAX = 256 << 20,
-    UNWRITTEN_BYTES_MAX = 8 << 20, /* of items that wait for room in the place */
+    UNWRITTEN_BYTES_MAX = 8 << 20, /* of items that wait for space in the place */
     FILE_COST_BYTES = 4096,        /* of a small segment */
     SWEEP_FROM_BYTES = 256 << 10,
     SWEEP_GROWTH = 6,
@@ -48,7 +48,10 @@ number_of(struct view hash)
     return number;
 }
 
-/* A random key would cost a page of the index for each small file. A rename keeps the time. */
+/*
+ * Return the index key for finding content. Small files sort by time, which a rename keeps: a
+ * random key would cost a page of the index for each file.
+ */
 static uint64_t
 content_key(const struct copy *copy, bool is_small)
 {
@@ -94,7 +97,10 @@ manifest_get(struct manifest *self, const char *path, struct item *item)
     return is_found;
 }
 
-/* The size may be the plain size, which is a little less than the stored size. */
+/*
+ * Search with both kinds of key near the limit: the size may be the plain size, which is a little
+ * less than the stored size.
+ */
 void
 manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, size_t limit,
     struct bytes *found)
@@ -135,7 +141,10 @@ manifest_has_below(struct manifest *self, enum item_query query, const char *pat
     return count > 0;
 }
 
-/* A page without a valid item ends the pages, so a damaged index causes no endless loop. */
+/*
+ * Read the next page. A page without a valid item ends the pages, so a damaged index causes no
+ * endless loop.
+ */
 bool
 manifest_next_page(struct manifest *self, struct item_pages *pages)
 {
@@ -230,12 +239,19 @@ manifest_logged(struct manifest *self)
     self->fresh.length = 0;
 }
 
+/* Return true if the old segments are incomplete, or must go. */
+static bool
+needs_rewrite(const struct manifest *self)
+{
+    return self->has_segments && (self->has_gap || self->has_secrets || self->is_doubted);
+}
+
 bool
 manifest_has_news(const struct manifest *self)
 {
-    return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 || self->has_gap ||
-        ((self->has_secrets || self->is_doubted) && self->has_segments) ||
-        manifest_wants_save(self);
+    const bool has_items = self->fresh.length + self->ready.length > 0;
+
+    return has_items || self->sweep.first > 0 || needs_rewrite(self) || manifest_wants_save(self);
 }
 
 /* ---- segments ------------------------------------------------------------------------------ */
@@ -250,9 +266,9 @@ segment_path(uint64_t number, char path[NAME_BYTES])
 bool
 manifest_begin_sweep(struct manifest *self)
 {
-    if (self->sweep.first > 0 || !self->has_segments ||
-        (!self->has_gap && !self->has_secrets && !self->is_doubted &&
-            self->bytes < SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes))
+    const bool has_grown = self->bytes >= SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes;
+
+    if (self->sweep.first > 0 || !(has_grown || needs_rewrite(self)))
         return false;
     self->is_erasing |= self->has_secrets;
     self->has_secrets = self->is_doubted = false;
@@ -260,7 +276,7 @@ manifest_begin_sweep(struct manifest *self)
     return true;
 }
 
-/* The sweep is faster than the new items, so the sweep ends. */
+/* Copy more items than have changed, so that the sweep ends. */
 void
 manifest_sweep(struct manifest *self, bool is_idle)
 {
@@ -349,15 +365,18 @@ manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struc
 bool
 manifest_wants_save(const struct manifest *self)
 {
-    return self->has_segments &&
-        (self->saved == 0 || self->unsaved_bytes >= SAVE_BYTES ||
-            self->head.number - self->saved >= SAVE_SEGMENTS ||
-            (self->obsolete < self->head.first && self->oldest < self->head.first));
+    const bool start_would_be_slow = self->saved == 0 || self->unsaved_bytes >= SAVE_BYTES ||
+        self->head.number - self->saved >= SAVE_SEGMENTS;
+    const bool frees_segments =
+        self->obsolete < self->head.first && self->oldest < self->head.first;
+
+    return self->has_segments && (start_would_be_slow || frees_segments);
 }
 
 enum outcome
 manifest_save(struct manifest *self, struct report *report)
 {
+    const bool is_rewritten = !self->has_secrets && !self->has_gap && self->sweep.first == 0;
     enum outcome outcome;
 
     catalog_note_number(self->index, "secrets", self->has_secrets || self->is_erasing);
@@ -369,8 +388,7 @@ manifest_save(struct manifest *self, struct report *report)
     self->obsolete = self->head.first;
     self->unsaved_bytes = 0;
     outcome = catalog_checkpoint(self->index, self->saved, report);
-    if (outcome != DONE || !self->is_erasing || self->has_secrets || self->has_gap ||
-        self->sweep.first > 0)
+    if (outcome != DONE || !self->is_erasing || !is_rewritten)
         return outcome;
     self->is_erasing = false;
     catalog_erase_log(self->index);
@@ -408,7 +426,7 @@ struct segment {
     struct view items;
 };
 
-/* A missing or unreadable file is empty. */
+/* Read a whole file. A missing or unreadable file is empty. */
 static enum outcome
 read_file(struct blocking place, const char *path, struct bytes *file, struct report *report)
 {
@@ -456,22 +474,26 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     return DONE;
 }
 
-/* Positions are comparable only within a series: a restore or a snapshot may lower them. */
+/*
+ * Return true if the announced row `old` is newer than `next`. Positions are comparable only within
+ * a series: a restore or a snapshot may lower them.
+ */
 static bool
 is_announced_later(const struct manifest *self, const struct message_item *old,
     const struct message_item *next)
 {
+    const bool series_differ = old->series != next->series && old->series != 0 && next->series != 0;
+
     if (old->state != ITEM_ANNOUNCED || next->kind == NO_ROW)
         return false;
-    if (old->series != next->series && old->series != 0 && next->series != 0 &&
-        (old->series == self->head.series || next->series == self->head.series))
+    if (series_differ && (old->series == self->head.series || next->series == self->head.series))
         return old->series == self->head.series;
     return old->position > next->position;
 }
 
 /*
- * An announcement says nothing about the copy. A result may follow the next row's announcement.
- * Returns the bytes of valid items.
+ * Put items into the index. An announcement says nothing about the copy. A result may follow the
+ * next row's announcement. Returns the bytes of valid items.
  */
 static size_t
 replay_items(struct manifest *self, struct view items)
@@ -519,7 +541,10 @@ continues(const struct manifest *self, const struct segment *segment)
         view_equal(segment->head.previous, content_hash_view(self->checksum));
 }
 
-/* A crash may have torn the segment after the last. `*fits`: the index is now up to date. */
+/*
+ * Replay the segments since the last save of the index. A crash may have torn the segment after the
+ * last. `*fits`: the index is now up to date.
+ */
 static enum outcome
 catch_up(struct manifest *self, struct blocking place, struct segment *segment, bool *fits,
     struct report *report)
@@ -544,7 +569,7 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
     return outcome;
 }
 
-/* The numbers of all segments, ascending. */
+/* Collect the numbers of all segments, ascending. */
 static enum outcome
 list_segments(struct blocking place, struct bytes *numbers, struct report *report)
 {
@@ -566,7 +591,10 @@ list_segments(struct blocking place, struct bytes *numbers, struct report *repor
     return is_absent(outcome, report) ? DONE : outcome;
 }
 
-/* After damage, the readable segments still tell which files are knarr's own copies. */
+/*
+ * Replay the listed segments. After damage, the readable segments still tell which files are
+ * knarr's own copies.
+ */
 static enum outcome
 replay_all(struct manifest *self, struct blocking place, struct segment *segment,
     const uint64_t *numbers, size_t count, struct report *report)
@@ -623,7 +651,10 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
     return outcome;
 }
 
-/* The round that writes the next segment also empties the log. So the file is older than any later segment. */
+/*
+ * Replay the items of MANIFEST_REDONE, unless they are outdated. The round that writes the next
+ * segment also empties the log. So the file is older than any later segment.
+ */
 static void
 replay_redone(struct manifest *self, struct view items)
 {

@@ -22,14 +22,13 @@
 
 struct manifest {
     struct catalog *index; /* NULL: closed */
-    struct message_segment
-        head; /* of the last segment; the owner sets series, cursor and whole point */
+    /* Of the last segment. The owner sets the series, the cursor and the whole point. */
+    struct message_segment head;
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
     bool is_doubted;  /* set by the owner: a late request may have replaced a segment */
-    bool
-        had_plain; /* after the opening: the segments or the index may tell about former plain copies */
+    bool had_plain;   /* at the opening: old items may tell about former plain copies */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */

@@ -17,7 +17,10 @@
  */
 #include "actors/backup/backup_internal.h"
 
-/* A crash has come between a file and its item. Unreadable bytes could serve no other row. */
+/*
+ * Hash a file whose item was lost in a crash. An unreadable file is no failure, because its bytes
+ * could serve no other row.
+ */
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
@@ -49,7 +52,7 @@ may_be_needed(const struct job *job, const struct copy *copy)
     return false;
 }
 
-/* Both rows of a rename have the same number. */
+/* Return true if the content has its new name. Both rows of a rename have the same seq. */
 static bool
 has_arrived(const struct job *job)
 {
@@ -66,7 +69,7 @@ has_arrived(const struct job *job)
     return is_there;
 }
 
-/* That file may be the very row that needs the content. */
+/* Return true if a parent directory must become a file. That file may need this very content. */
 static bool
 is_in_the_way(const struct job *job)
 {
@@ -117,7 +120,10 @@ protect(struct job *job, struct report *report)
     return prior_keep_content(job, false, report);
 }
 
-/* The catalog forgets renames that only a place of an earlier series has missed. */
+/*
+ * Return true if a client may have renamed the old copy. The catalog forgets renames that only a
+ * place of an earlier series has missed.
+ */
 bool
 moved_is_possible(const struct job *job)
 {
@@ -125,7 +131,7 @@ moved_is_possible(const struct job *job)
         (job->old.copy.exists && job->old.row.series != job->backup->manifest.head.series);
 }
 
-/* A cache keeps nothing: the primary has the only copy that counts. */
+/* Keep the old copy if a renamed file or the whole point needs the content. */
 enum outcome
 moved_protect(struct job *job, struct report *report)
 {

@@ -65,7 +65,10 @@ prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
     note_prior(self, until);
 }
 
-/* A lookup costs a bucket two requests. The first attempt of a removal can have made no link. */
+/*
+ * Check whether the prior's file exists. The first attempt of a removal can have made no link, so a
+ * bucket saves two requests then.
+ */
 static enum outcome
 find_link(struct job *job, const char *path, struct item *known, struct report *report)
 {
@@ -75,7 +78,10 @@ find_link(struct job *job, const char *path, struct item *known, struct report *
     return blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
 }
 
-/* After a crash, the job's path may already have its new file. So the first link stays. */
+/*
+ * Link the job's file to the prior's name. After a crash, the job's path may already have its new
+ * file. So the first link stays.
+ */
 static enum outcome
 link_content(struct job *job, struct item *prior, struct report *report)
 {
@@ -103,7 +109,10 @@ link_content(struct job *job, struct item *prior, struct report *report)
         report);
 }
 
-/* A restore finds the content by its name. Only a renamed file needs the item. */
+/*
+ * Make the old copy a durable prior. A restore finds the content by its name. Only a renamed file
+ * needs the item.
+ */
 static enum outcome
 keep_content(struct job *job, bool is_moved, struct report *report)
 {
@@ -119,6 +128,7 @@ keep_content(struct job *job, bool is_moved, struct report *report)
             .moved = is_moved } };
     enum outcome outcome;
 
+    assert(job->old.copy.exists && !backup_is_volatile(self));
     job_await_source(job, path);
     job_hold_source(job, path);
     outcome = link_content(job, &prior, report);
@@ -202,7 +212,10 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
     return job_change(job, (struct change){ .kind = REMOVE, .path = prior->path }, report);
 }
 
-/* Another job may have needed the content again, so the item is read anew. */
+/*
+ * Remove a prior, unless it is still needed. Another job may have needed the content again, so the
+ * item is read anew.
+ */
 static void
 release(struct job *job, struct item *listed)
 {
@@ -231,7 +244,7 @@ release(struct job *job, struct item *listed)
     job_drop_source(job);
 }
 
-/* Rows of an earlier series describe files, but no longer say that the files should exist. */
+/* Drop the row of an item from an earlier series. The item then only describes a file. */
 static void
 retire(struct job *job, struct item *item)
 {
@@ -257,7 +270,7 @@ visit_items(struct job *job, const char *directory, void (*visit)(struct job *, 
     item_pages_fini(&pages);
 }
 
-/* A crash may have come between a link and its item. The prior row is there in any case. */
+/* Remove priors without an item. A crash may have come between a link and its item. */
 static void
 remove_unlisted(struct job *job, struct report *report)
 {

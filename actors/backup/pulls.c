@@ -35,7 +35,7 @@ struct pull {
     struct report report;
 };
 
-/* The name depends on the path, so a hostile worker cannot name the content of another file. */
+/* Build the name from the path's hash, so that a hostile worker cannot name another file's pin. */
 const char *
 pin_path(uint64_t backup, const char *path, uint64_t position, char pin[PIN_PATH_BYTES])
 {
@@ -91,12 +91,16 @@ stop(struct pull *pull)
 
     if (pull->wanted > 0)
         DL_DELETE(pulls->hungry, pull);
+    assert(pulls->under_way >= pull->granted);
     pulls->under_way -= pull->granted;
     pull->wanted = pull->granted = 0;
     pull->is_over = true;
 }
 
-/* The stored size is not known yet, so the credit is enough for any form. */
+/*
+ * Queue a transfer from this offset. The stored size is not known yet, so the credit is enough for
+ * any form.
+ */
 struct pull *
 pull_begin(struct job *job, uint64_t offset)
 {
@@ -121,7 +125,7 @@ pull_next(struct pull *pull, struct piece *into, struct report *report)
     body_init(&into->body);
     pull->has_news = pull->pieces || pull->is_over;
     if (!fiber_wait(pull->fiber, &pull->has_news))
-        return report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
+        return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
     piece = pull->pieces;
     if (!piece) {
         *report = pull->report;
@@ -239,7 +243,10 @@ least(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
-/* False: the window or the rate is used up. A slow place leaves the window to other files. */
+/*
+ * Give the transfer more credit. False: the window or the rate is used up. A slow place leaves the
+ * window to other files.
+ */
 static bool
 grant(struct backup *self, struct pull *pull)
 {

@@ -8,15 +8,13 @@
  *     a temporary failure                   some attempts in a round, then a pause
  *     refused, no space, too many rounds    the quarantine
  *
- * An operator may mend permissions or free space without telling knarr. So the backup also tries
+ * An operator may fix permissions or free space without telling knarr. So the backup also tries
  * one failed path after the other as a probe. After a success, all paths with that cause are due.
  */
 #include "actors/backup/backup_internal.h"
 
 #include "backends/place/aside.h"
 #include "base/clock.h"
-
-#include <assert.h>
 
 static_assert(CAUSES <= 64, "a bit for each cause");
 
@@ -68,7 +66,7 @@ describe(const struct backup *self, const struct item *item, struct message_resu
     result->quarantined = is_quarantined(self, item);
 }
 
-/* Rows that wait may have waited for this path. */
+/* Retry the paths with the same cause soon, and the rows that may have waited for this path. */
 static void
 note_success(struct backup *self, const struct item *old)
 {
@@ -140,7 +138,7 @@ report_items(struct backup *self, enum item_query query, const char *path, enum 
     item_pages_fini(&pages);
 }
 
-/* The journal may have lost both lists in a crash. */
+/* Report the failed paths and the files set aside. A crash may have cost the journal both lists. */
 void
 retries_begin(struct backup *self)
 {
@@ -164,7 +162,7 @@ on_retry_now(void *arg, struct envelope *envelope)
     free(path);
 }
 
-/* Returns the last path, which the caller frees; or NULL. */
+/* Send a RESEND for each found path. Returns the last path, which the caller frees; or NULL. */
 static char *
 ask_for(struct backup *self, const struct item_search *search)
 {
@@ -189,6 +187,7 @@ ask_for(struct backup *self, const struct item_search *search)
     return last;
 }
 
+/* Retry the next failed path, to learn whether its cause is gone. */
 static void
 probe(struct backup *self)
 {
@@ -203,7 +202,10 @@ probe(struct backup *self)
     retries->probes++;
 }
 
-/* One page is under way at a time, so failed paths leave room for new rows. */
+/*
+ * Ask for the rows that are due. One page is under way at a time, so failed paths do not delay
+ * new rows.
+ */
 uint64_t
 retries_work(struct backup *self)
 {

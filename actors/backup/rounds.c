@@ -14,8 +14,8 @@
  * next round empties the log. Every other row needs a round first, so the rules of the log hold. A
  * logged group leads from one whole point to the next, and needs no priors.
  *
- * If the place has no room for a segment, the rows go on without the segment. Otherwise no removal
- * could make room.
+ * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
+ * could free space.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -29,7 +29,7 @@ enum {
     GATHER_DELAYS = 10,       /* a row waits at most this many flush_delay_ms for its round */
     PAUSE_FACTOR = 4,         /* a pause has this many flushes, and this part of flush_delay_ms */
     SEGMENT_MS = 200,         /* results wait this long for new rows to share a segment */
-    FULL_MS = 2000,           /* the same without room */
+    FULL_MS = 2000,           /* the same without space */
     RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
@@ -70,7 +70,10 @@ send_part(struct backup *self, enum place_state state, struct view results)
         &body);
 }
 
-/* Only the last part has a valid cursor, because the cursor must not pass an unreported failure. */
+/*
+ * Send the results, in parts if necessary. Only the last part has a valid cursor, because the
+ * cursor must not pass an unreported failure.
+ */
 void
 send_progress(struct backup *self, enum place_state state, struct bytes *take_results)
 {
@@ -97,7 +100,7 @@ report_extra(struct backup *self, enum result_kind kind, const char *path, uint6
     rounds_want(self, false);
 }
 
-/* The ended jobs are the next to become durable. Returns their results. */
+/* Mark the ended jobs as the next to become durable. Returns their results. */
 static struct bytes
 seal_jobs(struct backup *self)
 {
@@ -109,13 +112,18 @@ seal_jobs(struct backup *self)
     return results;
 }
 
+/* Free the jobs that are now durable, and advance the cursor and the whole point. */
 static void
 end_sealed(struct backup *self)
 {
     const struct job *oldest;
 
-    while (self->jobs.sealed)
-        job_free(self->jobs.sealed);
+    while (self->jobs.sealed) {
+        struct job *job = self->jobs.sealed;
+
+        assert(job->run != apply_row || job->item.row.state != ITEM_ANNOUNCED); /* rule 2 */
+        job_free(job);
+    }
     for (oldest = self->jobs.all; oldest && oldest->run != apply_row;)
         oldest = oldest->newer;
     self->rounds.cursor = oldest ? oldest->floor : self->jobs.read;
@@ -188,14 +196,29 @@ flush(struct backup *self, struct fiber *fiber, struct report *report)
     return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
 }
 
+static bool
+has_logged_changes(const struct backup *self)
+{
+    return self->intake && !intake_is_empty(self->intake);
+}
+
+/* Return false if a flush is enough for this round: its results can share a later segment. */
+static bool
+needs_segment(const struct backup *self)
+{
+    const struct rounds *rounds = &self->rounds;
+    const bool is_awaited = self->jobs.new || rounds->is_urgent || rounds->is_saving;
+    const bool is_due = rounds->waiting == 0 || clock_ms() >= rounds->written_ms + FULL_MS;
+
+    return is_awaited || is_due || has_logged_changes(self);
+}
+
 static enum outcome
 run_round(struct backup *self, struct fiber *fiber, struct report *report)
 {
     struct rounds *rounds = &self->rounds;
     struct message_segment *head = &self->manifest.head;
-    const bool writes = self->jobs.new || rounds->is_urgent || rounds->is_saving ||
-        (self->intake && !intake_is_empty(self->intake)) ||
-        (rounds->waiting == 0 || clock_ms() >= rounds->written_ms + FULL_MS);
+    const bool writes = needs_segment(self);
     enum outcome outcome;
     struct bytes results;
 
@@ -212,6 +235,8 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         bytes_free(&results);
         return outcome;
     }
+    assert(rounds->flushed < rounds->sealed);
+    assert(!has_logged_changes(self)); /* unlogged changes begin below */
     manifest_flushed(&self->manifest);
     if (rounds->flushed++ > 2) /* not in a session that fails at its first rows */
         self->outages = 0;
@@ -228,7 +253,7 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
     return DONE;
 }
 
-/* The first round makes the files durable, and the second round their items. */
+/* Commit the index. The first round makes the files durable, and the second round their items. */
 static enum outcome
 save_index(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -284,13 +309,15 @@ rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report
 
 /* ---- the shorter way ----------------------------------------------------------------------- */
 
+/* Return true if all new rows may go through the intake log. */
 static bool
 may_log(struct backup *self)
 {
+    const bool needs_round =
+        self->rounds.is_urgent || self->rounds.is_full || self->rounds.results.length > 0;
     size_t bytes = 0;
 
-    if (!self->intake || !self->jobs.new || !intake_has_room(self->intake) ||
-        self->rounds.is_urgent || self->rounds.is_full || self->rounds.results.length > 0)
+    if (!self->intake || !self->jobs.new || !intake_has_room(self->intake) || needs_round)
         return false;
     for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
          job = job->newer) {
@@ -305,7 +332,10 @@ may_log(struct backup *self)
     return !self->jobs.running && !self->jobs.ended;
 }
 
-/* After any failure, the remaining rows take the usual way. */
+/*
+ * Log, apply and report the new rows without a flush. After any failure, the remaining rows take
+ * the usual way.
+ */
 static void
 log_and_apply(struct backup *self)
 {
@@ -314,6 +344,7 @@ log_and_apply(struct backup *self)
     struct report report;
     struct bytes results;
 
+    assert(!self->jobs.running && !self->jobs.ended); /* no unlogged change awaits a flush */
     for (struct job *job = self->jobs.new; job &&outcome == DONE; job = job->next)
         outcome = intake_add(self->intake, &job->item.row, body_view(&job->body), &report);
     if (outcome != DONE || intake_commit(self->intake, &head, &report) != DONE ||
@@ -334,7 +365,7 @@ log_and_apply(struct backup *self)
 
 /* ---- when ---------------------------------------------------------------------------------- */
 
-/* The first segment of a session shows that the place takes changes. */
+/* Ask for the first segment of a session, which shows that the place takes changes. */
 void
 rounds_begin(struct backup *self)
 {
@@ -343,7 +374,10 @@ rounds_begin(struct backup *self)
     rounds_want(self, true);
 }
 
-/* Each flush makes a file system commit, and the journal's next sync may wait for that commit. */
+/*
+ * Ask for a round. Rounds gather work, because each flush makes a file system commit, and the
+ * journal's next sync may wait for that commit.
+ */
 void
 rounds_want(struct backup *self, bool at_once)
 {
@@ -358,8 +392,9 @@ rounds_want(struct backup *self, bool at_once)
 }
 
 /*
- * A small file after a pause probably stays alone, so a delay would only make its copy late.  The
- * length of the pause limits the disk's time for such rounds.  A bucket charges for each round.
+ * Ask for a round for a new row. A small file after a pause probably stays alone, so a delay would
+ * only make its copy late. The length of the pause limits the disk's time for such rounds. A bucket
+ * charges for each round.
  */
 void
 rounds_note_offer(struct backup *self, const struct message_offer *offer, bool at_once)
@@ -388,7 +423,7 @@ job_await_flush(struct job *job, bool in_manifest, struct report *report)
             rounds->is_urgent |= pass > 0;
             rounds_want(job->backup, true);
             if (!job_await_news(job))
-                return report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
+                return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
         }
     }
     return DONE;
@@ -401,17 +436,16 @@ round_due_ms(const struct backup *self)
 
     if (rounds->waiting > 0)
         return rounds->due_ms < rounds->latest_ms ? rounds->due_ms : rounds->latest_ms;
-    return self->intake && !intake_is_empty(self->intake) ? intake_due_ms(self->intake)
-                                                          : segment_due_ms(self);
+    return has_logged_changes(self) ? intake_due_ms(self->intake) : segment_due_ms(self);
 }
 
-/* This work changes the place without a row, so the log must be empty. */
+/* Start the release of priors. That changes the place without a row, so the log must be empty. */
 static void
 start_own_work(struct backup *self)
 {
     struct rounds *rounds = &self->rounds;
 
-    if (rounds->flushed == 0 || (self->intake && !intake_is_empty(self->intake)))
+    if (rounds->flushed == 0 || has_logged_changes(self))
         return;
     host_wake_at(self->host, priors_release(self));
 }

@@ -14,7 +14,7 @@
 
 enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, LOOK_MS = 20 };
 
-/* A restore needs the manifest.  After damage, the backup writes its manifest again. */
+/* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
 static enum outcome
 await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -51,7 +51,7 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     return paths->length > 0 ? DONE : await_manifest(self, fiber, report);
 }
 
-/* The manifest has its own check, and mends itself. */
+/* Describe an internal path. The manifest has its own check, and repairs itself. */
 static void
 expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,
     struct expected *expected)
@@ -75,7 +75,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     expected->content.mtime_ns = 0;
 }
 
-/* Equal attributes differ after encryption. */
+/* Describe the copy of a row. Equal attributes differ after encryption. */
 static void
 expect_row(const struct backup *self, const struct item *item, struct expected *expected)
 {
@@ -90,7 +90,10 @@ expect_row(const struct backup *self, const struct item *item, struct expected *
     attributes_fill(&expected->attributes, item->row.attributes);
 }
 
-/* Names at the top that are no accounts belong to other programs. */
+/*
+ * Describe what the scan should find at the path. Names at the top that are no accounts belong to
+ * other programs.
+ */
 static enum outcome
 expect(void *backup, struct fiber *fiber, const char *path, struct expected *expected,
     struct report *report)
@@ -120,7 +123,7 @@ post(void *backup, const struct message *message, struct body *take)
     backup_post(backup, "journal", *message, take);
 }
 
-/* A place that began empty has no extra files after its first pass. */
+/* Start or continue a scan. A place that began empty has no extra files after its first pass. */
 void
 on_scan(void *arg, struct envelope *envelope)
 {

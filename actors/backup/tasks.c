@@ -12,7 +12,7 @@
 
 enum { PAGE_NAMES = 256 };
 
-/* ---- kept content -------------------------------------------------------------------------- */
+/* ---- redirected content -------------------------------------------------------------------- */
 
 static enum outcome
 differs(const struct job *job, struct report *report)
@@ -39,7 +39,10 @@ prove(struct job *job, const char *path, struct copy *found, struct report *repo
     return outcome;
 }
 
-/* A file that OpenViking has redirected gets its hash only after some backup keeps the file. */
+/*
+ * Verify the copy at the path, and link that copy to the name of its content id. A file that
+ * OpenViking has redirected gets its hash only after some backup keeps the file.
+ */
 static enum outcome
 keep(struct job *job, const char *kept, struct report *report)
 {
@@ -89,6 +92,14 @@ forget_newer(struct job *job)
     free(listed);
 }
 
+/* Return true if a present or unfinished row explains the item. */
+static bool
+has_row(const struct item *item, const struct message_segment *head)
+{
+    return item->row.state != ITEM_APPLIED ||
+        (item->row.kind < REMOVE && item->row.series == head->series);
+}
+
 static enum outcome
 remove_file(struct job *job, const char *path, struct report *report)
 {
@@ -97,8 +108,7 @@ remove_file(struct job *job, const char *path, struct report *report)
 
     if (outcome == DONE && job_await_index(job) &&
         manifest_get(&job->backup->manifest, path, &job->old) &&
-        (job->old.row.kind >= REMOVE || job->old.row.series != job->backup->manifest.head.series) &&
-        job->old.row.state == ITEM_APPLIED)
+        !has_row(&job->old, &job->backup->manifest.head))
         manifest_put_copy(&job->backup->manifest, path, NULL);
     return outcome;
 }
@@ -113,7 +123,7 @@ compare_ids(const void *one, const void *other)
     return a < b ? -1 : a > b;
 }
 
-/* Content that is younger than the journal's list stays. The list is in ascending order. */
+/* Return true if the journal's sorted list lacks the id. Content younger than the list stays. */
 static bool
 is_garbage(const struct job *job, uint64_t content_id)
 {
@@ -154,16 +164,30 @@ sweep(struct job *job, struct report *report)
 /* ---- extra paths --------------------------------------------------------------------------- */
 
 static bool
-is_explained(struct job *job, const char *path)
+is_wanted_directory(struct job *job, const char *path)
 {
     struct manifest *manifest = &job->backup->manifest;
+    const bool is_top_level = !strchr(path + 1, '/');
 
-    return manifest_get(manifest, path, &job->old) &&
-        (job->old.row.state != ITEM_APPLIED ||
-            (job->old.row.kind < REMOVE && job->old.row.series == manifest->head.series));
+    return is_top_level || job_of_path(job->backup, path) ||
+        (manifest_get(manifest, path, &job->old) && has_row(&job->old, &manifest->head));
 }
 
-/* The server may be hostile, so no task reaches the kept versions or the manifest. */
+static void
+remove_empty_parents(struct job *job)
+{
+    char *path = view_dup(path_parent(job->item.row.path));
+    struct report ignored;
+
+    while (!is_wanted_directory(job, path) && remove_file(job, path, &ignored) == DONE)
+        path[path_parent(view_of(path)).length] = '\0';
+    free(path);
+}
+
+/*
+ * Remove a file without a row, and its empty parents. The server may be hostile, so no task reaches
+ * the versions or the manifest.
+ */
 static enum outcome
 prune(struct job *job, struct report *report)
 {
@@ -171,8 +195,6 @@ prune(struct job *job, struct report *report)
     const bool is_kept = path_is_under(wanted, view_of(KEPT_DIRECTORY));
     struct lookup here = { .path = job->item.path };
     enum outcome outcome;
-    struct report untold;
-    char *path;
 
     if (path_is_internal(wanted) && !is_kept && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
@@ -182,11 +204,8 @@ prune(struct job *job, struct report *report)
     outcome = remove_file(job, job->item.path, report);
     if (outcome == DONE && job_await_index(job))
         forget_newer(job);
-    path = view_dup(path_parent(wanted));
-    while (outcome == DONE && strchr(path + 1, '/') && !is_explained(job, path) &&
-        !job_of_path(job->backup, path) && remove_file(job, path, &untold) == DONE)
-        path[path_parent(view_of(path)).length] = '\0';
-    free(path);
+    if (outcome == DONE)
+        remove_empty_parents(job);
     return outcome == REFUSED &&
             (cause_is_absent(report->cause) || report->cause == CAUSE_DIRECTORY_NOT_EMPTY)
         ? DONE

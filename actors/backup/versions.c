@@ -14,8 +14,9 @@
 enum { COUNT_MS = 6 * 3600 * 1000, COUNT_AGAIN_MS = 60000 };
 
 /*
- * An exclude, or a row from before the copy, is no change of a client and counts from now. After a
- * crash, the file of an announced row may be any version.
+ * Describe the replaced version for the backend. An exclude, or a row from before the copy, is no
+ * change of a client and counts from now. After a crash, the file of an announced row may be any
+ * version.
  */
 struct succession
 versions_succession(const struct job *job)
@@ -40,7 +41,10 @@ versions_succession(const struct job *job)
     return succession;
 }
 
-/* The backup's own hash decides, so a server cannot have a good copy replaced without a version. */
+/*
+ * Note whether the job replaces a damaged copy. The backup's own hash decides, so a server cannot
+ * have a good copy replaced without a version.
+ */
 void
 versions_note_aside(struct job *job, const struct verification *wrong)
 {
@@ -52,8 +56,8 @@ versions_note_aside(struct job *job, const struct verification *wrong)
 }
 
 /*
- * A new key or form is no new version. But a worker does not believe the server's proof of equal
- * content, and the versions before an append are heads of the old file.
+ * Note that a new key or form is no new version. But a worker does not trust the server's claim of
+ * equal content, and the versions before an append are heads of the old file.
  */
 void
 versions_note_right(struct job *job)
@@ -64,7 +68,7 @@ versions_note_right(struct job *job)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-/* The hash is unknown while the place is closed, or the path is changing. */
+/* Return the copy's size and hash; unknown while the place is closed, or the path is changing. */
 static struct fingerprint
 present_copy(struct backup *self, const char *path)
 {
@@ -79,7 +83,7 @@ present_copy(struct backup *self, const char *path)
     return stored;
 }
 
-/* Encrypted files and the objects of a bucket carry their own proofs. */
+/* Read a file, and verify a plain version on a disk. Other files have checksums of their own. */
 enum outcome
 versions_read(struct backup *self, struct fiber *fiber, struct reading *reading,
     struct report *report)

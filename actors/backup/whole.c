@@ -34,15 +34,18 @@ moments_of(const struct whole *self, size_t *count)
     return (void *) self->moments.at;
 }
 
+/* Append a moment. If there are many, the new moment may replace the last moment. */
 static void
 add_moment(struct whole *self, struct moment new)
 {
     size_t count;
     const struct moment *moments = moments_of(self, &count);
+    const bool is_repeated = count > 0 && moments[count - 1].seq == new.seq;
+    const bool is_too_dense = count >= DENSE_MOMENTS &&
+        moments[count - 1].seq != self->pinned_seq &&
+        new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS;
 
-    if (count >= MOMENTS_MAX || (count > 0 && moments[count - 1].seq == new.seq) ||
-        (count >= DENSE_MOMENTS && moments[count - 1].seq != self->pinned_seq &&
-            new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS))
+    if (count >= MOMENTS_MAX || is_repeated || is_too_dense)
         self->moments.length -= sizeof new;
     bytes_add(&self->moments, (struct view){ (const char *) &new, sizeof new });
 }
@@ -59,7 +62,10 @@ drop_moments(struct whole *self, uint64_t from_seq, uint64_t before_seq)
     self->moments.length = kept * sizeof *moments;
 }
 
-/* A bucket as the primary ends changes out of order, so a row may be ahead of the OFFERED's seq. */
+/*
+ * Record a moment if the batch has reached the end of the catalog. A bucket as the primary ends
+ * changes out of order, so a row may be ahead of the OFFERED's seq.
+ */
 void
 whole_note_offered(struct backup *backup, const struct message_offered *m)
 {
@@ -95,7 +101,7 @@ whole_note_skipped(struct backup *self, const struct item *old, const struct ite
 
 /* ---- the next whole point ------------------------------------------------------------------ */
 
-/* The oldest change whose file has failed; or UINT64_MAX. */
+/* Return the oldest change whose file has failed; or UINT64_MAX. */
 static uint64_t
 first_failed_seq(struct backup *self)
 {
@@ -119,7 +125,10 @@ set_point(struct message_segment *head, struct moment moment)
     head->whole_series = head->series;
 }
 
-/* A row without its OFFERED has come after all moments. */
+/*
+ * Make the newest complete moment the whole point of the next segment. A row without its OFFERED
+ * has come after all moments.
+ */
 void
 whole_advance(struct backup *self)
 {
@@ -132,7 +141,7 @@ whole_advance(struct backup *self)
         if (job->run == apply_row && job->state != JOB_OFFERED && job->item.row.kind == PUT &&
             job->item.row.seq < lacking)
             lacking = job->item.row.seq;
-    if (lacking == UINT64_MAX) /* room may return without a change */
+    if (lacking == UINT64_MAX) /* space may return without a change */
         self->whole.lacks_room = self->rounds.is_full;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
@@ -141,8 +150,8 @@ whole_advance(struct backup *self)
             head->whole_ns == moments[count - 1].wall_ns))
         return;
     set_point(head, moments[count - 1]);
-    drop_moments(&self->whole, 0,
-        head->whole_seq); /* the moment may serve again after whole_give_up() */
+    /* The point's own moment stays, and may serve again after whole_give_up(). */
+    drop_moments(&self->whole, 0, head->whole_seq);
     self->whole.is_reached = true;
     self->whole.lacks_room = self->rounds.is_full;
 }
@@ -164,7 +173,10 @@ whole_after_jobs(struct backup *self, struct message_segment *head)
 
 /* ---- the durable whole point --------------------------------------------------------------- */
 
-/* The rows of only two series count (item_is_valid_row). */
+/*
+ * Take over the whole point of the last session. The rows of only two series count
+ * (item_is_valid_row), so a third series ends that point.
+ */
 void
 whole_begin(struct backup *self, uint64_t series)
 {
@@ -222,19 +234,22 @@ whole_note_full(struct backup *self)
     self->whole.lacks_room = self->whole.is_release_due = true;
 }
 
-/* A new key changes the hash of a version, and a lost catalog changes the number. */
+/*
+ * Return true if two rows describe one version. A new key changes the hash of a version, and a lost
+ * catalog changes the number.
+ */
 static bool
 is_same_file(const struct message_item *old, const struct message_item *new)
 {
-    const bool is_same_find = old->changed_ns == new->changed_ns && old->size == new->size &&
-        old->mtime_ns == new->mtime_ns; /* of a scan, which gives no number */
+    const bool has_same_entry = old->changed_ns == new->changed_ns && old->size == new->size &&
+        old->mtime_ns == new->mtime_ns;
+    const bool is_from_scan = old->seq == 0;
+    const bool is_same_change = old->seq == new->seq && (!is_from_scan || has_same_entry);
 
-    return old->kind == new->kind &&
-        ((old->seq == new->seq && (old->seq > 0 || is_same_find)) ||
-            view_equal(old->hash, new->hash));
+    return old->kind == new->kind && (is_same_change || view_equal(old->hash, new->hash));
 }
 
-/* A row from before the whole point must fit that point. */
+/* Give the whole point up if a row from before that point does not fit the point. */
 void
 whole_note_row(struct backup *self, const struct item *old, const struct item *new)
 {
