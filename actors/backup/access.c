@@ -293,7 +293,7 @@ open_for_now(struct backup *self, struct fiber *fiber, const struct message_acce
     if (!m->by_command && claim_check_reader(self, fiber, report) != DONE)
         return RETRY;
     if (!self->claim || (self->assigned.receives && !self->claim->is_foreign))
-        backup_settle(self);
+        backup_redo_intake(self);
     return DONE;
 }
 

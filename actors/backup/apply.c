@@ -29,7 +29,7 @@ has_items_below(const struct job *job, enum item_query query)
 
 /* Look the path up. Read the attributes, too, if the file may stay. */
 static enum outcome
-look(struct job *job, struct inspection *here, struct report *report)
+look_up(struct job *job, struct inspection *here, struct report *report)
 {
     const bool may_stay = row_is_comparison(&job->facts) ||
         copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
@@ -55,7 +55,7 @@ look(struct job *job, struct inspection *here, struct report *report)
 
 /* Return false if the index can safely replace the lookup. That saves a bucket a request. */
 static bool
-needs_look(const struct job *job)
+needs_lookup(const struct job *job)
 {
     const struct message_item *row = &job->item.row;
 
@@ -194,7 +194,7 @@ give_up_directory(struct job *job, struct report *report)
  * difference.
  */
 static enum outcome
-examine(struct job *job, struct inspection *here, struct report *report)
+identify_by_hash(struct job *job, struct inspection *here, struct report *report)
 {
     const struct copy *copy = &job->old.copy;
     const enum outcome outcome =
@@ -250,12 +250,12 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
     const struct message_item *row = &job->item.row;
     const bool relabels = !has_attributes(job, here) ||
         !occupant_resembles(&here->occupant, here->occupant.entry.size, row->mtime_ns);
-    const bool is_doubtful = here->occupant.copy.label == LABEL_UNKNOWN ||
+    const bool may_be_unflushed = here->occupant.copy.label == LABEL_UNKNOWN ||
         (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
     struct change change = content_change(job, here->occupant.entry.size);
 
     if (backup_has(job->backup, IS_NEAR) &&
-        (is_doubtful || (relabels && here->attributes.are_unsupported)))
+        (may_be_unflushed || (relabels && here->attributes.are_unsupported)))
         return content_rewrite(job, job->item.path, &here->occupant.copy, report);
     job->item.copy = here->occupant.copy;
     change.kind = CHMOD;
@@ -447,7 +447,7 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
 static enum outcome
 inspect(struct job *job, struct inspection *here, struct report *report)
 {
-    enum outcome outcome = needs_look(job) ? look(job, here, report) : DONE;
+    enum outcome outcome = needs_lookup(job) ? look_up(job, here, report) : DONE;
 
     switch (decide_identification(&job->facts, &here->occupant)) {
     case IDENTIFY_NOT: break;
@@ -455,7 +455,7 @@ inspect(struct job *job, struct inspection *here, struct report *report)
         here->occupant.is_right = true;
         here->occupant.copy = job->old.copy;
         break;
-    case IDENTIFY_BY_HASH: outcome = examine(job, here, report); break;
+    case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
     if (outcome == DONE && is_unrecorded(job, &here->occupant))
         outcome = moved_identify(job, &here->occupant.entry, report);
@@ -501,15 +501,15 @@ apply_is_simple(struct job *job)
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
     struct inspection here;
-    struct report untold;
+    struct report ignored;
 
     begin(job);
     if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;
     if (row->kind != MKDIR &&
-        (look(job, &here, &untold) != DONE || here.occupant.kind == A_DIRECTORY))
+        (look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
         return false;
-    return row->kind == REMOVE || check_parents(job, &untold) == DONE;
+    return row->kind == REMOVE || check_parents(job, &ignored) == DONE;
 }
 
 enum outcome

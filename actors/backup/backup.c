@@ -27,7 +27,7 @@ enum {
     READERS_MAX = 256,
     DOUBLINGS_MAX = 20,
     JITTER_PARTS = 8,
-    AGAIN_MIN_MS = 20
+    RETRY_MIN_MS = 20
 };
 
 bool
@@ -61,7 +61,7 @@ backup_backoff_ms(const struct backup *self, uint64_t doublings, uint64_t most_m
         << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
     const uint64_t ms = doubled < most_ms ? doubled : most_ms;
 
-    return AGAIN_MIN_MS + ms + clock_ns() / 1000 % (1 + ms / JITTER_PARTS);
+    return RETRY_MIN_MS + ms + clock_ns() / 1000 % (1 + ms / JITTER_PARTS);
 }
 
 /* ---- the end of a session ------------------------------------------------------------------ */
@@ -78,7 +78,7 @@ backup_fail(struct backup *self, const struct report *report)
     self->down = *report;
     versions_advise(self, &self->down);
     self->open_ms = clock_ms() +
-        (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : AGAIN_MIN_MS);
+        (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : RETRY_MIN_MS);
     self->outages++;
 }
 
@@ -89,7 +89,7 @@ close_handle(struct backup *self)
     fibers_cancel(&self->readers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
-    verified_copies_fini(&self->versions.proved);
+    verified_copies_fini(&self->versions.verified);
     if (backup_has(self, IS_NEAR)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
     self->args.kind->close(&self->backend);
@@ -98,7 +98,7 @@ close_handle(struct backup *self)
 static void
 end_session(struct backup *self)
 {
-    struct report untold;
+    struct report ignored;
 
     self->phase = CLOSING;
     intake_free(&self->intake);
@@ -112,7 +112,7 @@ end_session(struct backup *self)
     self->whole = (struct whole){ .newest_seq = 0 };
     free(self->retries.probed);
     self->retries = (struct retries){ .probed = NULL };
-    self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &untold);
+    self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &ignored);
     if (!backup_is_volatile(self))
         manifest_close(&self->manifest);
     self->phase = CLOSED;
@@ -150,15 +150,15 @@ open_writer(struct backup *self, struct backend **backend, struct report *report
 }
 
 void
-backup_settle(struct backup *self)
+backup_redo_intake(struct backup *self)
 {
     struct backend *backend = NULL;
-    struct report untold;
+    struct report ignored;
     struct entry log;
 
     if (self->args.kind->directory &&
-        backend_look(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &untold) == DONE)
-        open_writer(self, &backend, &untold);
+        backend_look(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE)
+        open_writer(self, &backend, &ignored);
     self->args.kind->close(&backend);
 }
 
@@ -393,7 +393,7 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     struct backup *self = arg;
 
     if (!(args->kind->traits & KEEPS_OVER_RESTART) &&
-        args->kind->open(&self->anchor, &args->backend, report) != DONE)
+        args->kind->open(&self->memory_handle, &args->backend, report) != DONE)
         return REFUSED;
     self->host = host;
     self->args = *args;
@@ -418,7 +418,7 @@ backup_close(void *arg)
     manifest_close(&self->manifest);
     claim_free(&self->claim);
     path_locks_free(&self->jobs.locks);
-    self->args.kind->close(&self->anchor);
+    self->args.kind->close(&self->memory_handle);
     backend_args_drop(&self->args.backend);
     free((char *) (uintptr_t) self->args.indexes);
 }

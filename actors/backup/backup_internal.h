@@ -37,7 +37,7 @@
 #include <utlist.h>
 
 /* How far the backup has read the catalog. */
-struct mark {
+struct read_position {
     uint64_t position;
     struct {
         uint64_t position, seq, at_ms;
@@ -46,7 +46,7 @@ struct mark {
 
 enum job_state {
     JOB_OFFERED,
-    JOB_NEW,
+    JOB_UNANNOUNCED,
     JOB_ANNOUNCED,
     JOB_LOCKING,
     JOB_READY,
@@ -70,8 +70,8 @@ struct job {
     struct row_facts facts;     /* points to the fields above */
     enum outcome (*run)(struct job *, struct report *);
     struct body body;
-    struct mark floor; /* the cursor stays here until the job is durable */
-    uint64_t reserved; /* bytes of memory */
+    struct read_position floor; /* the cursor stays here until the job is durable */
+    uint64_t reserved;          /* bytes of memory */
     struct fiber *fiber;
     const char *source;           /* a path that no other job may change; or NULL */
     bool is_awaited_source;       /* another job waits to change that path */
@@ -84,14 +84,15 @@ struct job {
 struct jobs {
     struct job *all;     /* in the order of arrival */
     struct job *by_path; /* the newest row of each path, from its announcement to its end */
-    struct job *offered, *new, *announced, *locking, *small, *large, *running, *ended, *sealed;
+    struct job *offered, *unannounced, *announced, *locking, *small, *large, *running, *ended,
+        *sealed;
     struct path_locks *locks;
     struct fibers fibers;
     size_t running_count, source_count;
     uint64_t reserved;
-    struct mark read;   /* by the last OFFERED */
-    bool has_all;       /* that OFFERED has reached the end of the catalog */
-    char *clear_parent; /* a directory without a file in its way; or NULL */
+    struct read_position read; /* by the last OFFERED */
+    bool has_all;              /* that OFFERED has reached the end of the catalog */
+    char *clear_parent;        /* a directory without a file in its way; or NULL */
 };
 
 struct rounds {
@@ -102,7 +103,7 @@ struct rounds {
     uint64_t due_ms, latest_ms; /* for these jobs; a further job moves only the first time */
     uint64_t written_ms, reported_ms, offered_ms;
     uint64_t flush_ms; /* the duration of the last flush */
-    struct mark cursor;
+    struct read_position cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
     struct bytes results; /* packed; their jobs are not sealed yet */
     bool is_saving;       /* the index must not change */
@@ -148,23 +149,23 @@ struct claim {
 };
 
 struct pulls {
-    struct pull *by_ticket, *hungry; /* all; the pulls that lack credit, in order */
-    uint64_t under_way;              /* bytes */
+    struct pull *by_ticket, *needing_credit; /* all; the pulls that lack credit, in order */
+    uint64_t under_way;                      /* bytes */
     struct rate rate;
 };
 
 struct retries {
     uint64_t due_ms, probe_ms;
-    uint64_t asked;  /* RESENDs whose rows have not ended */
-    uint64_t mended; /* causes that are gone: a bit for each */
-    unsigned probes; /* without a success */
-    char *probed;    /* the path of the last probe; or NULL */
+    uint64_t asked;         /* RESENDs whose rows have not ended */
+    uint64_t solved_causes; /* causes that are gone: a bit for each */
+    unsigned probes;        /* without a success */
+    char *probed;           /* the path of the last probe; or NULL */
 };
 
-struct kept_versions {
+struct version_usage {
     uint64_t bytes, count_ms; /* their size; the time for the next count */
     bool is_counted, is_counting;
-    struct verified_copies proved;
+    struct verified_copies verified;
 };
 
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
@@ -178,8 +179,8 @@ struct backup {
 
     enum phase phase;
     uint64_t session;
-    struct backend *backend; /* while CLOSED, only for reads; or NULL */
-    struct backend *anchor;  /* keeps a place in memory alive */
+    struct backend *backend;       /* while CLOSED, only for reads; or NULL */
+    struct backend *memory_handle; /* keeps a place in memory alive */
     struct intake *intake;
     struct manifest manifest;
     unsigned index_faults; /* see open_manifest() */
@@ -196,7 +197,7 @@ struct backup {
     struct prefixes prefixes;
     struct scanner *scanner;
     bool scans_manifest;
-    struct kept_versions versions;
+    struct version_usage versions;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -240,7 +241,7 @@ void backup_post(struct backup *, const char *to, struct message, struct body *t
 void backup_fail(struct backup *, const struct report *);
 uint64_t backup_backoff_ms(const struct backup *, uint64_t doublings, uint64_t most_ms);
 /* Repeat the changes in the log of a place that is not open for changes. */
-void backup_settle(struct backup *);
+void backup_redo_intake(struct backup *);
 
 /* claim.c */
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);
@@ -253,7 +254,7 @@ enum outcome claim_check_reader(struct backup *, struct fiber *, struct report *
 bool claim_has_account(const struct claim *, const char *name);
 enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
 uint64_t claim_due_ms(const struct backup *);
-fiber_job claim_tend; /* read the marker, and renew its numbers */
+fiber_job claim_renew; /* read the marker, and renew its numbers */
 
 /* jobs.c */
 void on_offer(void *, struct envelope *);
@@ -326,7 +327,7 @@ struct pull *pull_begin(struct job *, uint64_t offset);
 enum outcome pull_next(struct pull *, struct piece *, struct report *);
 void pull_end(struct pull **);
 enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
-enum outcome pull_proof(struct backup *, struct fiber *, struct message_verify_copy,
+enum outcome pull_verification(struct backup *, struct fiber *, struct message_verify_copy,
     bool *is_outdated, struct report *);
 void on_piece(void *, struct envelope *);
 size_t pulls_count(const struct backup *);

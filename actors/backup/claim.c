@@ -29,7 +29,7 @@ ask_key(struct key_holder *holder, const char *path, struct view header, bool *i
 {
     const struct claim *self = (struct claim *) holder;
 
-    return pull_proof(self->backup, self->fiber,
+    return pull_verification(self->backup, self->fiber,
         (struct message_verify_copy){ .path = view_of(path), .header = header }, is_retired,
         report);
 }
@@ -97,7 +97,7 @@ claim_has_account(const struct claim *self, const char *name)
     return false;
 }
 
-struct search {
+struct foreign_search {
     const struct claim *claim;
     bool has_others;
 };
@@ -105,7 +105,7 @@ struct search {
 static bool
 on_found(void *context, const char *name, const struct entry *entry)
 {
-    struct search *search = context;
+    struct foreign_search *search = context;
 
     search->has_others = !place_is_own_name(name) &&
         !(entry->is_directory && claim_has_account(search->claim, name));
@@ -114,7 +114,7 @@ on_found(void *context, const char *name, const struct entry *entry)
 
 /* Check whether the place has more than copies of the primary's accounts, as made by rclone. */
 static enum outcome
-find_others(struct backup *self, struct search *search, struct report *report)
+find_others(struct backup *self, struct foreign_search *search, struct report *report)
 {
     struct backend_args args = self->args.backend;
     struct backend *place;
@@ -189,10 +189,10 @@ note_disk(struct claim *self, const char *id)
 }
 
 static enum outcome
-judge(struct backup *self, struct report *report)
+check_and_claim(struct backup *self, struct report *report)
 {
     struct claim *claim = self->claim;
-    struct search search = { .claim = claim };
+    struct foreign_search search = { .claim = claim };
     struct place place;
     enum outcome outcome = place_look(self->args.kind, &self->args.backend, &place, report);
     enum verdict verdict;
@@ -240,7 +240,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     if (!claim->marker.id[0] ||
         place_read_marker(self->args.kind, &self->args.backend, &found, report) != DONE ||
         !is_same(&claim->marker, &found))
-        return judge(self, report);
+        return check_and_claim(self, report);
     claim->marker = found;
     claim->is_foreign = claim->is_promoted = false;
     return DONE;
@@ -360,18 +360,18 @@ write_numbers(struct backup *backup, struct blocking place, struct marker *marke
         .path = PLACE_MARKER,
         .seq = ++backup->number,
         .mode = 0600 };
-    struct report untold;
+    struct report ignored;
 
     *marker = self->marker;
     if (self->highest > marker->seq)
         marker->seq = self->highest;
     put.size = marker_print(marker, text);
-    if (blocking_change(place, &put, text, &untold) == DONE)
+    if (blocking_change(place, &put, text, &ignored) == DONE)
         self->marker = *marker;
 }
 
 enum outcome
-claim_tend(struct fiber *fiber, void *owner, void *arg, struct report *report)
+claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
     const struct backend_args *args = &self->args.backend;

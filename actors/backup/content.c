@@ -37,14 +37,14 @@ refuse(const struct job *job, const char *place, struct report *report)
 
 /* Have the server verify an encrypted file that the manifest does not explain. */
 static enum outcome
-prove_with_key(struct job *job, const char *path, struct copy *found, struct report *report)
+verify_with_key(struct job *job, const char *path, struct copy *found, struct report *report)
 {
     struct bytes item = { NULL, 0, 0 };
     bool is_outdated;
     enum outcome outcome;
 
     item_pack(&job->item, &item);
-    outcome = pull_proof(job->backup, job->fiber,
+    outcome = pull_verification(job->backup, job->fiber,
         (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
         &is_outdated, report);
     if (outcome == DONE && !is_outdated)
@@ -54,33 +54,35 @@ prove_with_key(struct job *job, const char *path, struct copy *found, struct rep
 }
 
 struct copy
-content_found(const struct verification *proof, uint64_t mtime_ns)
+content_found(const struct verification *verification, uint64_t mtime_ns)
 {
-    struct copy found = { .exists = true, .mtime_ns = mtime_ns, .stored.size = proof->hashed };
+    struct copy found = { .exists = true,
+        .mtime_ns = mtime_ns,
+        .stored.size = verification->hashed };
 
-    content_hash_result(proof->hash, found.stored.hash);
+    content_hash_result(verification->hash, found.stored.hash);
     memcpy(found.hash, found.stored.hash, sizeof found.hash);
     return found;
 }
 
 enum outcome
-content_verify(struct job *job, struct verification *proof, const struct copy *recorded,
+content_verify(struct job *job, struct verification *verification, const struct copy *recorded,
     struct copy *found, struct report *report)
 {
     const struct message_item *row = &job->item.row;
-    const enum outcome outcome = verify_copy(job_place(job), proof,
+    const enum outcome outcome = verify_copy(job_place(job), verification,
         &(struct fingerprint){ .size = row->size + row->size / 16 + 4096 }, report);
 
     if (outcome != DONE)
         return outcome;
-    *found = content_found(proof, row->mtime_ns);
-    if (recorded->exists && content_hash_is(proof->hash, recorded->stored.hash))
+    *found = content_found(verification, row->mtime_ns);
+    if (recorded->exists && content_hash_is(verification->hash, recorded->stored.hash))
         *found = *recorded;
     if (copy_has(found, row->hash))
         return DONE;
     if (job->backup->args.backend.encrypted.holder && row->hash.length > 0 &&
         found->stored.size >= row->size)
-        return prove_with_key(job, proof->path, found, report);
+        return verify_with_key(job, verification->path, found, report);
     return refuse(job, job->backup->args.backend.name, report);
 }
 
@@ -151,7 +153,7 @@ content_write_inlined(struct job *job, struct report *report)
 }
 
 /* Bytes from the server, or else from a file in this place. */
-struct source {
+struct content_source {
     struct pull *pull;
     const char *path;
     uint64_t offset;
@@ -161,7 +163,8 @@ struct source {
 };
 
 static enum outcome
-read_here(struct job *job, const struct source *source, struct body *body, struct report *report)
+read_here(struct job *job, const struct content_source *source, struct body *body,
+    struct report *report)
 {
     const uint64_t left = source->whole.size - source->offset;
     struct reading reading = { .path = source->path,
@@ -180,7 +183,7 @@ read_here(struct job *job, const struct source *source, struct body *body, struc
 
 /* Return true if the content has ended too early, or is complete with another hash. */
 static bool
-is_wrong(struct source *source, size_t last_piece_bytes)
+is_wrong(struct content_source *source, size_t last_piece_bytes)
 {
     const bool has_hash = source->pull || fingerprint_is_known(&source->whole);
 
@@ -194,7 +197,7 @@ is_wrong(struct source *source, size_t last_piece_bytes)
  * hash fits all content.
  */
 static enum outcome
-next_piece(struct job *job, struct source *source, struct body *body, struct report *report)
+next_piece(struct job *job, struct content_source *source, struct body *body, struct report *report)
 {
     struct piece piece;
     enum outcome outcome = source->pull ? pull_next(source->pull, &piece, report)
@@ -213,7 +216,7 @@ next_piece(struct job *job, struct source *source, struct body *body, struct rep
 }
 
 static enum outcome
-write_from(struct job *job, struct source *source, struct report *report)
+write_from(struct job *job, struct content_source *source, struct report *report)
 {
     const uint64_t head = source->offset;
     struct body body;
@@ -238,7 +241,9 @@ write_from(struct job *job, struct source *source, struct report *report)
 enum outcome
 content_rewrite(struct job *job, const char *path, const struct copy *copy, struct report *report)
 {
-    struct source source = { .path = path, .whole = copy->stored, .hash = content_hash_new() };
+    struct content_source source = { .path = path,
+        .whole = copy->stored,
+        .hash = content_hash_new() };
     const enum outcome outcome = write_from(job, &source, report);
 
     content_hash_free(&source.hash);
@@ -248,7 +253,7 @@ content_rewrite(struct job *job, const char *path, const struct copy *copy, stru
 /* ---- content from the server --------------------------------------------------------------- */
 
 static enum outcome
-fetch_rest(struct job *job, struct source *source, struct report *report)
+fetch_rest(struct job *job, struct content_source *source, struct report *report)
 {
     const struct message_item *row = &job->item.row;
     enum outcome outcome;
@@ -268,7 +273,7 @@ fetch_rest(struct job *job, struct source *source, struct report *report)
 enum outcome
 content_fetch(struct job *job, struct report *report)
 {
-    struct source source = { .hash = content_hash_new() };
+    struct content_source source = { .hash = content_hash_new() };
     const enum outcome outcome = fetch_rest(job, &source, report);
 
     content_hash_free(&source.hash);
@@ -285,7 +290,7 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
 {
     struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
-    struct source source = { .path = job->item.path, .whole.size = head->size };
+    struct content_source source = { .path = job->item.path, .whole.size = head->size };
     const bool can_extend = backup_has(self, EXTENDS) && is_plain(job);
     const bool has_same_metadata =
         job->old.row.mode == row->mode && job->old.copy.label == row->label;
@@ -320,10 +325,10 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
         .path = other->path,
         .to = job->item.path,
         .mode = entry->mode };
-    struct verification proof = { .path = other->path };
-    enum outcome outcome = verify_copy(job_place(job), &proof, &other->copy.stored, report);
+    struct verification verification = { .path = other->path };
+    enum outcome outcome = verify_copy(job_place(job), &verification, &other->copy.stored, report);
 
-    verification_fini(&proof);
+    verification_fini(&verification);
     if (outcome == DONE ||
         (report->cause == CAUSE_PERMISSION_DENIED && is_equal && !(entry->mode & 0400)))
         outcome = job_change(job, change, report);

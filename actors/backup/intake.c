@@ -15,7 +15,7 @@
 enum {
     SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
     FIRST_EPOCH = 1,         /* a log is opened for writing only once */
-    HEADER_ROOM = 2 * PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES,
+    HEADER_CAPACITY = 2 * PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES,
     IDLE_MS = 200,   /* flush after this time without a new record */
     LATE_MS = 5000,  /* flush at the latest after this time */
     AGAIN_MS = 60000 /* the log stays off this long after a failure */
@@ -60,18 +60,18 @@ intake_directory(int root)
 enum outcome
 intake_remove(int root, int directory, const char *name, struct report *report)
 {
-    char aside[sizeof BACKEND_TEMPORARY + 16];
+    char trash[sizeof BACKEND_TEMPORARY + 16];
     void *stream = NULL;
     const char *file;
     unsigned char type;
 
-    snprintf(aside, sizeof aside, BACKEND_TEMPORARY "%016" PRIx64, clock_wall_ns());
-    if (disk->renameat(root, INTAKE_NAME, root, aside) != 0 || disk->sync(root) != 0)
+    snprintf(trash, sizeof trash, BACKEND_TEMPORARY "%016" PRIx64, clock_wall_ns());
+    if (disk->renameat(root, INTAKE_NAME, root, trash) != 0 || disk->sync(root) != 0)
         return report_errno(report, errno, "%s: cannot remove the log %s", name, INTAKE_NAME);
     while (disk->list(directory, &stream, &file, &type) > 0)
         disk->unlinkat(directory, file, 0);
     disk->list_end(&stream);
-    disk->unlinkat(root, aside, AT_REMOVEDIR);
+    disk->unlinkat(root, trash, AT_REMOVEDIR);
     return DONE;
 }
 
@@ -167,7 +167,7 @@ enum outcome
 intake_add(struct intake *intake, const struct message_item *row, struct view content,
     struct report *report)
 {
-    char header[HEADER_ROOM];
+    char header[HEADER_CAPACITY];
     const struct message message = { .tag = ITEM, .item = *row };
     const size_t length = message_pack(&message, header, sizeof header);
     enum outcome outcome = make_log(intake, report);
@@ -184,7 +184,7 @@ enum outcome
 intake_commit(struct intake *intake, const struct message_segment *head, struct report *report)
 {
     const uint64_t now = clock_ms();
-    char end[HEADER_ROOM];
+    char end[HEADER_CAPACITY];
     const size_t length =
         message_pack(&(struct message){ .tag = SEGMENT, .segment = *head }, end, sizeof end);
 
@@ -237,7 +237,7 @@ intake_is_empty(const struct intake *intake)
 }
 
 bool
-intake_has_room(const struct intake *intake)
+intake_accepts_changes(const struct intake *intake)
 {
     const bool is_full = intake->wal && wal_segment(intake->wal) > intake->first_segment;
 
@@ -251,7 +251,7 @@ intake_due_ms(const struct intake *intake)
 
     if (intake->records == 0)
         return UINT64_MAX;
-    if (!intake_has_room(intake))
+    if (!intake_accepts_changes(intake))
         return 0;
     return idle < late ? idle : late;
 }

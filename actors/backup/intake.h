@@ -56,7 +56,7 @@ void intake_free(struct intake **);
 
 bool intake_is_empty(const struct intake *); /* every logged change is flushed */
 /* True if the log accepts more changes. False for a while after a failure. */
-bool intake_has_room(const struct intake *);
+bool intake_accepts_changes(const struct intake *);
 /* The time for the flush that empties the log. UINT64_MAX: the log is empty. */
 uint64_t intake_due_ms(const struct intake *);
 

@@ -143,7 +143,7 @@ read_log(struct redoing *self, int directory, struct report *report)
 
 /* Return true for a harmless refusal. Later records may have filled or removed a directory. */
 static bool
-is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
+is_harmless(uint64_t kind, enum outcome outcome, enum cause cause)
 {
     if (outcome == REFUSED && kind == REMOVE)
         return cause == CAUSE_DIRECTORY_NOT_EMPTY || cause == CAUSE_NOT_A_DIRECTORY;
@@ -189,7 +189,7 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
     self->path[m->path.length] = '\0';
     outcome = backend_do(self->kind, self->backend, &change, record->content.at, report);
     add_item(self, record, outcome == DONE);
-    return outcome == DONE || is_moot(m->kind, outcome, report->cause) ? DONE : RETRY;
+    return outcome == DONE || is_harmless(m->kind, outcome, report->cause) ? DONE : RETRY;
 }
 
 static enum outcome

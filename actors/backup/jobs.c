@@ -1,7 +1,7 @@
 /*
  * jobs - the rows under way.
  *
- *     offered ──OFFERED──▶ new ──▶ announced ──flush──▶ locking ──▶ ready ──▶ running ──▶ ended
+ *     offered ──OFFERED──▶ unannounced ──▶ announced ──flush──▶ locking ──▶ ready ──▶ running ──▶ ended
  *
  * A job locks its path with the whole subtree, so overlapping rows keep their order. Each job runs
  * in a fiber. Large files wait for memory in a queue of their own, and delay no small file. A row
@@ -39,7 +39,7 @@ list_of(struct job *job)
 {
     struct jobs *jobs = &job->backup->jobs;
     struct job **const lists[] = { [JOB_OFFERED] = &jobs->offered,
-        [JOB_NEW] = &jobs->new,
+        [JOB_UNANNOUNCED] = &jobs->unannounced,
         [JOB_ANNOUNCED] = &jobs->announced,
         [JOB_LOCKING] = &jobs->locking,
         [JOB_READY] = job->reserved > 0 ? &jobs->large : &jobs->small,
@@ -207,17 +207,17 @@ on_offered(void *arg, struct envelope *envelope)
     whole_note_offered(self, m);
     jobs->read.position = m->position;
     if (m->is_last && !jobs->has_all) { /* rows may have waited for this moment */
-        self->retries.mended |= UINT64_C(1) << CAUSE_NONE;
+        self->retries.solved_causes |= UINT64_C(1) << CAUSE_NONE;
         self->retries.due_ms = 0;
     }
     jobs->has_all = m->is_last;
     if (m->is_last)
-        jobs->read = (struct mark){ m->position, { m->position, m->seq, m->at_ms } };
+        jobs->read = (struct read_position){ m->position, { m->position, m->seq, m->at_ms } };
     if (!jobs->offered)
         rounds_want(self, false);
     while (jobs->offered) {
         rounds_note_offer(self, &jobs->offered->offer, is_starved(jobs));
-        job_move(jobs->offered, JOB_NEW);
+        job_move(jobs->offered, JOB_UNANNOUNCED);
     }
 }
 
@@ -340,26 +340,26 @@ announce(struct job *job)
 void
 jobs_announce(struct backup *self)
 {
-    while (self->jobs.new) {
-        if (self->jobs.new->run == apply_row)
-            announce(self->jobs.new);
-        job_move(self->jobs.new, JOB_ANNOUNCED);
+    while (self->jobs.unannounced) {
+        if (self->jobs.unannounced->run == apply_row)
+            announce(self->jobs.unannounced);
+        job_move(self->jobs.unannounced, JOB_ANNOUNCED);
     }
 }
 
 void
 jobs_release(struct backup *self)
 {
-    char kept[KEPT_PATH_BYTES];
+    char id_path[KEPT_PATH_BYTES];
 
     while (self->jobs.announced) {
         struct job *job = self->jobs.announced;
 
         if (job->task.content_id)
-            kept_path(kept, job->task.content_id);
+            kept_path(id_path, job->task.content_id);
         job_move(job, JOB_LOCKING);
         path_lock_request(self->jobs.locks, &job->lock, job->item.path,
-            job->task.content_id ? kept : NULL);
+            job->task.content_id ? id_path : NULL);
     }
 }
 

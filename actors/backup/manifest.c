@@ -243,7 +243,7 @@ manifest_logged(struct manifest *self)
 static bool
 needs_rewrite(const struct manifest *self)
 {
-    return self->has_segments && (self->has_gap || self->has_secrets || self->is_doubted);
+    return self->has_segments && (self->has_gap || self->has_secrets || self->may_be_replaced);
 }
 
 bool
@@ -271,7 +271,7 @@ manifest_begin_sweep(struct manifest *self)
     if (self->sweep.first > 0 || !(has_grown || needs_rewrite(self)))
         return false;
     self->is_erasing |= self->has_secrets;
-    self->has_secrets = self->is_doubted = false;
+    self->has_secrets = self->may_be_replaced = false;
     self->sweep = (struct sweep){ .first = self->head.number + 1, .after = memory_new(1) };
     return true;
 }
@@ -397,20 +397,20 @@ manifest_save(struct manifest *self, struct report *report)
 }
 
 void
-manifest_tidy(struct manifest *self, struct blocking place, uint64_t seq)
+manifest_remove_obsolete(struct manifest *self, struct blocking place, uint64_t seq)
 {
     struct change removal = { .kind = REMOVE, .path = MANIFEST_REDONE, .seq = seq };
     char path[NAME_BYTES];
-    struct report untold;
+    struct report ignored;
 
     if (self->has_redone)
-        blocking_change(place, &removal, NULL, &untold);
+        blocking_change(place, &removal, NULL, &ignored);
     self->has_redone = false;
     while (self->oldest < self->obsolete && clock_ms() >= self->read_until_ms) {
         const uint64_t number = self->oldest;
 
         removal.path = segment_path(number, path);
-        if (blocking_change(place, &removal, NULL, &untold) != DONE || self->oldest != number)
+        if (blocking_change(place, &removal, NULL, &ignored) != DONE || self->oldest != number)
             return;
         if (++self->oldest % TURN_FILES == 0)
             fiber_pause(place.fiber);
@@ -707,13 +707,13 @@ manifest_check(struct manifest *self, struct blocking place)
         ? self->head.first
         : self->checked + 1;
     struct segment segment = { .is_valid = false };
-    struct report untold;
+    struct report ignored;
 
     if (self->sweep.first > 0 || number > self->head.number)
         return;
     self->checked = number;
     /* A sweep may begin, and even end, during the read. */
-    if (read_segment(place, number, &segment, &untold) == DONE && !segment.is_valid &&
+    if (read_segment(place, number, &segment, &ignored) == DONE && !segment.is_valid &&
         number >= self->head.first && self->sweep.first == 0) {
         LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
         self->has_gap = true;

@@ -26,9 +26,9 @@ struct manifest {
     struct message_segment head;
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
-    bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
-    bool is_doubted;  /* set by the owner: a late request may have replaced a segment */
-    bool had_plain;   /* at the opening: old items may tell about former plain copies */
+    bool has_secrets;     /* set by the owner: old items tell about content that is now encrypted */
+    bool may_be_replaced; /* set by the owner: a late request may have replaced a segment */
+    bool had_plain;       /* at the opening: old items may tell about former plain copies */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
@@ -115,6 +115,6 @@ bool manifest_wants_save(const struct manifest *);
 /* Commit the index. Flushed segments must have all items, and the last segment all open rows. */
 enum outcome manifest_save(struct manifest *, struct report *);
 /* Remove the files that a saved index has made obsolete. A failure only wastes space. */
-void manifest_tidy(struct manifest *, struct blocking, uint64_t seq);
+void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 
 #endif

@@ -24,16 +24,16 @@
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct verification proof = { .path = job->item.path };
-    const enum outcome outcome =
-        verify_copy(job_place(job), &proof, &(struct fingerprint){ .size = entry->size }, report);
+    struct verification verification = { .path = job->item.path };
+    const enum outcome outcome = verify_copy(job_place(job), &verification,
+        &(struct fingerprint){ .size = entry->size }, report);
 
-    if (outcome == DONE && !content_hash_is(proof.hash, job->old.copy.stored.hash)) {
-        job->old.copy = content_found(&proof, entry->mtime_ns);
+    if (outcome == DONE && !content_hash_is(verification.hash, job->old.copy.stored.hash)) {
+        job->old.copy = content_found(&verification, entry->mtime_ns);
         job->old.copy.label = LABEL_UNKNOWN;
         job->item.copy = job->old.copy;
     }
-    verification_fini(&proof);
+    verification_fini(&verification);
     return outcome == RETRY ? RETRY : DONE;
 }
 

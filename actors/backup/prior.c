@@ -221,7 +221,7 @@ release(struct job *job, struct item *listed)
 {
     struct backup *self = job->backup;
     struct item *prior = &job->old;
-    struct report untold;
+    struct report ignored;
     enum disposal disposal;
     enum outcome outcome;
 
@@ -236,7 +236,7 @@ release(struct job *job, struct item *listed)
     self->whole.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
-    outcome = prior->copy.exists ? remove_content(job, prior, disposal, &untold) : DONE;
+    outcome = prior->copy.exists ? remove_content(job, prior, disposal, &ignored) : DONE;
     if (outcome != RETRY && job_await_index(job))
         manifest_put_copy(&self->manifest, prior->path, NULL);
     else

@@ -22,7 +22,7 @@ enum {
 
 struct pull {
     UT_hash_handle hh;        /* by ticket */
-    struct pull *prev, *next; /* in `hungry`, while `wanted` > 0 */
+    struct pull *prev, *next; /* in `needing_credit`, while `wanted` > 0 */
     uint64_t ticket;
     struct backup *backup;
     struct fiber *fiber;
@@ -90,7 +90,7 @@ stop(struct pull *pull)
     struct pulls *pulls = &pull->backup->pulls;
 
     if (pull->wanted > 0)
-        DL_DELETE(pulls->hungry, pull);
+        DL_DELETE(pulls->needing_credit, pull);
     assert(pulls->under_way >= pull->granted);
     pulls->under_way -= pull->granted;
     pull->wanted = pull->granted = 0;
@@ -111,9 +111,9 @@ pull_begin(struct job *job, uint64_t offset)
     pull->wanted = form_size_max(job->item.row.size - offset);
     pull->is_small = job->reserved == 0;
     if (job->offer.awaited)
-        DL_PREPEND(self->pulls.hungry, pull);
+        DL_PREPEND(self->pulls.needing_credit, pull);
     else
-        DL_APPEND(self->pulls.hungry, pull);
+        DL_APPEND(self->pulls.needing_credit, pull);
     return pull;
 }
 
@@ -180,7 +180,7 @@ pull_ask(struct job *job, enum pull_kind kind, struct report *report)
 }
 
 enum outcome
-pull_proof(struct backup *self, struct fiber *fiber, struct message_verify_copy question,
+pull_verification(struct backup *self, struct fiber *fiber, struct message_verify_copy question,
     bool *is_outdated, struct report *report)
 {
     struct pull *pull = pull_new(self, fiber, NULL);
@@ -267,7 +267,7 @@ grant(struct backup *self, struct pull *pull)
         pull->wanted -= credit;
     }
     if (pull->wanted == 0)
-        DL_DELETE(pulls->hungry, pull);
+        DL_DELETE(pulls->needing_credit, pull);
     return true;
 }
 
@@ -277,7 +277,7 @@ pulls_work(struct backup *self)
     struct pull *pull, *next;
 
     for (int is_small = true; is_small >= false; is_small--)
-        DL_FOREACH_SAFE(self->pulls.hungry, pull, next)
+        DL_FOREACH_SAFE(self->pulls.needing_credit, pull, next)
         {
             if (pull->is_small == is_small && !grant(self, pull))
                 return self->pulls.under_way == 0 || rate_due_ms(&self->pulls.rate) > clock_ms()

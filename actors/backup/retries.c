@@ -72,7 +72,7 @@ note_success(struct backup *self, const struct item *old)
 {
     struct retries *retries = &self->retries;
 
-    retries->mended |= UINT64_C(1) << cause_of(old) | UINT64_C(1) << CAUSE_NONE;
+    retries->solved_causes |= UINT64_C(1) << cause_of(old) | UINT64_C(1) << CAUSE_NONE;
     retries->probes = 0;
     retries->due_ms = 0;
 }
@@ -218,8 +218,8 @@ retries_work(struct backup *self)
     if (retries->asked >= PAGE_ITEMS || self->rounds.flushed == 0)
         return UINT64_MAX;
     if (retries->asked == 0 && catalog_items_due_ms(index) > now_ms)
-        for (; retries->mended != 0; retries->mended &= retries->mended - 1)
-            catalog_items_hurry(index, "/", (enum cause) __builtin_ctzll(retries->mended));
+        for (; retries->solved_causes != 0; retries->solved_causes &= retries->solved_causes - 1)
+            catalog_items_hurry(index, "/", (enum cause) __builtin_ctzll(retries->solved_causes));
     if (catalog_items_due_ms(index) <= now_ms)
         free(ask_for(self,
             &(struct item_search){ ITEMS_DUE, .number = now_ms, .limit = PAGE_ITEMS }));

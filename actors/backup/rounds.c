@@ -40,7 +40,7 @@ enum {
 static void
 send_part(struct backup *self, enum place_state state, struct view results)
 {
-    const struct mark *cursor = &self->rounds.cursor;
+    const struct read_position *cursor = &self->rounds.cursor;
     const uint64_t now_ms = clock_ms();
     struct body body;
 
@@ -207,7 +207,7 @@ static bool
 needs_segment(const struct backup *self)
 {
     const struct rounds *rounds = &self->rounds;
-    const bool is_awaited = self->jobs.new || rounds->is_urgent || rounds->is_saving;
+    const bool is_awaited = self->jobs.unannounced || rounds->is_urgent || rounds->is_saving;
     const bool is_due = rounds->waiting == 0 || clock_ms() >= rounds->written_ms + FULL_MS;
 
     return is_awaited || is_due || has_logged_changes(self);
@@ -272,12 +272,12 @@ save_index(struct backup *self, struct fiber *fiber, struct report *report)
 }
 
 static enum outcome
-tidy_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+cleanup_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
 
     (void) arg, (void) report;
-    manifest_tidy(&self->manifest, backup_place(self, fiber), ++self->number);
+    manifest_remove_obsolete(&self->manifest, backup_place(self, fiber), ++self->number);
     return DONE;
 }
 
@@ -293,7 +293,7 @@ round_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome != DONE)
         backup_fail(self, report);
     else if (saves && !self->rounds.is_full)
-        fiber_start(&self->jobs.fibers, tidy_job, NULL, NULL);
+        fiber_start(&self->jobs.fibers, cleanup_job, NULL, NULL);
     return outcome;
 }
 
@@ -303,7 +303,7 @@ rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report
     struct backup *self = owner;
     const enum outcome outcome = save_index(self, fiber, report);
 
-    return outcome == DONE && !backup_is_volatile(self) ? claim_tend(fiber, self, arg, report)
+    return outcome == DONE && !backup_is_volatile(self) ? claim_renew(fiber, self, arg, report)
                                                         : outcome;
 }
 
@@ -317,16 +317,17 @@ may_log(struct backup *self)
         self->rounds.is_urgent || self->rounds.is_full || self->rounds.results.length > 0;
     size_t bytes = 0;
 
-    if (!self->intake || !self->jobs.new || !intake_has_room(self->intake) || needs_round)
+    if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||
+        needs_round)
         return false;
     for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
          job = job->newer) {
         bytes += body_view(&job->body).length + job->item.row.path.length;
-        if (job->state != JOB_NEW || !job->offer.awaited || job->item.row.size > LOGGED_BYTES_MAX ||
-            bytes > GROUP_BYTES_MAX)
+        if (job->state != JOB_UNANNOUNCED || !job->offer.awaited ||
+            job->item.row.size > LOGGED_BYTES_MAX || bytes > GROUP_BYTES_MAX)
             return false;
     }
-    for (struct job *job = self->jobs.new; job; job = job->next)
+    for (struct job *job = self->jobs.unannounced; job; job = job->next)
         if (!apply_is_simple(job))
             return false;
     return !self->jobs.running && !self->jobs.ended;
@@ -345,22 +346,22 @@ log_and_apply(struct backup *self)
     struct bytes results;
 
     assert(!self->jobs.running && !self->jobs.ended); /* no unlogged change awaits a flush */
-    for (struct job *job = self->jobs.new; job &&outcome == DONE; job = job->next)
+    for (struct job *job = self->jobs.unannounced; job && outcome == DONE; job = job->next)
         outcome = intake_add(self->intake, &job->item.row, body_view(&job->body), &report);
     if (outcome != DONE || intake_commit(self->intake, &head, &report) != DONE ||
         claim_check_path(self, &report) != DONE)
         return;
-    while (self->jobs.new &&apply_simply(self->jobs.new, &report) == DONE)
-        job_record(self->jobs.new, DONE, NULL);
-    if (self->jobs.new && self->jobs.ended)
+    while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
+        job_record(self->jobs.unannounced, DONE, NULL);
+    if (self->jobs.unannounced && self->jobs.ended)
         whole_give_up(self);
     manifest_logged(&self->manifest);
     results = seal_jobs(self);
     end_sealed(self);
-    if (!self->jobs.new)
+    if (!self->jobs.unannounced)
         whole_note_saved(self);
     report_results(self, &results);
-    self->rounds.waiting = self->jobs.new != NULL;
+    self->rounds.waiting = self->jobs.unannounced != NULL;
 }
 
 /* ---- when ---------------------------------------------------------------------------------- */
@@ -457,7 +458,7 @@ rounds_work(struct backup *self)
     uint64_t due_ms;
 
     if (clock_ms() >= claim_due_ms(self))
-        fiber_start(&self->jobs.fibers, claim_tend, NULL, NULL);
+        fiber_start(&self->jobs.fibers, claim_renew, NULL, NULL);
     if (rounds->fibers.running || self->phase != FOLLOWING)
         return UINT64_MAX;
     start_own_work(self);

@@ -22,20 +22,20 @@ differs(const struct job *job, struct report *report)
 }
 
 static enum outcome
-prove(struct job *job, const char *path, struct copy *found, struct report *report)
+verify_content(struct job *job, const char *path, struct copy *found, struct report *report)
 {
-    struct verification proof = { .path = path, .owner = job->item.path };
+    struct verification verification = { .path = path, .owner = job->item.path };
     enum outcome outcome;
     struct report failure;
 
     manifest_get(&job->backup->manifest, path, &job->old);
-    outcome = content_verify(job, &proof, &job->old.copy, found, report);
+    outcome = content_verify(job, &verification, &job->old.copy, found, report);
     if (found->exists && job->item.row.hash.length == 0)
         outcome = DONE;
     if (job->task.kind == TASK_VERIFY && is_wrong_copy(outcome, report) &&
-        content_set_aside(job, &proof, false, &failure) != DONE)
+        content_set_aside(job, &verification, false, &failure) != DONE)
         *report = failure;
-    verification_fini(&proof);
+    verification_fini(&verification);
     return outcome;
 }
 
@@ -44,7 +44,7 @@ prove(struct job *job, const char *path, struct copy *found, struct report *repo
  * OpenViking has redirected gets its hash only after some backup keeps the file.
  */
 static enum outcome
-keep(struct job *job, const char *kept, struct report *report)
+keep(struct job *job, const char *id_path, struct report *report)
 {
     struct lookup here = { .path = job->item.path };
     struct copy found = { .exists = false };
@@ -57,27 +57,27 @@ keep(struct job *job, const char *kept, struct report *report)
     if (outcome == DONE && entry_difference(&here.entry, &wanted))
         return differs(job, report);
     if (outcome == DONE && job->item.row.hash.length > 0)
-        outcome = prove(job, job->item.path, &found, report);
+        outcome = verify_content(job, job->item.path, &found, report);
     if (is_wrong_copy(outcome, report))
         return differs(job, report);
     if (outcome == DONE)
         outcome = job_change(job,
-            (struct change){ .kind = LINK, .path = job->item.path, .to = kept }, report);
+            (struct change){ .kind = LINK, .path = job->item.path, .to = id_path }, report);
     if (outcome == DONE && job_await_index(job))
-        manifest_put_copy(&job->backup->manifest, kept, &found);
+        manifest_put_copy(&job->backup->manifest, id_path, &found);
     return outcome;
 }
 
 static enum outcome
-check_form(struct job *job, const char *kept, struct report *report)
+check_form(struct job *job, const char *id_path, struct report *report)
 {
     struct copy found = { .exists = false };
     enum outcome outcome;
 
-    if (manifest_get(&job->backup->manifest, kept, &job->old) &&
+    if (manifest_get(&job->backup->manifest, id_path, &job->old) &&
         copy_has(&job->old.copy, job->item.row.hash))
         return DONE;
-    outcome = prove(job, kept, &found, report);
+    outcome = verify_content(job, id_path, &found, report);
     return outcome == DONE && !copy_has(&found, job->item.row.hash) ? differs(job, report)
                                                                     : outcome;
 }
@@ -192,11 +192,12 @@ static enum outcome
 prune(struct job *job, struct report *report)
 {
     const struct view wanted = job->item.row.path;
-    const bool is_kept = path_is_under(wanted, view_of(KEPT_DIRECTORY));
+    const bool is_redirected = path_is_under(wanted, view_of(KEPT_DIRECTORY));
     struct lookup here = { .path = job->item.path };
     enum outcome outcome;
 
-    if (path_is_internal(wanted) && !is_kept && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
+    if (path_is_internal(wanted) && !is_redirected &&
+        !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
     if (job->task.kind == TASK_REMOVE_EMPTY &&
         (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
@@ -215,13 +216,14 @@ prune(struct job *job, struct report *report)
 enum outcome
 task_run(struct job *job, struct report *report)
 {
-    char kept[KEPT_PATH_BYTES];
+    char id_path[KEPT_PATH_BYTES];
 
-    kept_path(kept, job->task.content_id);
+    kept_path(id_path, job->task.content_id);
     switch (job->task.kind) {
-    case TASK_KEEP: return keep(job, kept, report);
-    case TASK_VERIFY: return prove(job, kept, &(struct copy){ .exists = false }, report);
-    case TASK_CHECK_FORM: return check_form(job, kept, report);
+    case TASK_KEEP: return keep(job, id_path, report);
+    case TASK_VERIFY:
+        return verify_content(job, id_path, &(struct copy){ .exists = false }, report);
+    case TASK_CHECK_FORM: return check_form(job, id_path, report);
     case TASK_SWEEP: return sweep(job, report);
     default: return prune(job, report);
     }

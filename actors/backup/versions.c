@@ -103,7 +103,7 @@ versions_read(struct backup *self, struct fiber *fiber, struct reading *reading,
     wanted.mtime_ns = found.entry.mtime_ns;
     if (outcome == DONE)
         outcome = fingerprint_is_known(&wanted)
-            ? read_verified(&self->versions.proved, place, reading, &wanted, VERIFIED_FIRST_BYTES,
+            ? read_verified(&self->versions.verified, place, reading, &wanted, VERIFIED_FIRST_BYTES,
                   report)
             : blocking_read(place, reading, report);
     if (is_wrong_copy(outcome, report))
@@ -130,7 +130,7 @@ static enum outcome
 count_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
-    struct kept_versions *versions = arg;
+    struct version_usage *versions = arg;
     struct old_versions all = { .before_ns = clock_wall_ns() };
     const uint64_t estimate = versions->bytes;
     const enum outcome outcome = self->args.kind->versions(self->backend, fiber, &all, report);
@@ -149,7 +149,7 @@ count_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 void
 versions_work(struct backup *self)
 {
-    struct kept_versions *versions = &self->versions;
+    struct version_usage *versions = &self->versions;
 
     if (self->args.backend.keep_days == 0 || !self->args.kind->versions || versions->is_counting ||
         clock_ms() < versions->count_ms)

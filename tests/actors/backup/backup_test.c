@@ -12,16 +12,16 @@
 
 #define WORKSPACE "7d1c1e5a-0000-4000-8000-000000000001"
 
-enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16 };
+enum { TIMEOUT_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16 };
 
 static char place[64];
 static struct actor *backup;
 static struct inbox *server;
-static zsock_t *mouth; /* sends to the backup */
+static zsock_t *to_backup; /* sends to the backup */
 static struct report report;
 
 /* The messages of the backup so far. */
-static struct heard {
+static struct received {
     uint64_t session, followed, cursor, saved;
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */
@@ -33,19 +33,19 @@ static struct heard {
     bool is_open, is_down, was_accessed;
     enum outcome access;
     char read[8];
-} heard;
+} received;
 static uint64_t deadline_ms, series = 7;
 
 /* ---- the server ----------------------------------------------------------------------------- */
 
 static void
-say(struct message message, struct view bytes)
+send_to_backup(struct message message, struct view bytes)
 {
     struct body body;
 
     body_copy(&body, bytes);
-    check(message_send(zsock_resolve(mouth), view_of(""), &message, &body));
-    deadline_ms = clock_ms() + PATIENCE_MS;
+    check(message_send(zsock_resolve(to_backup), view_of(""), &message, &body));
+    deadline_ms = clock_ms() + TIMEOUT_MS;
 }
 
 static void
@@ -53,43 +53,47 @@ on_progress(const struct message_progress *progress, struct view results)
 {
     struct message m;
 
-    heard.is_open = progress->state == PLACE_OPEN;
-    heard.is_down = progress->reason.length > 0;
-    heard.cursor = progress->cursor;
-    heard.saved = progress->saved;
+    received.is_open = progress->state == PLACE_OPEN;
+    received.is_down = progress->reason.length > 0;
+    received.cursor = progress->cursor;
+    received.saved = progress->saved;
     while (message_next(&results, &m)) {
         if (m.result.kind == RESULT_FAILED)
-            heard.failed = m.result.position;
-        heard.rows[m.result.position].has_ended = m.result.kind == RESULT_ROW;
-        heard.rows[m.result.position].is_orphaned = m.result.orphaned;
-        heard.rows[m.result.position].outcome = m.result.outcome;
+            received.failed = m.result.position;
+        received.rows[m.result.position].has_ended = m.result.kind == RESULT_ROW;
+        received.rows[m.result.position].is_orphaned = m.result.orphaned;
+        received.rows[m.result.position].outcome = m.result.outcome;
     }
 }
 
 static void
-hear(void)
+receive(void)
 {
-    struct envelope *envelope = inbox_wait(server, -1, PATIENCE_MS);
+    struct envelope *envelope = inbox_wait(server, -1, TIMEOUT_MS);
     const struct message *m;
 
     check(envelope && clock_ms() < deadline_ms);
     m = envelope_message(envelope);
     if (m->tag == FOLLOW) {
-        heard = (struct heard){ .session = m->follow.session, .followed = m->follow.cursor };
-        say((struct message){ .tag = FEED,
-                .feed = { .session = heard.session, .series = series, .cursor = heard.followed } },
+        received = (struct received){ .session = m->follow.session, .followed = m->follow.cursor };
+        send_to_backup((struct message){ .tag = FEED,
+                           .feed = { .session = received.session,
+                               .series = series,
+                               .cursor = received.followed } },
             view_of(""));
     }
     if (m->tag == PULL && m->pull.kind == PULL_CONTENT) {
-        heard.pull = m->pull.ticket;
-        heard.offset = m->pull.offset;
+        received.pull = m->pull.ticket;
+        received.offset = m->pull.offset;
     }
     if (m->tag == PULL && (m->pull.kind == PULL_PRESENCE || m->pull.kind == PULL_VERIFICATION))
-        say((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket }, view_of(""));
+        send_to_backup((struct message){ .tag = PIECE, .piece.ticket = m->pull.ticket },
+            view_of(""));
     if (m->tag == ACCESSED) {
-        heard.was_accessed = true;
-        heard.access = m->accessed.outcome;
-        snprintf(heard.read, sizeof heard.read, "%.*s", VIEW(body_view(envelope_body(envelope))));
+        received.was_accessed = true;
+        received.access = m->accessed.outcome;
+        snprintf(received.read, sizeof received.read, "%.*s",
+            VIEW(body_view(envelope_body(envelope))));
     }
     if (m->tag == PROGRESS)
         on_progress(&m->progress, body_view(envelope_body(envelope)));
@@ -101,7 +105,7 @@ start(void)
 {
     struct bytes known = { NULL, 0, 0 };
 
-    heard = (struct heard){ .session = 0 };
+    received = (struct received){ .session = 0 };
     server = inbox_open("server");
     backup = actor_start(&backup_actor, "backup/0",
         &(struct backup_args){ .kind = backend_kind_find("local"),
@@ -110,29 +114,30 @@ start(void)
             .relay = "server",
             .piece_bytes = 4096 },
         &report);
-    mouth = zsock_new_push(">inproc://knarr/backup/0");
-    check(backup && mouth);
+    to_backup = zsock_new_push(">inproc://knarr/backup/0");
+    check(backup && to_backup);
     message_append(&(struct message){ .tag = KNOWN, .known.name = view_of("b1") }, &known);
-    say((struct message){ .tag = ASSIGN,
-            .assign = { .session = 1,
-                .name = view_of("b1"),
-                .receives = true,
-                .marker = view_of(WORKSPACE "\nworkspace " WORKSPACE "\nrole primary\n"
-                                            "life 8a1f0c2299d3b5e7 0\n") } },
+    send_to_backup((struct message){ .tag = ASSIGN,
+                       .assign = { .session = 1,
+                           .name = view_of("b1"),
+                           .receives = true,
+                           .marker = view_of(WORKSPACE "\nworkspace " WORKSPACE "\nrole primary\n"
+                                                       "life 8a1f0c2299d3b5e7 0\n") } },
         bytes_view(&known));
     bytes_free(&known);
-    say((struct message){ .tag = TUNE,
+    send_to_backup(
+        (struct message){ .tag = TUNE,
             .tune = { .window_bytes = 1 << 20, .interval_ms = HOUR_MS, .quarantine_ms = HOUR_MS } },
         view_of(""));
-    while (!heard.is_open && !heard.is_down)
-        hear();
+    while (!received.is_open && !received.is_down)
+        receive();
 }
 
 static void
 stop(void)
 {
     actor_stop(&backup);
-    zsock_destroy(&mouth);
+    zsock_destroy(&to_backup);
     inbox_close(&server);
 }
 
@@ -149,15 +154,15 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
         item.row.size = strlen(content);
     }
     item_pack(&item, &packed);
-    m.session = heard.session;
+    m.session = received.session;
     m.item = bytes_view(&packed);
-    say((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
-    say((struct message){ .tag = OFFERED,
-            .offered = { .session = heard.session,
-                .position = row.position,
-                .is_last = true,
-                .seq = row.seq,
-                .wall_ns = 1 } },
+    send_to_backup((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
+    send_to_backup((struct message){ .tag = OFFERED,
+                       .offered = { .session = received.session,
+                           .position = row.position,
+                           .is_last = true,
+                           .seq = row.seq,
+                           .wall_ns = 1 } },
         view_of(""));
     bytes_free(&packed);
 }
@@ -186,39 +191,39 @@ static const struct message_offer plain, inlined = { .inlined = true },
 static enum outcome
 result_of(uint64_t position)
 {
-    while (!heard.rows[position].has_ended)
-        hear();
-    return heard.rows[position].outcome;
+    while (!received.rows[position].has_ended)
+        receive();
+    return received.rows[position].outcome;
 }
 
 /* False: the row has ended without a transfer. */
 static bool
 pulls(uint64_t position, const char *path, const char *content)
 {
-    heard.pull = 0;
+    received.pull = 0;
     offer(position, path, content, plain);
-    while (!heard.pull && !heard.rows[position].has_ended)
-        hear();
-    return heard.pull != 0;
+    while (!received.pull && !received.rows[position].has_ended)
+        receive();
+    return received.pull != 0;
 }
 
 static void
 supply(const char *content)
 {
-    say((struct message){ .tag = PIECE,
-            .piece = { .ticket = heard.pull, .size = strlen(content) } },
+    send_to_backup((struct message){ .tag = PIECE,
+                       .piece = { .ticket = received.pull, .size = strlen(content) } },
         view_of(content));
 }
 
 static enum outcome
 ask(uint64_t kind, const char *path)
 {
-    say((struct message){ .tag = ACCESS,
-            .access = { .kind = kind, .path = view_of(path), .limit = 7 } },
+    send_to_backup((struct message){ .tag = ACCESS,
+                       .access = { .kind = kind, .path = view_of(path), .limit = 7 } },
         view_of(""));
-    for (heard.was_accessed = false; !heard.was_accessed;)
-        hear();
-    return heard.access;
+    for (received.was_accessed = false; !received.was_accessed;)
+        receive();
+    return received.access;
 }
 
 /* ---- the place ------------------------------------------------------------------------------ */
@@ -240,18 +245,18 @@ manifest_says(const char *path, uint64_t position, enum item_state state)
     struct blocking reader = { .kind = backend_kind_find("local") };
     struct manifest manifest = { .index = NULL };
     struct item item = { .path = NULL };
-    bool is_so;
+    bool is_equal;
 
     check(reader.kind->open(&reader.backend,
               &(struct backend_args){ .name = "b1", .place = place, .is_reader = true },
               &report) == DONE);
     check(manifest_open(&manifest, reader, NULL, &report) == DONE);
-    is_so = manifest_get(&manifest, path, &item) && item.row.position == position &&
+    is_equal = manifest_get(&manifest, path, &item) && item.row.position == position &&
         item.row.state == state;
     item_fini(&item);
     manifest_close(&manifest);
     reader.kind->close(&reader.backend);
-    return is_so;
+    return is_equal;
 }
 
 /* Row 1 is the file /a with the content "old". */
@@ -260,9 +265,9 @@ begin(void)
 {
     check(mkdtemp(strcpy(place, "/tmp/knarr-backup-XXXXXX")));
     start();
-    check(heard.is_open);
+    check(received.is_open);
     offer(1, "/a", "old", inlined);
-    check(result_of(1) == DONE && heard.cursor == 1 && shell("grep -qx old a"));
+    check(result_of(1) == DONE && received.cursor == 1 && shell("grep -qx old a"));
 }
 
 /* Row 2 has brought /b with the content "new", but no flush has followed. /cached is that file. */
@@ -294,11 +299,11 @@ overlapping_rows_keep_their_order_and_other_rows_overtake(void)
     offer(3, "/d/f", NULL, plain);
     offer(4, "/d", "file", inlined);
     offer(5, "/other", "fast", inlined);
-    check(result_of(5) == DONE && heard.cursor == 1);
-    check(!heard.rows[3].has_ended && !heard.rows[4].has_ended);
+    check(result_of(5) == DONE && received.cursor == 1);
+    check(!received.rows[3].has_ended && !received.rows[4].has_ended);
     supply("slow");
     check(result_of(2) == DONE && result_of(3) == DONE && result_of(4) == DONE);
-    check(heard.cursor == 5 && shell("grep -qx file d"));
+    check(received.cursor == 5 && shell("grep -qx file d"));
     end();
 }
 
@@ -308,12 +313,12 @@ the_saved_cursor_passes_a_failed_row_only_with_the_failed_path(void)
     begin();
     check(pulls(2, "/b", "new"));
     supply("bad");
-    while (heard.saved < 2)
-        hear();
+    while (received.saved < 2)
+        receive();
     check(manifest_says("/b", 2, ITEM_FAILED));
     stop();
     start();
-    check(heard.followed == 2 && heard.failed == 2);
+    check(received.followed == 2 && received.failed == 2);
     end();
 }
 
@@ -387,12 +392,12 @@ a_small_file_after_a_pause_waits_for_no_other_row(void)
     real_clock = clock_source;
     clock_source = &skipping;
     begin();
-    while (heard.saved < 1)
-        hear();
-    say((struct message){ .tag = TUNE,
-            .tune = { .window_bytes = 1 << 20,
-                .flush_delay_ms = HOUR_MS,
-                .flush_items = ROWS_MAX } },
+    while (received.saved < 1)
+        receive();
+    send_to_backup((struct message){ .tag = TUNE,
+                       .tune = { .window_bytes = 1 << 20,
+                           .flush_delay_ms = HOUR_MS,
+                           .flush_items = ROWS_MAX } },
         view_of(""));
     skipped_ms = HOUR_MS;
     offer(2, "/b", "alone", inlined);
@@ -429,9 +434,9 @@ static void
 a_row_of_an_earlier_session_is_dropped(void)
 {
     begin();
-    heard.session--;
+    received.session--;
     offer(2, "/a", NULL, plain);
-    heard.session++;
+    received.session++;
     offer(3, "/b", "new", inlined);
     check(result_of(3) == DONE && shell("grep -qx old a"));
     end();
@@ -454,7 +459,7 @@ a_place_whose_flush_fails_is_down(void)
     stop();
     fault_plan("call=syncfs do=EIO");
     start();
-    check(heard.is_down && !heard.is_open);
+    check(received.is_down && !received.is_open);
     end();
 }
 
@@ -468,10 +473,10 @@ a_place_opens_only_after_its_other_writer_has_ended(void)
     other = open(place, O_RDONLY | O_DIRECTORY);
     check(other >= 0 && flock(other, LOCK_EX) == 0);
     start();
-    check(heard.is_down && !heard.session);
+    check(received.is_down && !received.session);
     close(other);
-    while (!heard.is_open)
-        hear();
+    while (!received.is_open)
+        receive();
     end();
 }
 
@@ -480,7 +485,7 @@ a_proxy_reads_copies_but_changes_none(void)
 {
     begin();
     check(ask(REMOVE, "/a") == REFUSED && ask(ACCESS_READ, "/none") == REFUSED);
-    check(ask(ACCESS_READ, "/a") == DONE && strcmp(heard.read, "old") == 0);
+    check(ask(ACCESS_READ, "/a") == DONE && strcmp(received.read, "old") == 0);
     end();
 }
 
@@ -491,7 +496,7 @@ the_place_of_another_workspace_is_not_read(void)
     stop();
     check(shell("sed -i 's/^workspace 7/workspace 8/' .knarr-place"));
     start();
-    check(heard.is_down && ask(ACCESS_READ, "/a") == RETRY && !heard.read[0]);
+    check(received.is_down && ask(ACCESS_READ, "/a") == RETRY && !received.read[0]);
     end();
 }
 
@@ -556,7 +561,7 @@ a_new_place_opens_only_with_a_durable_marker(void)
     check(shell("test -s .knarr-place"));
     fault_plan("call=write do=ENOSPC");
     start();
-    check(heard.is_down && !heard.session);
+    check(received.is_down && !received.session);
     end();
 }
 
@@ -566,9 +571,9 @@ a_file_without_a_row_is_reported_with_each_offer(void)
 {
     begin();
     for (int i = 0; i < 2; i++) {
-        heard.rows[2].has_ended = false;
+        received.rows[2].has_ended = false;
         offer_row(row_at(2, "/a", NO_ROW), NULL, plain);
-        check(result_of(2) == DONE && heard.rows[2].is_orphaned && shell("grep -qx old a"));
+        check(result_of(2) == DONE && received.rows[2].is_orphaned && shell("grep -qx old a"));
     }
     end();
 }
@@ -582,16 +587,16 @@ an_append_with_other_attributes_brings_the_whole_file(void)
 
     begin();
     offer(2, "/a", "older", appended);
-    while (!heard.pull)
-        hear();
-    check(heard.offset == 3);
+    while (!received.pull)
+        receive();
+    check(received.offset == 3);
     supply("er");
     check(result_of(2) == DONE);
     row.label = 1;
     offer_row(row, "older still", appended);
-    for (heard.pull = 0; !heard.pull;)
-        hear();
-    check(heard.offset == 0);
+    for (received.pull = 0; !received.pull;)
+        receive();
+    check(received.offset == 0);
     end();
 }
 
@@ -604,8 +609,8 @@ begin_with_rename_after_whole_point(void)
     begin();
     check(pulls(2, "/failed", "new"));
     supply("bad");
-    while (heard.saved < 2)
-        hear();
+    while (received.saved < 2)
+        receive();
     check(!pulls(3, "/b", "old") && result_of(3) == DONE);
     tombstone.seq = 3;
     offer_row(tombstone, NULL, (struct message_offer){ .moved = true });

@@ -142,7 +142,7 @@ spoil(const char *bytes)
 /* ---- tests ----------------------------------------------------------------------------------- */
 
 static void
-the_last_of_each_path_is_redone(void)
+the_last_committed_change_of_each_path_is_redone(void)
 {
     set_up();
     add(MKDIR, "/d", "");
@@ -160,7 +160,7 @@ the_last_of_each_path_is_redone(void)
 
 /* A concurrent reader sees the newer version, or no file yet. */
 static void
-no_older_version_is_redone(void)
+a_redo_never_replaces_a_newer_version(void)
 {
     set_up();
     log_put("/f", "older");
@@ -172,7 +172,7 @@ no_older_version_is_redone(void)
 }
 
 static void
-what_was_flushed_is_not_redone(void)
+flushed_changes_are_not_redone(void)
 {
     set_up();
     log_put("/f", "flushed");
@@ -183,7 +183,7 @@ what_was_flushed_is_not_redone(void)
 }
 
 static void
-an_empty_log_goes_with_its_user(void)
+an_empty_log_is_removed_at_the_end(void)
 {
     set_up();
     log_put("/f", "x");
@@ -247,7 +247,7 @@ a_damaged_log_keeps_the_place_closed(void)
 }
 
 static void
-what_a_newer_program_logged_is_left_to_it(void)
+records_of_a_newer_program_stay_in_the_log(void)
 {
     set_up();
     log_put("/f", "x");
@@ -259,7 +259,7 @@ what_a_newer_program_logged_is_left_to_it(void)
 }
 
 static void
-what_cannot_be_redone_now_stays(void)
+a_change_whose_redo_fails_stays_in_the_log(void)
 {
     set_up();
     log_put("/f", "x");
@@ -286,50 +286,50 @@ only_one_uses_it(void)
 }
 
 static void
-a_log_that_refuses_is_removed(void)
+a_failed_log_is_removed_after_the_next_flush(void)
 {
     set_up();
     log_put("/f", "x");
-    check(intake_has_room(intake));
+    check(intake_accepts_changes(intake));
     fault_plan("call=datasync path=/.knarr-intake do=EIO");
     add(PUT, "/g", "y");
-    check(commit() == RETRY && !intake_has_room(intake));
+    check(commit() == RETRY && !intake_accepts_changes(intake));
     check(intake_due_ms(intake) == 0);
     fault_plan("call=rename path=/.knarr~ do=EIO");
     check(intake_flushed(intake, &report) == RETRY && stands("/.knarr-intake"));
     fault_plan(NULL);
     check(intake_flushed(intake, &report) == DONE && !stands("/.knarr-intake"));
-    check(intake_is_empty(intake) && !intake_has_room(intake));
+    check(intake_is_empty(intake) && !intake_accepts_changes(intake));
     tear_down();
 }
 
 static void
-a_log_that_cannot_be_made_is_none(void)
+a_log_that_cannot_be_created_is_turned_off(void)
 {
     const struct message_item row = { .kind = REMOVE, .path = view_of("/f") };
 
     set_up();
     fault_plan("call=mkdir path=/.knarr-intake do=ENOSPC");
     check(intake_add(intake, &row, view_of(""), &report) == RETRY);
-    check(intake_is_empty(intake) && !intake_has_room(intake));
+    check(intake_is_empty(intake) && !intake_accepts_changes(intake));
     check(intake_flushed(intake, &report) == DONE);
     tear_down();
 }
 
 static void
-a_full_log_is_due(void)
+a_full_log_asks_for_a_flush(void)
 {
     static char large[64 << 10];
     int count = 0;
 
     set_up();
     memset(large, 'x', sizeof large - 1);
-    while (intake_has_room(intake)) {
+    while (intake_accepts_changes(intake)) {
         log_put("/f", large);
         check(++count < 1000);
     }
     check(count > 32 && intake_due_ms(intake) == 0);
-    check(intake_flushed(intake, &report) == DONE && intake_has_room(intake));
+    check(intake_flushed(intake, &report) == DONE && intake_accepts_changes(intake));
     check(intake_due_ms(intake) == UINT64_MAX);
     tear_down();
 }
@@ -347,21 +347,23 @@ places_without_a_directory_have_none(void)
 }
 
 static const struct test tests[] = {
-    { "what was committed is done again, of each path the last", the_last_of_each_path_is_redone },
-    { "an older version is never put in the place of a newer one", no_older_version_is_redone },
-    { "what was flushed is not done again", what_was_flushed_is_not_redone },
-    { "an empty log goes with its user", an_empty_log_goes_with_its_user },
+    { "the last committed change of each path is redone",
+        the_last_committed_change_of_each_path_is_redone },
+    { "a redo never replaces a newer version", a_redo_never_replaces_a_newer_version },
+    { "flushed changes are not redone", flushed_changes_are_not_redone },
+    { "an empty log is removed at the end", an_empty_log_is_removed_at_the_end },
     { "a directory that was removed may have been filled since",
         a_removed_directory_may_have_been_filled },
     { "a torn tail is cut", a_torn_tail_is_cut },
     { "a damaged log keeps the place closed, and says where",
         a_damaged_log_keeps_the_place_closed },
-    { "what a newer program logged is left to it", what_a_newer_program_logged_is_left_to_it },
-    { "what cannot be done again now stays in the log", what_cannot_be_redone_now_stays },
+    { "records of a newer program stay in the log", records_of_a_newer_program_stay_in_the_log },
+    { "a change whose redo fails stays in the log", a_change_whose_redo_fails_stays_in_the_log },
     { "only one process uses a log", only_one_uses_it },
-    { "a log that refuses is removed after the next flush", a_log_that_refuses_is_removed },
-    { "a log that cannot be made is none", a_log_that_cannot_be_made_is_none },
-    { "a full log is to be flushed", a_full_log_is_due },
+    { "a failed log is removed after the next flush",
+        a_failed_log_is_removed_after_the_next_flush },
+    { "a log that cannot be created is turned off", a_log_that_cannot_be_created_is_turned_off },
+    { "a full log asks for a flush", a_full_log_asks_for_a_flush },
     { "places without a directory have no log", places_without_a_directory_have_none },
 };
 

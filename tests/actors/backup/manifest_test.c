@@ -115,7 +115,7 @@ static void
 save(void)
 {
     check(manifest_save(&manifest, &report) == DONE);
-    manifest_tidy(&manifest, place, 1);
+    manifest_remove_obsolete(&manifest, place, 1);
 }
 
 static bool

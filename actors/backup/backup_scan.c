@@ -1,5 +1,5 @@
 /*
- * scan - the manifest as the source of a scan (actors/scan/scan.h).
+ * backup_scan - the manifest as the source of a scan (actors/scan/scan.h).
  *
  * The manifest has the hash of the stored bytes, so a scan needs no key and no transfer.
  */
@@ -12,7 +12,7 @@
 #include "base/names/past.h"
 #include "base/system/pool.h"
 
-enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, LOOK_MS = 20 };
+enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, POLL_MS = 20 };
 
 /* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
 static enum outcome
@@ -23,7 +23,7 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 
     manifest_check(&self->manifest, backup_place(self, fiber));
     while (
-        self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + LOOK_MS))
+        self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
         ;
     return !self->manifest.has_gap ? DONE
                                    : report_set(report, RETRY, CAUSE_DAMAGED,
@@ -139,7 +139,7 @@ on_scan(void *arg, struct envelope *envelope)
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scans_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS && (backup_has(self, IS_NEAR) || self->manifest.read_until_ms > 0));
-    self->manifest.is_doubted |= m->rewrites && m->after.length == 0;
+    self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
         self->claim->read_ms = 0; /* the check of the marker is due */
     if (claim_check_path(self, &report) != DONE)
