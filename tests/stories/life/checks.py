@@ -1,6 +1,6 @@
 """checks - compare the installation with the model.
 
-A check judges exit statuses and files, never the time that something takes.
+A check uses exit statuses and files, never the time that something takes.
 """
 
 import os

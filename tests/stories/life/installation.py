@@ -41,6 +41,7 @@ class Installation:
         self.site = site
         self.transcript = transcript  # a list of lines
         self.worker = None
+        self.log_start = 0  # where the log of the running server begins
         self.is_promoted = False  # the worker's backup has become a disk of the server
         self.detached = set()  # backups whose disk is unmounted, or whose worker is down
 
@@ -73,6 +74,7 @@ class Installation:
     # ---- processes -------------------------------------------------------------------------
 
     def start(self):
+        self.log_start = len(self.site.logged())
         self.site.start()
 
     def stop(self):
@@ -92,6 +94,11 @@ class Installation:
         self.worker.kill()
         same(self.worker.wait(), -signal.SIGKILL, "the worker's exit status")
         self.worker = None
+
+    def has_worker_joined(self):
+        """Has the running worker reached the running server? For a moment after a restart, the status cannot tell."""
+        return any(" worker_joined " in line and ':%d"' % self.worker.pid in line
+                   for line in self.site.logged()[self.log_start:].splitlines())
 
     def processes(self):
         return self.site.servers + ([self.worker] if self.worker else [])

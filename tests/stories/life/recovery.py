@@ -7,7 +7,7 @@ The operator runs a remedy only if the status names the command, and an earlier 
 import collections
 
 import checks
-from installation import poll
+from installation import WORKER, poll
 from life import Abandoned
 from model import Files
 
@@ -67,6 +67,8 @@ def await_ok(life):
     tries = collections.Counter()
 
     def is_ok():
+        if life.real.worker and WORKER in life.model.backups and not life.real.has_worker_joined():
+            return False
         states = set(life.real.states().values())
         if checks.BUSY_STATES.isdisjoint(states):
             code, advice = life.real.run("status", "--check")
@@ -113,7 +115,7 @@ def recover(life):
 
 
 def recover_and_apply_plan(life):
-    """Afterwards each file also has the locations and the key that the settings name."""
+    """Afterwards each file also has the places and the key that the settings name."""
     recover(life)
     if life.needs_plan:
         life.real.knarr("plan", "--apply", "--wait")

@@ -51,7 +51,7 @@ def draw_values(chance, backups, files):
         "size": chance.choice(SIZES),
         "backup": chance.choice(backups),
         "backups": "".join(chance.sample(backups, chance.randint(1, 2))),
-        "location": chance.choice(["primary", chance.choice(backups)]),
+        "place": chance.choice(["primary", chance.choice(backups)]),
         "rule": chance.choice(["none", *RULES]),
         "timing": chance.choice(["settled", "lagging"]),
         "number": chance.randrange(10),

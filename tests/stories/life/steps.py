@@ -60,7 +60,7 @@ def end(life):
 # ---- clients ---------------------------------------------------------------------------------
 
 
-def judge_refusal(life, reason):
+def check_refusal(life, reason):
     """A change may fail only if the change needs content that is damaged, or is redirected to an absent backup."""
     life.transcript.append("    refused: " + reason)
     if not life.has_damage and not (life.has_done("redirect") and "kept elsewhere" in reason):
@@ -72,7 +72,7 @@ def is_accepted(life, request):
         with life.real.client() as client:
             request(client)
     except knarr.Error as error:
-        judge_refusal(life, str(error))
+        check_refusal(life, str(error))
         return False
     return True
 
@@ -117,7 +117,7 @@ def copy(life, source, target):
     if code == 0:
         life.model.files.copy_tree(source, target)
         return
-    judge_refusal(life, text)
+    check_refusal(life, text)
     if source not in life.model.files:  # some files of the directory may have arrived
         life.model.files.copy_tree(source, target)
         life.recent.append(Files(life.model.files))
@@ -271,13 +271,13 @@ def attach(life, name):
     recovery.attach(life, name)
 
 
-def locations_of(model, path):
+def places_of(model, path):
     return model.holders(path) if model.is_redirected(path) else model.holders(path) | {"primary"}
 
 
 def replace_disk(life, name):
     model, real = life.model, life.real
-    require(name in model.backups and all(locations_of(model, path) != {name} for path in model.files))
+    require(name in model.backups and all(places_of(model, path) != {name} for path in model.files))
     recover_and_apply_plan(life)
     real.detach(name)
     with real.frozen():  # the server still writes through its open directory
@@ -304,11 +304,11 @@ def flip_last_bit(path):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
-def damage(life, location, path, how):
+def damage(life, place, path, how):
     """Damages one of at least two copies."""
-    require(life.model.files.get(path) and locations_of(life.model, path) > {location})
+    require(life.model.files.get(path) and places_of(life.model, path) > {place})
     recover_and_apply_plan(life)
-    {"flip": flip_last_bit, "delete": os.unlink}[how](life.real.stored_path(location, path))
+    {"flip": flip_last_bit, "delete": os.unlink}[how](life.real.stored_path(place, path))
     life.has_damage = True
     life.remedies.add("verify --repair")
 
@@ -423,8 +423,8 @@ STEPS = [
     Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),
     Row("keys", 1, new_key, later="apply_plan"),
     Row("keys", 0, apply_plan),
-    Row("damage", 2, damage, "{location} {file} flip", later="repair"),
-    Row("damage", 1, damage, "{location} {file} delete", later="repair"),
+    Row("damage", 2, damage, "{place} {file} flip", later="repair"),
+    Row("damage", 1, damage, "{place} {file} delete", later="repair"),
     Row("maintenance", 1, repair),
     Row("maintenance", 1, prune, "{backup}"),
     Row("mistakes", 1, mark, later="undo {number}"),
