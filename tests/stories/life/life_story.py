@@ -21,7 +21,7 @@ import steps
 from life import Abandoned, Life
 from model import Files
 from script import THEMES, TOUR, parse, script_of
-from support import SEED, tell
+from support import SEED, run_story
 
 Result = collections.namedtuple("Result", "failure report done known_failures")
 
@@ -56,7 +56,7 @@ def live(options, title, script):
             raise
 
     with contextlib.redirect_stdout(io.StringIO()) as report:
-        tell(os.path.abspath(options.programs), title, story)
+        run_story(os.path.abspath(options.programs), title, story)
         if failure or options.script:
             print("\n".join(life.transcript))
         if failure:
