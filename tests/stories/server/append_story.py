@@ -15,7 +15,7 @@ PLACES = PRIMARY, "b1"
 
 
 def begin(site, fault=""):
-    """No checkpoint comes by itself, so a start repeats every change."""
+    """Start a server with a large log. No checkpoint comes by itself, so a restart repeats every change."""
     site.configure(knarr={"checkpoint_interval_ms": 600000, "journal_segment_bytes": 4 << 20})
     site.server_environment = {"KNARR_FAULT": fault} if fault else {}
     site.start()
@@ -132,7 +132,7 @@ def edit_before_replay(site):
     edit(at(site, PRIMARY, "log"), LOG[::-1] + b"other")
     site.start()
     until(lambda: site.run("verify", "--repair").returncode == 0 and content_of(at(site, PRIMARY, "log")) == LOG + b"one",
-          "the file is mended")
+          "the file is repaired")
     aside, = json.loads(site.knarr("prune", "primary", "--json"))
     same(content_of(site.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one", True)
 
@@ -268,7 +268,7 @@ def wrong_head_at_a_worker(site):
 
 
 def versions_at_a_worker(site):
-    """A kept version needs no copy."""
+    """Keeping the earlier version needs no copy."""
     begin_with_worker(site, keep_days=1)
     failures, before = site.status("b1")["failures"], inodes(site)
     import_log(site, LOG * 4)

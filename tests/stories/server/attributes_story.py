@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The attributes of a file reach every copy and come back from there; a change may expect a version.
 
-With --slow, the stories that need other file systems or a real S3 service are told instead.
+With --slow, the stories that need other file systems or a real S3 service run instead.
 """
 
 import concurrent.futures
@@ -41,7 +41,7 @@ def of(name):
 
 
 def write(site, name, content, attributes="", version=0, how=0, wait=1):
-    """The cause of the answer."""
+    """Send a WRITE, and return the cause in the answer."""
     return ask(site, "WRITE", ROOT + name, how, 0, len(content), 0, CONFIGURED, wait, 0, 0, version,
                attributes.encode(), body=content)[0][3]
 
@@ -56,7 +56,7 @@ def fill(site, **more):
 
 
 def final_answer(site, request):
-    """The frames; None if the answer is to retry, as from a backup that is not open yet."""
+    """Return the answer's frames, or None if the answer is RETRY, as from a backup that is not open yet."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger, socket.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
         socket.connect(site.endpoint())
@@ -99,7 +99,7 @@ def at(site, where, name):
 
 
 def restart(site, *copies):
-    """Afterwards no journal record and no stage refers to a file, and these backups are open."""
+    """Restart the server, and wait until these backups are open. Then no journal record or stage refers to a file."""
     site.in_sync()
     same(site.stop(), 0)
     site.start()
@@ -405,7 +405,7 @@ stories = [
     ("new attributes need no copy of the content, unless a backup is behind", not_copied),
     ("the journal has the attributes, and late backups get them", journal),
     ("every restore and a repair bring the attributes back", restored),
-    ("verify finds lost and wrong attributes in every place, and a repair mends them", repaired),
+    ("verify finds lost and wrong attributes in every place, and repairs them", repaired),
     ("a redirected file keeps its attributes", redirected),
     ("attributes are encrypted with the content, also after a change of the key", encrypted),
 ]
@@ -415,7 +415,7 @@ slow_stories = [
     ("Ceph serves attributes as headers", bucket_backup(Ceph)),
     ("Swift serves attributes as headers", bucket_backup(Swift)),
     ("an encrypted primary in a bucket keeps attributes", bucket_primary),
-    ("a bucket without room for all attributes gets the content and the ETag", small_metadata),
+    ("a bucket with a small metadata limit gets the content and the ETag", small_metadata),
 ]
 
 if __name__ == "__main__":

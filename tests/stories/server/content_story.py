@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What is in files and what they are called: any bytes, any size, and nobody's internal names."""
+"""Files may have any content, any size, and any name that is not internal."""
 
 import hashlib
 import json
@@ -29,7 +29,7 @@ def peak_kb(process):
 
 
 def peak_of(client):
-    """The same of a child until it ends."""
+    """Wait for the end of a child process, and return its peak memory in KiB."""
     peak = 0
     while client.poll() is None:
         try:
@@ -41,7 +41,7 @@ def peak_of(client):
 
 
 def make_file(path, size):
-    """Content that no hole and no repetition hides; its hash."""
+    """Write a file without holes or equal blocks, and return its hash."""
     seen = hashlib.sha256()
     block = os.urandom(MIB)
     with open(path, "wb") as file:
@@ -126,7 +126,6 @@ def refused_names(site):
 
 
 def links_in_the_primary(site):
-    """Somebody put a link there: nothing is read or written through it, and it stays."""
     site.configure()
     site.start()
     site.write("viking://resources/real/a", "one")
@@ -159,7 +158,7 @@ def empty_file(site):
 
 
 def sizes(site):
-    """Around every bound there is: journal body, frame, credit."""
+    """The sizes lie around each limit: journal body, frame, credit."""
     site.configure()
     site.start()
     wanted = {}
@@ -272,7 +271,6 @@ def batches(site):
 
 
 def through_a_pipe(site):
-    """What is not a file is written to, and not replaced."""
     site.configure()
     site.start()
     site.write("viking://resources/a", "abc")
@@ -285,10 +283,10 @@ def through_a_pipe(site):
 
 
 def dates_in_uris(site):
-    """{calendar:today} is the server's business, wherever a URI is said."""
+    """The server expands variables such as {calendar:today} in every URI."""
     site.configure()
     site.start()
-    year = time.strftime("%Y")  # but for the last second of one
+    year = time.strftime("%Y")  # wrong only in the last second of a year
     site.write("viking://resources/{calendar:year}/a", "a", "--wait")
     same(content_of(site.path("b1/default/resources", year, "a")), b"a")
     same(site.knarr("read", "viking://resources/{calendar:year}/a"), "a")
@@ -326,7 +324,6 @@ def python_client(site):
 
 
 def client_dies(site):
-    """Killed in the middle of an upload: nothing is left, and nobody has waited for it."""
     site.configure()
     site.start()
     site.write("viking://resources/big", "what was there before", "--wait")
@@ -335,7 +332,7 @@ def client_dies(site):
     client.stdin.flush()
     stage = site.path("data/viking/.knarr-stage")
     until(lambda: os.path.isdir(stage) and os.listdir(stage), "the upload has begun")
-    client.send_signal(signal.SIGSTOP)  # so that the upload is there as long as we like
+    client.send_signal(signal.SIGSTOP)  # keeps the upload open
     same(site.knarr("read", "viking://resources/big"), "what was there before")
     site.write("viking://resources/big", "written since", "--wait")
     site.write("viking://resources/other", "not blocked", "--wait")
@@ -379,19 +376,19 @@ def many_at_once(site):
 
 stories = [
     ("internal names are refused by every operation and shown by none", internal_names),
-    ("names are bytes", odd_names),
-    ("names that lead elsewhere are refused", refused_names),
+    ("a name may have any bytes", odd_names),
+    ("invalid URIs and paths outside the root are refused", refused_names),
     ("nothing is read or written through a link in the primary", links_in_the_primary),
     ("an empty file is a file", empty_file),
-    ("files of every size come back as they went", sizes),
-    ("200 MiB stream through small memory", streams),
-    ("a pipe can be put and got", from_pipe),
-    ("directories can be put and got", directories),
-    ("thousands of small files are put and got, also across a restart", batches),
-    ("a pipe gets what is read, and stays a pipe", through_a_pipe),
+    ("files of every size are read back unchanged", sizes),
+    ("1 GiB streams through little memory", streams),
+    ("put reads standard input, and get writes standard output", from_pipe),
+    ("put -r and get -r copy directories", directories),
+    ("put and get copy thousands of small files, also across a restart", batches),
+    ("get writes into a named pipe, and does not replace the pipe", through_a_pipe),
     ("the Python client puts and gets", python_client),
-    ("dates stand for variables in URIs", dates_in_uris),
-    ("a client killed in an upload leaves nothing and blocks nobody", client_dies),
+    ("calendar variables in URIs become dates", dates_in_uris),
+    ("a client killed in an upload leaves no stage and blocks no other client", client_dies),
     ("a server killed in an upload keeps the old version", server_dies),
     ("many clients on one path leave one version", many_at_once),
 ]

@@ -35,7 +35,7 @@ def equal(site, directory="b1"):
 
 
 def is_open(directory):
-    """By any process."""
+    """Return true if any process has the directory, or a file below it, open."""
     return bool(subprocess.run("find /proc/[0-9]*/fd -lname '%s' -o -lname '%s/*'" % (directory, directory), shell=True,
                                capture_output=True).stdout)
 
@@ -192,7 +192,7 @@ def removed_with_an_older_tombstone(site):
 
 
 def swept_without_redirects(site):
-    """The server may stop before it hears that a backup keeps some content."""
+    """The server may stop before it learns that a backup holds some redirected content."""
     site.configure(agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
     site.start()
     site.write(ROOT + "a", "1", "--wait")
@@ -254,7 +254,7 @@ def of_a_later_format(site):
 
 
 def start_lists_nothing(site):
-    """A listing, or a look at an old file, would never end."""
+    """A listing, or a lookup of an old file, would never end."""
     site.configure([steered(site)])
     site.start()
     import_files(site, "old", 50)
@@ -347,7 +347,7 @@ def paused_while_down(site):
 if __name__ == "__main__":
     main([
         ("renamed and copied files are not sent again", not_sent_again),
-        ("a file that nobody may read is renamed on the backup", unreadable),
+        ("a file with mode 000 is renamed on the backup", unreadable),
         ("junk on the primary's disk replaces no good copy", junk_on_the_primary),
         ("the old version of a rotated file waits for the new version", rotated),
         ("no change builds on junk", built_on_junk),

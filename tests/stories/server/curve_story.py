@@ -15,18 +15,18 @@ SECRET = "nobody on the way may read this"
 
 
 def away(site, name, port=None):
-    """The options of a client elsewhere with these keys."""
+    """Return the options of a remote client with this key."""
     return ("--endpoint", "tcp://127.0.0.1:%d" % (port or site.port),
             "--server-key", site.path("elsewhere/server"), "--key", site.path("elsewhere", name))
 
 
 def set_up(site, **knarr):
-    """A server for all addresses; "laptop" is known to it, "stranger" is not."""
+    """Configure a server that listens on all addresses. The key "laptop" is allowed, and the key "unknown" is not."""
     site.port, = free_ports(1)
     os.makedirs(site.path("keys"))
     os.makedirs(site.path("elsewhere"))
     site.knarr("keygen", site.path("keys/server"))
-    for name in ("laptop", "stranger"):
+    for name in ("laptop", "unknown"):
         site.knarr("keygen", site.path("elsewhere", name))
     os.link(site.path("keys/server"), site.path("elsewhere/server"))
     os.link(site.path("elsewhere/laptop"), site.path("keys/laptop"))
@@ -35,7 +35,7 @@ def set_up(site, **knarr):
 
 
 class Wire(threading.Thread):
-    """Passes one connection on to a port, and keeps what went over it."""
+    """Forwards one connection to a port, and records the traffic."""
 
     def __init__(self, port):
         super().__init__(daemon=True)
@@ -67,7 +67,7 @@ class Wire(threading.Thread):
 def known(site):
     set_up(site)
     site.start()
-    site.write(URI, SECRET)  # on the server's machine nobody has to name a key
+    site.write(URI, SECRET)  # a client on the server's machine needs no key option
     same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
     same(site.stop(), 0)
 
@@ -76,17 +76,16 @@ def unknown(site):
     set_up(site)
     site.start()
     site.write(URI, SECRET)
-    has(site.refused(*away(site, "stranger"), "read", URI), "does not know our key")
+    has(site.refused(*away(site, "unknown"), "read", URI), "does not know our key")
     has(site.refused("--endpoint", "tcp://127.0.0.1:%d" % site.port, "read", URI),
         "keys are wrong or missing")
-    os.link(site.path("elsewhere/stranger"), site.path("keys/stranger"))
-    same(site.knarr(*away(site, "stranger"), "read", URI), SECRET)
+    os.link(site.path("elsewhere/unknown"), site.path("keys/unknown"))
+    same(site.knarr(*away(site, "unknown"), "read", URI), SECRET)
     os.unlink(site.path("keys/laptop"))
     has(site.refused(*away(site, "laptop"), "read", URI), "does not know our key")
 
 
 def other_files(site):
-    """What else lies in the directory is no key, and in nobody's way."""
     set_up(site)
     os.mkdir(site.path("keys/directory"))
     os.symlink("/nowhere", site.path("keys/link"))
@@ -99,7 +98,7 @@ def other_files(site):
     site.start()
     site.write(URI, SECRET)
     same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
-    has(site.refused(*away(site, "stranger"), "read", URI), "does not know our key")
+    has(site.refused(*away(site, "unknown"), "read", URI), "does not know our key")
 
 
 def copied(site):
@@ -122,11 +121,10 @@ def copied(site):
 
 
 def impostor(site):
-    """A client believes only the server that it knows."""
     set_up(site)
     site.start()
     os.unlink(site.path("elsewhere/server"))
-    os.link(site.path("elsewhere/stranger"), site.path("elsewhere/server"))
+    os.link(site.path("elsewhere/unknown"), site.path("elsewhere/server"))
     has(site.refused(*away(site, "laptop"), "write", URI, "--content", SECRET),
         "keys are wrong or missing")
 
@@ -176,12 +174,12 @@ def arguments(site):
 
 main([
     ("a client whose key the server knows is served from anywhere", known),
-    ("nobody else is, and keys come and go while it serves", unknown),
-    ("what is no key in the directory does no harm", other_files),
+    ("an unknown key is refused, and keys are added and removed without a restart", unknown),
+    ("other files in the key directory are ignored", other_files),
     ("a copy of a key is a warning", copied),
-    ("a client speaks with no other server", impostor),
-    ("nobody on the way can read what is said", unreadable),
-    ("without a key of its own that is secret, no server starts", refused_start),
-    ("keys are made once, and never replaced", kept),
+    ("a client refuses a server with another key", impostor),
+    ("the traffic is encrypted", unreadable),
+    ("the server does not start if its secret key is missing or readable by others", refused_start),
+    ("keygen never replaces a key", kept),
     ("no public key begins with a dash", arguments),
 ])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What is stored is encrypted, and nobody notices who may read it."""
+"""Stored files are encrypted, and clients see no difference."""
 
 import json
 import os
@@ -41,7 +41,7 @@ def stored(site, where, name):
 
 
 def finds_nothing(site, *where, what=SECRET):
-    """No file below has it inside, whatever the file is for."""
+    """Assert that no file below these directories contains the text."""
     for top in where:
         for directory, _, names in os.walk(site.path(top)):
             for name in names:
@@ -72,7 +72,7 @@ def sealed_once(site):
 
 
 def nothing_in_plain(site):
-    """Not where it is stored, in no log, journal, catalog or stage, whatever was done and came between."""
+    """Neither the files nor the log, journal, catalog or stage have the text, also after crashes."""
     begin(site, agfs={"redirects": [{**ZIP, "target": ["sealed"]}]}, knarr={"checkpoint_interval_ms": 50})
     text = SECRET * 9000
     for round in range(3):
@@ -92,7 +92,6 @@ def nothing_in_plain(site):
 
 
 def with_redirects(site):
-    """Content that a target keeps is as safe there, and read for whom it is."""
     begin(site, backup("one", site.path("one")),
           backup("two", site.path("two"), encryption={"enabled": False}), agfs={"redirects": [ZIP]})
     put(site, "a.zip", 3)
@@ -117,11 +116,11 @@ def read_from_backups(site):
         os.unlink(site.path(lost, "default/resources/a"))
 
 
-# ---- what is not believed --------------------------------------------------------------------------
+# ---- files and keys that are refused --------------------------------------------------------------------------
 
 
 def planted(site):
-    """Somebody at the disk puts in what is not sealed, or was for another account; and there is no other copy."""
+    """One file is plain, one is encrypted for another account, and one is damaged. There is no other copy."""
     begin(site, {"name": "nowhere", "backend": "null"})
     for name in ("a", "b", "c"):
         put(site, name, 100, "x", "--wait")
@@ -188,7 +187,6 @@ def no_new_key(site):
 
 
 def from_plain(site):
-    """Files that were there before are taken as they are only if that is wanted."""
     site.configure([backup("sealed", site.path("sealed"))])
     site.start()
     put(site, "old", 3)
@@ -197,7 +195,7 @@ def from_plain(site):
     configure(site, backup("sealed", site.path("sealed")))
     refuses(site, "is not encrypted, and the configuration says that it is", "legacy_plaintext")
     os.unlink(site.path("data/viking/backend_meta.json"))
-    for _ in range(2):  # what a guard does not say, the files do, each time
+    for _ in range(2):  # without backend_meta.json, each start inspects the files
         refuses(site, "is not encrypted, and the configuration says that it is")
     configure(site, backup("sealed", site.path("sealed")), knarr={"legacy_plaintext": "allow"})
     site.start()
@@ -209,7 +207,7 @@ def from_plain(site):
 
 
 def all_of_it(site):
-    """While it serves, through a crash; and back again."""
+    """Each conversion is interrupted by a crash."""
     items = [backup("one", site.path("one")), backup("two", site.path("two"))]
     names = ["a", "d/b", "large"]
     site.configure(items)
@@ -282,7 +280,7 @@ def rotated(site):
 
 
 def unread(site):
-    """What cannot be read may need the old key, and whoever wants to throw that away is told."""
+    """An unreadable file may need the old key, so the operator must not discard that key."""
     begin(site, flaky("one", site.path("one"), site.steer("control", "")))
     for name in "ab":
         put(site, name, 3, "x", "--wait")
@@ -297,12 +295,11 @@ def unread(site):
 
 
 def maps_rotated(site):
-    """The maps of redirected files, too, are OpenViking's to read with the new key."""
     begin(site, backup("one", site.path("one")), agfs={"redirects": [{**ZIP, "target": ["one"]}]})
     path = "/default/resources/.redirect.json"
     put(site, "a.zip", 3, "x")
     has_only(site, "primary")
-    same(site.knarr("key", "audit").split()[:3], ["one", "2", "files"])  # under its name, and kept
+    same(site.knarr("key", "audit").split()[:3], ["one", "2", "files"])  # under its path, and in .knarr-kept
     until(lambda: os.path.exists(site.path("data/viking" + path)), "the map is there")
     same(site.stop(), 0)
     same(site.run("key", "rotate", name="knarrd").returncode, 0)
@@ -315,7 +312,7 @@ def maps_rotated(site):
 
 
 def damage(path, *places):
-    """Other bytes, and the time as it was: nothing but the content tells."""
+    """Flip a bit at each offset, and keep the file's time."""
     found = os.stat(path)
     with open(path, "r+b") as file:
         for at in places:
@@ -327,7 +324,8 @@ def damage(path, *places):
 
 
 def is_mended_by_a_read(site, name, size):
-    """The server ignores new damage until the last repair of the file has ended, so one read may not be enough."""
+    """Read the file, and return true if the primary's copy is intact now. One read may not be enough: the server
+    ignores new damage until the file's last repair has ended."""
     path = "/default/resources/" + name
     site.knarr("get", ROOT + name, site.path("got"))
     same(content_of(site.path("got")), b"x" * size)
@@ -335,7 +333,7 @@ def is_mended_by_a_read(site, name, size):
 
 
 def primary_mended(site, sealed):
-    """What the primary cannot open is read from a backup that only receives, encrypted or not, and written there again."""
+    """The backup is not configured to serve reads."""
     begin(site, backup("one", site.path("one"), encryption={"enabled": sealed}))
     sizes = {"small": 5, "staged": 200000, "large": 9 * MIB}
     for name, size in sizes.items():
@@ -350,7 +348,6 @@ def primary_mended(site, sealed):
 
 
 def mended(site):
-    """A copy that a backup has and that is damaged is skipped, and made anew."""
     begin(site, backup("one", site.path("one"), operations=READS))
     put(site, "a", 70000, "x", "--wait")
     damage(site.path("one/default/resources/a"), 500)
@@ -359,7 +356,6 @@ def mended(site):
 
 
 def from_openviking(site):
-    """Its encrypted workspace starts as it is: files, metadata, the guard."""
     os.makedirs(site.path("keys"))
     root = os.urandom(32)
     with open(site.path("keys/master.key"), "w") as file:
@@ -389,7 +385,6 @@ def from_openviking(site):
 
 
 def checked(site):
-    """doctor says how each place is, and what does not fit."""
     begin(site)
     same(site.stop(), 0)
     found = site.run("doctor", name="knarrd").stdout.decode()
@@ -398,23 +393,23 @@ def checked(site):
 
 if __name__ == "__main__":
     main([
-        ("a file is sealed once for all places", sealed_once),
-        ("nothing is stored in plain where it is to be encrypted", nothing_in_plain),
-        ("what is redirected is encrypted where it is kept", with_redirects),
+        ("a file is encrypted once for all places", sealed_once),
+        ("an encrypted place has no plain text", nothing_in_plain),
+        ("a redirected file has the encryption of its target", with_redirects),
         ("backups answer reads, encrypted or not", read_from_backups),
-        ("what somebody planted or damaged is not read", planted),
-        ("a key that is missing, open or another one is told", keys_that_do_not_fit),
+        ("planted and damaged files are not served", planted),
+        ("a missing, wrong or world-readable key stops the start", keys_that_do_not_fit),
     ("no new key is made while a place has encrypted files", no_new_key),
-        ("a workspace in plain is encrypted file by file, if that is wanted", from_plain),
-        ("a workspace is encrypted as a whole while it serves, and back", all_of_it),
-        ("a new root key takes the place of the old one while it serves", rotated),
-        ("encryption and a new key leave no kept version of the old form", no_version_of_a_form),
-        ("an audit tells of files that it cannot read", unread),
+        ("with legacy_plaintext, old files are encrypted at their next change", from_plain),
+        ("plan --apply encrypts and decrypts a whole workspace while the server runs", all_of_it),
+        ("a new root key replaces the old key while the server runs", rotated),
+        ("encryption and a new key leave no version in the old form", no_version_of_a_form),
+        ("key audit names the files that it cannot read", unread),
         ("OpenViking's maps have the new key, too", maps_rotated),
-        ("a damaged copy is skipped and made anew", mended),
-        ("a file that is damaged on the primary is read from an encrypted backup, and mended",
+        ("a damaged copy on a backup is skipped and repaired", mended),
+        ("a damaged file on the primary is read and repaired from an encrypted backup",
          lambda site: primary_mended(site, True)),
-        ("and from one in plain", lambda site: primary_mended(site, False)),
+        ("a damaged file on the primary is read and repaired from a plain backup", lambda site: primary_mended(site, False)),
         ("OpenViking's encrypted workspace starts as it is", from_openviking),
-        ("doctor looks at encryption", checked),
+        ("doctor checks the encryption of each place", checked),
     ])

@@ -115,8 +115,8 @@ def mistakes(site):
 
 
 stories = [
-    ("a paused backup needs no disk, and its end shows a missing disk", paused_and_down),
-    ("a pause survives kill -9 and a reload, and waiting clients are told", paused),
+    ("a paused backup needs no disk, and a resume reports a missing disk", paused_and_down),
+    ("a pause survives kill -9 and a reload, and waiting clients get the reason", paused),
     ("a rate holds for one large file and for many small files", rate_holds),
     ("a pause and a new rate act within a file", during_a_file),
     ("another rate holds in some hours of the server's day", by_time_of_day),

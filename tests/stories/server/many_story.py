@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""What is very much for an object store: KNARR_STORY_OBJECTS files that pile up while it is away, come to it, are compared,
-and go; and one file of KNARR_STORY_GIB GiB."""
+"""Large loads for a bucket: a backlog of KNARR_STORY_OBJECTS files, and one file of KNARR_STORY_GIB GiB."""
 
 import contextlib
 import hashlib
@@ -15,17 +14,17 @@ from services import Ceph
 from support import TIMEOUT_SECONDS, main, same
 
 OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))
-# The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else.  What is kept in memory for each file
-# would be beyond it.  The 40 threads of the bucket's pool add about 10 MiB, for any number of files.
+# The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else. Memory for each file would exceed
+# this limit. The 40 threads of the bucket's pool add about 10 MiB, for any number of files.
 MEMORY_KB = 74 << 10
 GIB = float(os.environ.get("KNARR_STORY_GIB", 0.5))
-LARGE_MEMORY_KB = 128 << 10  # whatever its size
+LARGE_MEMORY_KB = 128 << 10  # for a file of any size
 PREFIX = "openviking/default/resources/many/"
 URI = "viking://resources/many"
 
 
 def make_files(source):
-    """A fifth of them in one directory, the others in a hundred; {key: MD5 of what is in it}."""
+    """Create a fifth of the files in one directory, and the rest in a hundred directories. Return {key: MD5}."""
     expected = {"": hashlib.md5(b"").hexdigest()}
     for i in range(OBJECTS):
         directory = "all/" if i % 5 == 0 else "d%02d/" % (i // 5 % 100)
@@ -41,7 +40,7 @@ def make_files(source):
 
 @contextlib.contextmanager
 def step(what, server):
-    """What each takes is told, so that whoever finds this slow sees which."""
+    """Print the duration of a step, and the server's peak memory."""
     began = time.monotonic()
     yield
     print("    %s: %.0f s, at most %d MiB so far" % (what, time.monotonic() - began, peak_kb(server) >> 10), flush=True)
@@ -52,7 +51,7 @@ def come_and_go(site):
         expected = make_files(site.path("source"))
         site.configure([store(service)])
         server = site.start()
-        service.kill("client.rgw")  # so that all of them pile up
+        service.kill("client.rgw")  # builds up a backlog
         with step("written", server):
             site.knarr("put", "-r", site.path("source"), URI)
         service.start_gateway()
@@ -75,14 +74,14 @@ def come_and_go(site):
 
 
 def one_large(site):
-    """Mostly a hole, and written at its begin, behind that, and at its end.  Then the store alone is asked for it."""
+    """The file is sparse, with three written pieces. Only the bucket serves the read."""
     uri, size = "viking://resources/large", int(GIB * 1024) * MIB
     places = {at: os.urandom(MIB) for at in (0, size // 8 // MIB * MIB, size - MIB)}
     with Ceph(durable=True) as service:
         site.configure([store(service, operations=READS)])
         server = site.start()
-        site.in_sync()  # it is compared as a whole first
-        service.kill("client.rgw")  # so that it gets the whole file only
+        site.in_sync()  # waits for the first comparison
+        service.kill("client.rgw")  # the bucket must get only the finished file
         with step("written", server):
             for at in sorted(places):
                 site.knarr("write", uri, "-", "--offset", str(at), stdin=places[at])
@@ -103,6 +102,6 @@ def one_large(site):
 
 
 main([
-    ("an object store gets very many files, keeps them, and loses them", come_and_go),
-    ("it gets a file that is much larger than the server, and gives it back", one_large),
+    ("very many files are copied to a bucket, compared and removed in bounded memory", come_and_go),
+    ("a large file is copied to a bucket and read back in bounded memory", one_large),
 ])

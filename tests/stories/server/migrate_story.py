@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""plan --apply: files that are there go to where new policies have them."""
+"""plan --apply moves existing files to the places that the new rules name."""
 
 import ctypes
 import json
@@ -42,7 +42,7 @@ def apply(site, *more):
 
 
 def are(site, **names):
-    """Each place has just these files; and clients see all of them."""
+    """Assert that each place has exactly these files, and that clients can read all files."""
     for where, expected in names.items():
         has_only(site, where, *expected.split())
     same(files(site), FILES)
@@ -54,7 +54,7 @@ def are(site, **names):
 
 
 def there_and_back(site):
-    """A reload moves nothing; then all of it moves, to other targets, and back."""
+    """A reload moves nothing. The migrations move the files to targets, to other targets, and back."""
     everything = " ".join(FILES)
     begin(site)
     follow(site, ZIP, excludes=[NO_TMP])
@@ -74,7 +74,6 @@ def there_and_back(site):
 
 
 def killed(site):
-    """Once begun, it goes on after a crash until all is done; and a target may be down for long."""
     begin(site)
     follow(site, ZIP)
     site.steer("two.control", "all down")
@@ -88,7 +87,7 @@ def killed(site):
 
 
 def damaged_long_ago(site):
-    """What a target has is of the right size and time, and rotten: the primary's content counts."""
+    """The target's copy is damaged, but has the right size and time."""
     begin(site)
     rot(site.path("one/default/resources/a.zip"))
     follow(site, rule(extensions("zip"), "one"))
@@ -129,7 +128,7 @@ def old_copy_replaces_a_lost_target(site):
 
 
 def new_backup(site):
-    """Without a command: also a directory without a file."""
+    """No command is needed. Empty directories are copied, too."""
     old, new = backup("old", site.path("old")), backup("new", site.path("new"))
     site.configure([old])
     site.start()
@@ -144,14 +143,14 @@ def new_backup(site):
 
 
 def heed_modes():
-    """Servers that are started from now on may do no more than their files' modes say, also as root."""
+    """Make servers that start from now on obey file modes, also as root."""
     drop_bound, override, read_search = 24, 1, 2
     for capability in (override, read_search):
         ctypes.CDLL(None).prctl(drop_bound, capability, 0, 0, 0)
 
 
 def closed(site):
-    """All else is compared and arranged, and it is named; what backups have of it stays."""
+    """The migration names the directory, and the backups keep their copies of its files."""
     heed_modes()
     old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
     site.configure([old])
@@ -175,13 +174,13 @@ def closed(site):
 
 
 stories = [
-    ("a directory that may not be listed holds up nothing else", closed),
-    ("a new backup gets all that is there", new_backup),
-    ("files go to where new policies have them, and back", there_and_back),
-    ("a target gets a fresh copy before the primary lets go", damaged_long_ago),
-    ("so does the next target, before the first one lets go", damaged_on_the_next_target),
+    ("an unreadable directory does not delay other files", closed),
+    ("a new backup gets all existing files", new_backup),
+    ("files move to the places that new rules name, and back", there_and_back),
+    ("a target gets a fresh copy before the primary releases the content", damaged_long_ago),
+    ("a new target gets a fresh copy before the old target removes the content", damaged_on_the_next_target),
     ("an old copy is used if the first target is gone", old_copy_replaces_a_lost_target),
-    ("a kill does not end that, nor a target that is down", killed),
+    ("a migration survives a kill and a target that is down", killed),
 ]
 
 if __name__ == "__main__":

@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""What operators, monitors and waiting clients hear of a backup that fails."""
+"""How a failing backup is reported to operators, monitors and waiting clients."""
 
 import re
 import signal
 
 import paths  # noqa: F401
 from health_support import expect
-from support import backup, flaky, has, main, same, until
+from support import flaky, has, main, same, until
 
 A = "viking://resources/a"
 
@@ -30,7 +30,7 @@ def fails_for_a_while(site, deed):
 
 
 def in_the_log(site):
-    """One line when it goes down, one when it has caught up, however often it was tried."""
+    """One line when the backup goes down, and one when it has caught up, for any number of retries."""
     fails_for_a_while(site, "change fail retry io")
     has(site.logged(), "backup_down backup=b1 reason=", "was told to fail")
     until(lambda: site.status()["failures"] > 5, "more failures")
@@ -65,7 +65,7 @@ def waiting_for_a_dead_backup(site):
 
 
 def waiting_for_nothing(site):
-    """No other rights and no other disk make room for that name."""
+    """The backup refuses the name itself, so a retry cannot help."""
     one_flaky(site, "change fail refused invalid_path path=long")
     site.write(A + "long", "x")
     has(site.refused("sync", "wait"), "b1: failed", "was told to fail")
@@ -154,12 +154,12 @@ def restart_at_the_last_file(site):
 stories = [
     ("a restart does not end the first copy", restart_at_the_last_file),
     ("a check is not OK before the only backup is complete", not_complete_yet),
-    ("a monitor hears by the exit status and one line", monitored),
+    ("status --check answers with an exit status and one line", monitored),
     ("an outage has two lines in the log", in_the_log),
-    ("who waits for a backup that is down hears why", waiting_for_a_dead_backup),
-    ("who waits for a refused file hears why, and has it when the rights are mended",
+    ("a wait for a backup that is down prints the reason", waiting_for_a_dead_backup),
+    ("a wait for a refused file prints the reason, and ends when the permissions are fixed",
      waiting_for_rights),
-    ("a wait that cannot end does", waiting_for_nothing),
+    ("a wait fails at once if the backup can never take the file", waiting_for_nothing),
 ]
 
 if __name__ == "__main__":

@@ -22,14 +22,14 @@ READS = {"operations": [{"operation": "read", "priority": 10}, {"operation": "wr
 
 
 def stops(site, *parts):
-    """The start is refused, with exit status 1 and one sentence."""
+    """Assert that the start is refused with exit status 1 and these words."""
     server = site.spawn()
     same(server.wait(TIMEOUT_SECONDS), 1, site.log_tail())
     has(site.log_tail(), *parts)
 
 
 def is_down(site, name, *parts):
-    """The server serves, and the backup is down with this reason."""
+    """Wait until the backup is down with this reason."""
     def is_told():
         status = site.status(name)
         return status["state"] == "down" and all(part in status["reason"] for part in parts)
@@ -49,7 +49,7 @@ def marker(site, *parts):
 
 
 def write_seq(site, name, content):
-    """The number of a write that the backups have."""
+    """Write a file, wait for the backups, and return the seq."""
     return json.loads(site.write(ROOT + name, content, "--wait", "--json"))["seq"]
 
 
@@ -61,7 +61,7 @@ def await_marker(site, seq):
 
 
 def workspace_is_away(site):
-    """Nothing of it is left, as when its disk is not mounted."""
+    """The whole workspace is missing, as when its disk is not mounted."""
     needs_no_worker("a start does not wait for workers")
     b = backup("b", site.path("b"), **READS)
     with_one_write(site, b)
@@ -121,7 +121,7 @@ def files_are_taken_over(site):
 
 
 def catalog_is_lost(site):
-    """Numbers of changes go on where none was ever used."""
+    """New changes get seqs that were never used."""
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("data/.knarr"))
     site.start()
@@ -224,7 +224,7 @@ def old_files_of_the_same_run(site):
 
 
 def marker_fails(site):
-    """It is written, but the disk reports an error: nobody knows what a power cut leaves of it."""
+    """The marker is written, but the sync fails. Its state after a power cut is uncertain."""
     with_one_write(site, backup("b", site.path("b")))
     site.server_environment = {"KNARR_FAULT": "call=syncfs path=data/viking when=1 do=EIO"}
     for word in ("newer", "newest"):
@@ -240,7 +240,7 @@ def marker_fails(site):
 
 
 def starts_are_killed(site):
-    """Each at another step of the marker: .knarr and the files still belong together."""
+    """Each start dies at another step of writing the marker. .knarr and the files still belong together."""
     with_one_write(site, backup("b", site.path("b")))
     for fault in ("when=1 do=kill-after", "when=1 do=kill", "when=2 do=kill", "when=2 do=kill-after"):
         site.server_environment = {"KNARR_FAULT": "call=rename path=viking/.knarr-place " + fault}
@@ -252,7 +252,7 @@ def starts_are_killed(site):
 
 
 def one_server_for_a_primary(site):
-    """Another workspace leads to it by a link."""
+    """A second workspace has a symbolic link to the primary."""
     site.configure()
     server = site.start()
     os.makedirs(site.path("other"))
@@ -301,7 +301,7 @@ def disk_is_replaced_while_it_runs(site):
 
 
 def nothing_is_acknowledged_elsewhere(site):
-    """A small change that a client waits for is logged at the backup's place, by the directory that is open."""
+    """A small awaited change goes to the backup's intake log, through the directory that is already open."""
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     site.write(ROOT + "a", "one", "--wait")
@@ -349,7 +349,7 @@ def leaves_out(site, count, *names):
 
 
 def compared_when_told(site):
-    """The backup is well, and its store has the lock of the directory."""
+    """The backup is healthy, and holds the lock of its directory."""
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     for name in ("a", "b"):
@@ -366,7 +366,7 @@ def compared_when_told(site):
 
 
 def older_files_are_left_out(site):
-    """The backup does not want them: neither when it is new, nor on another disk, nor after a restart."""
+    """This holds for a new backup, for a replaced disk, and after a restart."""
     site.configure([])
     site.start()
     for name in ("old", "older"):
@@ -417,7 +417,7 @@ def photos(site):
 
 
 def beside_photos(site):
-    """After `accept`, the backup shares the directory with somebody's files."""
+    """After `accept`, the backup shares the directory with foreign files."""
     os.makedirs(site.path("b/album/empty"))
     os.mkdir(site.path("b/zoo"))
     for name in ("1.jpg", "album/2.jpg", "zoo/3.jpg"):
@@ -454,7 +454,7 @@ def mirror(site):
 
 
 def edit(path, content):
-    """As another program does: the file gets a later time."""
+    """Overwrite the file as another program does: the file gets a later time."""
     later_ns = os.stat(path).st_mtime_ns + 5 * 10**9
     with open(path, "wb") as file:
         file.write(content)
@@ -466,7 +466,8 @@ def held(site, name):
 
 
 def newer_in_a_mirror(site):
-    """Other bytes are set aside; a newer file beside its path. A name without room for the suffix keeps its file."""
+    """Differing copies are set aside, a newer file beside its path. A file stays if its name is too long for the
+    suffix."""
     large = os.urandom(3 << 20)
     files = {"longer": b"one", "large": large + b"1", "touched": large, "older": b"one", "n" * 250: b"one"}
     os.makedirs(site.path("data/viking/default/resources"))
@@ -585,7 +586,7 @@ def set_back(site):
 
 
 def set_back_to_the_same_run(site):
-    """The snapshot was taken while the server ran: only the highest change tells."""
+    """The snapshot was taken while the server ran, so only the highest seq differs."""
     site.configure([backup("b", site.path("b"))])
     site.start()
     site.write(ROOT + "a", "one", "--wait")
@@ -734,38 +735,38 @@ def crash_after_the_first_open(site):
 stories = [
     ("a workspace that is not there stops the start, and no backup is emptied", workspace_is_away),
     ("a backup that hangs does not hide the files of the next backup", first_backup_hangs),
-    ("a new workspace begins beside old backups when told", begins_anew),
+    ("after accept, a new workspace starts beside old backups", begins_anew),
     ("a primary that is not there stops the start", primary_is_away),
-    ("files that were there before are taken over", files_are_taken_over),
-    ("a workspace without its .knarr goes on", catalog_is_lost),
+    ("existing files on the primary are imported", files_are_taken_over),
+    ("a workspace without its .knarr starts", catalog_is_lost),
     ("the files of a backup are no primary", primary_is_a_backup),
     ("a .knarr that is older than the files is set aside", old_journal),
     ("a .knarr with a read error counts neither as old nor as lost", unreadable_state),
     ("files that are older than the journal stop the start", old_files),
     ("a .knarr from earlier in the same run is set aside", old_journal_of_the_same_run),
     ("files from earlier in the same run stop the start", old_files_of_the_same_run),
-    ("a disk that fails at the marker of a start keeps no backup down", marker_fails),
+    ("a disk error while the start writes the marker keeps no backup down", marker_fails),
     ("starts that are killed at the marker lose nothing", starts_are_killed),
     ("two servers never serve one primary", one_server_for_a_primary),
-    ("a backup that is away is down, and goes on when it is back", backup_is_away),
+    ("an unmounted backup is down, and catches up when the disk returns", backup_is_away),
     ("a disk that is replaced while the server runs is found again", disk_is_replaced_while_it_runs),
     ("a change is not acknowledged by a disk that was replaced", nothing_is_acknowledged_elsewhere),
-    ("a new disk is used when told", new_disk),
-    ("a running server uses a new disk when told", new_disk_while_it_runs),
-    ("a running server compares a healthy backup when told", compared_when_told),
-    ("older files are left out where the configuration says so, and counted", older_files_are_left_out),
+    ("a new disk is used after accept", new_disk),
+    ("a running server uses a new disk after accept", new_disk_while_it_runs),
+    ("a running server compares a healthy backup after accept", compared_when_told),
+    ("a backup without history skips and counts older files", older_files_are_left_out),
     ("a new backup counts the older files and their directories", filling_is_counted),
     ("files that are not knarr's are left alone", photos),
-    ("and are never held or pruned", beside_photos),
-    ("a mirror that another program made is taken over", mirror),
+    ("foreign files are never held or pruned", beside_photos),
+    ("a mirror that another program made is reused", mirror),
     ("a newer version in a mirror is set aside, listed and pruned", newer_in_a_mirror),
     ("accept sets a newer version aside, also an encrypted one, and restore brings it back", accepted),
     ("an append to a file that vanished from the primary does not replace the last copy", append_to_a_vanished_file),
-    ("a backup with another name goes on", another_name),
-    ("two backups that changed places are down", swapped),
+    ("a renamed backup keeps its place", another_name),
+    ("two backups with swapped places are down", swapped),
     ("a primary that was set back leaves a newer backup alone", set_back),
-    ("a snapshot of a running server is told, too", set_back_to_the_same_run),
-    ("a snapshot is noticed after a crash, too", set_back_after_a_crash),
+    ("a rollback to a snapshot of a running server is detected", set_back_to_the_same_run),
+    ("a rollback to a snapshot is detected after a crash", set_back_after_a_crash),
     ("a backup that was set back goes on from its own cursor", backup_is_set_back),
     ("a backup that another server took while open is down", marker_changes_while_it_runs),
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What backups exclude: matching, the life of an excluded file, and what is told of it."""
+"""Exclude rules: how they match, how changes move a file across a rule, and how exclusions are reported."""
 
 import json
 import os
@@ -21,7 +21,7 @@ def over_size(mib):
 
 
 def excluding(site, *rules, control=None, **more):
-    """Backup "all" gets everything, "some" all but what the rules take."""
+    """Configure the backups "all" and "some". The rules are the excludes of "some"."""
     some = backup("some", site.path("some")) if control is None else \
         flaky("some", site.path("some"), site.steer("control", control))
     some["excludes"] = list(rules)
@@ -43,7 +43,7 @@ def everything(site):
 
 
 def excluded(site, uri):
-    """{backup: rule} of one path that excludes it."""
+    """Return {backup: rule} for the backups that exclude the path."""
     entry = site.entries(ROOT + uri)[0]
     assert not {t["name"] for t in entry["targets"]} & {e["name"] for e in entry["excluded"]}
     return {e["name"]: e["rule"] for e in entry["excluded"]}
@@ -96,7 +96,7 @@ def refused_configurations(site):
     said("redirect target 'b2' not found", agfs={"redirects": [dict(over_size(1), target=["b2"])]})
 
 
-# ---- a life ---------------------------------------------------------------------------------------
+# ---- changes ---------------------------------------------------------------------------------------
 
 
 def growing_and_shrinking(site):
@@ -150,7 +150,6 @@ def renamed_across(site):
 
 
 def trees(site):
-    """A directory moves with what the backup has of it, and goes as a whole."""
     excluding(site, extensions("zip"))
     site.start()
     for uri in ("d/a.txt", "d/b.zip", "d/e/c.zip", "d/e/d.txt", "d/only/z.zip"):
@@ -174,7 +173,6 @@ def trees(site):
 
 
 def while_away(site):
-    """What crosses the limits while a backup is down, or the server is killed, arrives the same."""
     excluding(site, extensions("zip"), over_size(1), control="")
     site.start()
     for uri, size in (("grows", 1), ("shrinks", MIB + 1), ("in.txt", 1), ("out.zip", 1),
@@ -202,7 +200,6 @@ def while_away(site):
 
 
 def killed_at_once(site):
-    """No crash brings an excluded file to a backup, or leaves one that grew."""
     excluding(site, over_size(1), control="")
     site.start()
     put(site, "f", 1)
@@ -220,7 +217,6 @@ def killed_at_once(site):
 
 
 def other_policies(site):
-    """Existing files keep their place until they are changed; a comparison settles all."""
     excluding(site)
     site.start()
     for name in ("keep.zip", "rewrite.zip", "remove.zip", "a.txt"):
@@ -234,7 +230,7 @@ def other_policies(site):
     everything(site)
     same(names(site), ["a.txt", "keep.zip"])
     same(site.stop(), 0)
-    # And what was excluded comes when it is changed, whatever the change is.
+    # Any change copies a file that is no longer excluded.
     excluding(site)
     site.start()
     same(names(site), ["a.txt", "keep.zip"])
@@ -244,7 +240,6 @@ def other_policies(site):
 
 
 def refilled(site):
-    """A memory backup is filled with what it shall have, and has nothing else."""
     cache = {"name": "cache", "backend": "memory", "memory": {}, "excludes": [extensions("zip"),
                                                                             over_size(1)]}
     site.configure([cache])
@@ -263,11 +258,11 @@ def refilled(site):
     same(status["failures"], 0)
 
 
-# ---- who counts -------------------------------------------------------------------------------------
+# ---- acknowledgements -------------------------------------------------------------------------------------
 
 
 def who_acknowledges(site):
-    """Only who gets a file is waited for: also if those that do not are down."""
+    """A backup that excludes the file is not awaited, even if that backup is down."""
     excluding(site, extensions("zip"), control="", sync_type="sync", write_ack_count=2,
               write_ack_timeout_ms=240000)
     site.start()
@@ -286,7 +281,7 @@ def who_acknowledges(site):
 
 
 def nobody_gets_it(site):
-    """Nobody is waited for, whatever the configuration says; only a copy that is asked for is missed."""
+    """The configured count does not apply to such a file."""
     site.configure([dict(backup("b1", site.path("b1")), excludes=[extensions("zip")])],
                    sync_type="sync", write_ack_count=1)
     site.start()
@@ -309,12 +304,12 @@ def counted(site):
     for i in range(3):
         put(site, "f%d.zip" % i, 1)
     same((site.status("some")["excluded"], site.status("all")["excluded"]), (3, 0))
-    # The backup hears of one file only.
+    # The backup "some" applies only one file.
     same([site.status(name)["applied"] - count for name, count in zip(("some", "all"), before)], [1, 4])
 
 
 def explained(site):
-    """Before it is written, as it is, and for a size that it might have."""
+    """For a new file, an existing file, and an assumed size."""
     reads = backup("reads", site.path("reads"), operations=[{"operation": "read", "priority": 1}])
     site.configure([backup("all", site.path("all")),
                     dict(backup("some", site.path("some")),
@@ -347,20 +342,20 @@ def explained(site):
 
 
 stories = [
-    ("a pattern takes a whole extension, in either case, and no directory", whole_extension),
+    ("a pattern matches a whole extension, in either case, and no directory", whole_extension),
     ("a size is strictly greater, and the first rule decides", strictly_larger),
-    ("contradictions and bad patterns are refused with their places", refused_configurations),
-    ("a file that grows leaves, and one that shrinks arrives whole", growing_and_shrinking),
+    ("contradictions and bad patterns are refused with their positions", refused_configurations),
+    ("a file that grows past the limit leaves the backup, and returns when it shrinks", growing_and_shrinking),
     ("a file is renamed across a policy, both ways", renamed_across),
-    ("a directory moves and goes with what the backup has of it", trees),
-    ("what crosses while a backup is away ends the same", while_away),
-    ("no kill brings an excluded file, or leaves one", killed_at_once),
-    ("what was written under other policies stays until it is changed", other_policies),
-    ("a memory backup is filled with what it shall have", refilled),
+    ("a directory with excluded files is renamed and removed", trees),
+    ("files that cross a rule while the backup is down end in the right places", while_away),
+    ("a kill leaves no excluded file on a backup", killed_at_once),
+    ("new rules apply to an existing file at its next change", other_policies),
+    ("a memory backup is refilled without the excluded files", refilled),
     ("only backups that get a file acknowledge it", who_acknowledges),
-    ("a copy that no backup may have is missed", nobody_gets_it),
+    ("a file that all backups exclude fails only an explicit --acks", nobody_gets_it),
     ("exclusions are counted", counted),
-    ("who would get a file is explained before it is written", explained),
+    ("explain names the backups that would get a file", explained),
 ]
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Reads from backups: who answers, what is never answered, and who stands in."""
+"""Reads from backups: the order of the copies, freshness, and the fallback after a failure."""
 
 import json
 import os
@@ -38,7 +38,7 @@ def read(site, uri, *more):
 
 
 def mark(site, name, uri, text):
-    """Make a copy tell itself apart, behind the server's back."""
+    """Overwrite the start of a backup's copy, so that a read shows its source. The server cannot notice the change."""
     path = without_checksums(site.path(name, "default/resources", uri))
     times = os.stat(path)
     with open(path, "r+") as file:
@@ -93,7 +93,7 @@ def from_memory(site):
 
 
 def never_older(site):
-    """A backup that takes nothing: what was acknowledged is read all the same, at once."""
+    """The backup applies no changes, but every read shows the acknowledged state."""
     control = site.steer("control", "")
     site.configure([reading(flaky("b1", site.path("b1"), control))])
     site.start()
@@ -141,7 +141,6 @@ def quarantined(site):
 
 
 def unreachable(site):
-    """A copy that fails is skipped, and left alone for a while."""
     control = site.steer("control", "")
     site.configure([reading(flaky("b1", site.path("b1"), control), 1),
                     reading(backup("b2", site.path("b2")), 2)])
@@ -158,7 +157,7 @@ def unreachable(site):
 
 
 def slow(site):
-    """One that hangs costs one read its patience, and nobody else anything."""
+    """The first read waits for the timeout. Later reads skip the copy."""
     control = site.steer("control", "")
     site.configure([reading(flaky("b1", site.path("b1"), control), 1)],
                    knarr={"read_patience_ms": 500})
@@ -175,7 +174,7 @@ def slow(site):
 
 
 def own_copy(site):
-    """Without "write" nothing is sent there, and what is there is served, as the guide says."""
+    """Without the operation "write", the backup gets no changes and serves its own files, as the guide says."""
     control = site.steer("control", "")
     site.configure([reading(flaky("own", site.path("own"), control), write=False),
                     backup("b1", site.path("b1"))])
@@ -219,8 +218,7 @@ def not_served(site, name):
 
 
 def made_whole(site):
-    """What a place had before it became a backup that serves reads is not served. What the primary does not have is held:
-    it stays there, and no read gets it, however old an answer may be."""
+    """The place has old files. A file that the primary lacks is held: no read returns that file, at any consistency."""
     site.configure([])
     site.start()
     site.write(ROOT + "a", "ours")
@@ -254,10 +252,10 @@ def made_whole(site):
 
 
 def any_version(site):
-    """As OpenViking does it, if the configuration asks for it; or up to some age."""
+    """"any" is OpenViking's behaviour. "max_staleness_ms" limits the age."""
     control = site.steer("control", "")
     items = [reading(flaky("b1", site.path("b1"), control))]
-    # One failure, and no more until it is told to retry: nobody asks a backup that is down.
+    # Allow only one failure before `sync retry`, because reads skip a backup that is down.
     once = {"retry_backoff_base_ms": 600000, "retry_interval_ms": 600000}
     site.configure(items, knarr={"read_consistency": "any"}, **once)
     site.start()
@@ -282,13 +280,12 @@ def any_version(site):
 
 
 def receipt(site, *words):
-    """What `knarr read --json` says of the answer, beside the bytes."""
+    """Return the receipt that `knarr read --json` prints."""
     done = site.run("read", *words, "--json")
     return json.loads(done.stderr.decode().splitlines()[0])
 
 
 def asked_otherwise(site):
-    """One read asks for what the configuration does not say, and hears what it got."""
     control = site.steer("control", "")
     site.configure([reading(flaky("b1", site.path("b1"), control))])
     site.start()
@@ -320,7 +317,7 @@ def asked_otherwise(site):
 
 
 def own_age(site):
-    """Nobody knows how old an operator's own copy is, so it cannot prove that a change is in it."""
+    """So such a copy cannot serve a read with --min-seq."""
     site.configure([reading(backup("own", site.path("own")), write=False)])
     os.makedirs(site.path("own/default/resources"))
     with open(site.path("own/default/resources/a"), "w") as file:
@@ -380,8 +377,8 @@ DEEDS = ("", "change fail retry io", "change slow 5", "read fail retry io", "all
 
 
 def at_random(site):
-    """Many clients write and read the same few files while a backup fails in every way: each read is
-    shown what was there then (history_check), and nothing is sent to who only serves reads."""
+    """Many clients write and read a few files while a backup fails in every way. history_check checks each read. The
+    read-only backup gets no change."""
     control = site.steer("control", "")
     site.configure([reading(backup("own", site.path("own")), 1, write=False),
                     reading(flaky("b1", site.path("b1"), control), 2),
@@ -409,22 +406,22 @@ def at_random(site):
 
 
 stories = [
-    ("without a backup that serves reads the primary does", without_it),
+    ("the primary answers if no backup serves reads", without_it),
     ("the lowest priority is asked first, and the primary last", by_priority),
     ("a memory backup answers, also large files, and again after a restart", from_memory),
-    ("what is deleted, older or moved away is never read", never_older),
-    ("a path that cannot be brought there is read elsewhere", quarantined),
+    ("a read never returns a deleted, replaced or renamed file", never_older),
+    ("a quarantined path is read from another copy", quarantined),
     ("a copy that fails is skipped for a while", unreachable),
-    ("a copy that hangs costs nobody anything", slow),
-    ("a backup that only serves reads has what its operator put there", own_copy),
+    ("a copy that hangs delays only one read", slow),
+    ("a read-only backup serves its operator's files", own_copy),
     ("a large read goes on with the next copy", half_way),
-    ("a backup is made whole before it serves reads", made_whole),
+    ("a new backup serves none of its old files", made_whole),
     ("older versions are read if the configuration asks for it", any_version),
-    ("a read may ask for something else, and hears who answered", asked_otherwise),
-    ("nobody knows how old an operator's own copy is", own_age),
+    ("a read may choose its consistency, and the receipt names the source", asked_otherwise),
+    ("a read-only backup's copy has no known age", own_age),
     ("the counts of reads add up", counted),
     ("a consistency that does not exist is refused", refused_settings),
-    ("no read is older than what was acknowledged, whatever happens", at_random),
+    ("under random faults, no read is older than the last acknowledged change", at_random),
 ]
 
 if __name__ == "__main__":

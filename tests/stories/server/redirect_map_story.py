@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What OpenViking is told of redirected files, and what it says of them itself."""
+"""OpenViking's maps of redirected files (.redirect.json): how knarr writes and reads them."""
 
 import json
 import os
@@ -23,7 +23,7 @@ def entries_of(site, directory=""):
 
 
 def told_to_openviking(site):
-    """In each directory, as it writes that down itself; and the map goes with the last of them."""
+    """Each directory has a map in OpenViking's format. The map is removed with its last entry."""
     redirecting(site, ZIP)
     for name in ("a.zip", "b.pdf", "c.txt", "d/e.zip"):
         put(site, name, 3)
@@ -45,7 +45,6 @@ def told_to_openviking(site):
 
 
 def without_the_catalog(site):
-    """The maps on the primary say what was redirected when all else is lost."""
     redirecting(site, ZIP)
     for name in ("a.zip", "b.txt", "d/e.zip"):
         put(site, name, 3)
@@ -67,7 +66,6 @@ def without_the_catalog(site):
 
 
 def when_nobody_can_say(site):
-    """A target that is down when the map is read: the map stays, and the next start asks again."""
     redirecting(site, rule(extensions("zip"), "one"))
     put(site, "a.zip", 3)
     put(site, "b.zip", 3)
@@ -89,7 +87,8 @@ def when_nobody_can_say(site):
 
 
 def away_when_all_was_lost(site):
-    """The only one that has a file, and it serves reads: it is not compared with a primary that knows nothing of that."""
+    """The target serves reads and has the only copy. A comparison with the new, incomplete catalog must not remove that
+    copy."""
     one = reading(flaky("one", site.path("one"), site.steer("one.control", "")))
     site.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
     site.start()
@@ -110,7 +109,7 @@ def away_when_all_was_lost(site):
 
 
 def from_openviking(site):
-    """Its own maps, and files that only its backups have; one that it wrote to the primary later."""
+    """Only OpenViking's backups have a.zip. OpenViking wrote b.zip to the primary later."""
     for name, content in (("one/default/resources/a.zip", "old"), ("two/default/resources/a.zip", "old"),
                           ("one/default/resources/b.zip", "older"), ("data/viking/default/resources/b.zip", "new")):
         os.makedirs(os.path.dirname(site.path(name)), exist_ok=True)
@@ -126,13 +125,13 @@ def from_openviking(site):
 
 
 def openviking_runs(site):
-    """It makes a change elsewhere."""
+    """Leave the trace of a change by OpenViking."""
     os.makedirs(site.path("data/viking/_system"), exist_ok=True)
     replace(site.path("data/viking/_system/.multiwrite.global.json"), '{"version":1,"next_seq":2}')
 
 
 def left_a_full_disk(site, disk):
-    """A file has left the primary, and there was no room to say so in the map."""
+    """Redirect a file while the primary has no space for the map."""
     site.steer("one.control", "all down")
     site.steer("two.control", "all down")
     put(site, "a.zip", 3)
@@ -148,7 +147,7 @@ def left_a_full_disk(site, disk):
 
 
 def that_could_not_be_written(site):
-    """And then OpenViking runs: what the map does not say is there all the same."""
+    """OpenViking runs before the next start, and the map lacks the file."""
     with Mounted(site, "data/viking", MIB) as disk:
         redirecting(site, ZIP, knarr=QUICK)
         left_a_full_disk(site, disk)
@@ -175,7 +174,7 @@ def behind_a_crash(site):
 
 
 def kept_elsewhere(site):
-    """Both targets have the file, and the server has ended."""
+    """Redirect a file to both targets, and stop the server."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     away(site, "a.zip")
@@ -184,7 +183,7 @@ def kept_elsewhere(site):
 
 
 def that_makes_no_sense(site):
-    """It is set aside and written anew."""
+    """The map is set aside and written again."""
     kept_elsewhere(site)
     replace(site.path(MAP), "{")
     for _ in range(2):
@@ -206,7 +205,7 @@ def under_another_name(site):
 
 
 def told_later(site):
-    """A target keeps the file long after the other one, and no client changes anything since."""
+    """The second target gets the file much later, and no client changes anything meanwhile."""
     redirecting(site, ZIP, knarr=QUICK)
     site.steer("one.control", "link fail retry io")
     put(site, "a.zip", 3)
@@ -218,16 +217,16 @@ def told_later(site):
 
 
 stories = [
-    ("OpenViking is told what is redirected", told_to_openviking),
-    ("what is redirected outlives the loss of all but the places", without_the_catalog),
-    ("a map that nobody can explain stays until somebody can", when_nobody_can_say),
-    ("a target that comes back keeps what it alone has", away_when_all_was_lost),
-    ("files that OpenViking redirected are there", from_openviking),
+    ("the maps list the redirected files for OpenViking", told_to_openviking),
+    ("redirected files survive the loss of .knarr", without_the_catalog),
+    ("a map stays while its target is down, and the next start reads the map again", when_nobody_can_say),
+    ("after the loss of .knarr, a returning target keeps its only copy", away_when_all_was_lost),
+    ("files that OpenViking redirected can be read", from_openviking),
     ("no file is lost with a map that could not be written", that_could_not_be_written),
-    ("nor when the server was killed then", behind_a_crash),
-    ("nor with one that makes no sense", that_makes_no_sense),
+    ("no file is lost with an unwritten map and a kill", behind_a_crash),
+    ("no file is lost with a malformed map", that_makes_no_sense),
     ("maps have the new name of a backup", under_another_name),
-    ("a map is written again when one more target keeps a file", told_later),
+    ("a map is written again when a file gets another holder", told_later),
 ]
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Files that are kept on backups instead of the primary: one life of such a file after the other."""
+"""Redirected files, whose content is on backups instead of the primary."""
 
 import json
 import os
@@ -44,7 +44,7 @@ def put(site, uri, size, letter="x", *more):
 
 
 def has_only(site, where, *names):
-    """The files that a place has, sooner or later."""
+    """Wait until the place has exactly these files."""
     def found():
         there = site.on_primary() if where == "primary" else files_in(site.path(where, "default/resources"))
         return sorted(there)
@@ -53,14 +53,14 @@ def has_only(site, where, *names):
 
 
 def away(site, *names):
-    """These, and only these, have left the primary for both targets."""
+    """Wait until exactly these files have left the primary."""
     site.in_sync()
     seen = files(site)
     has_only(site, "primary", *[name for name in seen if name not in names])
 
 
 def kept(site, name):
-    """How many contents a target keeps."""
+    """Return the number of redirected contents that a backup holds."""
     where = site.path(name, ".knarr-kept")
     return len(os.listdir(where)) if os.path.isdir(where) else 0
 
@@ -71,7 +71,7 @@ def kept_by_both(site, count):
 
 
 def read_from(site, name, targets):
-    """These keep it, as soon as all that shall do, and are asked for it in this order."""
+    """Wait until reads of the file go to these targets, in this order."""
     until(lambda: json.loads(site.knarr("explain", ROOT + name, "--json"))["read"] == targets,
           "%s is read from %s" % (name, targets))
 
@@ -83,7 +83,7 @@ def files(site):
 
 
 def seen(site, **expected):
-    """Each file is listed, told and read like any other."""
+    """Assert that tree, read and stat show exactly these files."""
     same(files(site), {name: len(content) for name, content in expected.items()})
     for name, content in expected.items():
         same(site.knarr("read", ROOT + name), content)
@@ -93,7 +93,7 @@ def seen(site, **expected):
 ZIP = rule(extensions("(pdf|zip)"), "one", "two")
 
 
-# ---- where it is -----------------------------------------------------------------------------
+# ---- placement -----------------------------------------------------------------------------
 
 
 def on_its_targets(site):
@@ -131,7 +131,7 @@ def counted_like_any_backup(site):
 
 
 def explained(site):
-    """Before it is written, and when it has left; and a read says who had it."""
+    """Before the write, and after the release. A read counts as a redirect hit."""
     redirecting(site, ZIP)
     has(site.knarr("explain", ROOT + "a.zip"), "read      primary",
         "kept      not on the primary, by redirects[0]: FileExtensionPolicy '(pdf|zip)'",
@@ -202,19 +202,19 @@ def a_target_that_is_not_configured_any_more(site):
 
 
 def lose(site, name):
-    """The server is stopped, and this backup's disk is gone."""
+    """Stop the server, and take away this backup's disk."""
     same(site.stop(), 0)
     os.rename(site.path(name), site.path("%s.%d" % (name, len(os.listdir(site.directory)))))
 
 
 def accept(site, name, *more):
-    """What the operator is told if the backup may not begin anew."""
+    """Accept a new place for the backup. Return the error text, or "" after a success."""
     done = site.run("backup", "accept", name, *more, name="knarrd")
     return done.stderr.decode() if done.returncode else ""
 
 
 def a_place_that_alone_has_files(site):
-    """Is not given up by the way; one that another target can stand in for is."""
+    """No --force is needed while another target holds the content."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     for name in ("one", "two"):
@@ -232,7 +232,7 @@ def a_place_that_alone_has_files(site):
 
 
 def asked_in_the_order_given(site):
-    """Whoever came to keep it first: it is read from the first target that is up."""
+    """The second target gets the content first."""
     redirecting(site, rule(extensions("zip"), "two", "one"), two="all down")
     put(site, "a.zip", 3)
     has_only(site, "primary")
@@ -240,7 +240,7 @@ def asked_in_the_order_given(site):
     read_from(site, "a.zip", "two, one")
 
 
-# ---- what is done to it ------------------------------------------------------------------------
+# ---- changes ------------------------------------------------------------------------
 
 
 def across_a_limit(site):
@@ -308,7 +308,6 @@ def with_its_directory(site):
 
 
 def nothing_is_kept_for_nothing(site):
-    """Content of files that are gone or others goes from the targets, also after a crash."""
     redirecting(site, ZIP, knarr={"checkpoint_interval_ms": 50})
     for round in range(3):
         for name in ("a.zip", "b.zip", "d/c.zip"):
@@ -323,7 +322,7 @@ def nothing_is_kept_for_nothing(site):
 
 
 def kept_when_no_rule_is_left(site):
-    """Nor if it could not be removed before the rules went."""
+    """The target is down until the rules are gone."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     away(site, "a.zip")
@@ -339,7 +338,7 @@ def kept_when_no_rule_is_left(site):
 
 
 def kept_unknown(site):
-    """It has the content, and its answer is lost; then the file changes."""
+    """The target stores the content, but the answer is lost. Then the file changes."""
     redirecting(site, ZIP)
     for is_killed in (False, True):
         site.steer("two.control", "link lose retry io")
@@ -355,7 +354,7 @@ def kept_unknown(site):
 
 
 def on_a_way_that_is_cut(site):
-    """Killed again and again while files leave and come back: always one whole file."""
+    """The server is killed again and again during releases and recalls."""
     redirecting(site, rule(over_size(0), "one", "two"), knarr={"checkpoint_interval_ms": 20})
     content = ""
     for round in range(12):
@@ -374,7 +373,6 @@ def on_a_way_that_is_cut(site):
 
 
 def it_keeps_its_place_under_other_policies(site):
-    """Until it is written again."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     put(site, "b.zip", 3)
@@ -419,14 +417,14 @@ def changed_while_it_was_dead(site):
         put(site, "a.zip", 3)
         away(site, "a.zip")
         site.stop(signal.SIGKILL)
-        for _ in range(2):  # what nobody is known to want is looked for after a start
+        for _ in range(2):  # a start sweeps content that no row needs
             redirecting(site, *policies)
             seen(site, **{"a.zip": "xxx"})
             same(site.stop(), 0)
 
 
 def changed_while_it_runs(site):
-    """Each reload amid reads, changes and moves of such files."""
+    """Each reload comes during reads, changes and renames of redirected files."""
     redirecting(site, ZIP)
     put(site, "large.zip", 20 * MIB)
     put(site, "0.zip", MIB)
@@ -451,12 +449,12 @@ def changed_while_it_runs(site):
 
 
 def read_over_a_reload(site):
-    """Though those who keep it end, and open their places a while after they have begun again."""
+    """The reload restarts both holders, and their places open slowly."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     away(site, "a.zip")
     kept_by_both(site, 1)
-    time.sleep(3.5)  # they are waited for after a start, too
+    time.sleep(3.5)  # outlasts the time for which reads wait for holders after a start
     configure(site, ZIP, one="open slow 1000", two="open slow 1000", control="other")
     clients = [site.start_client("reload")]
     while clients[0].poll() is None:
@@ -467,7 +465,6 @@ def read_over_a_reload(site):
 
 
 def large(site):
-    """In many pieces, and from the next target when one breaks in the middle."""
     redirecting(site, rule(over_size(1), "one", "two"))
     with open(site.path("source"), "wb") as file:
         for i in range(40):
@@ -484,31 +481,31 @@ def large(site):
 
 stories = [
     ("a redirected file is on its targets, and seen like any other", on_its_targets),
-    ("the first rule that takes a file decides", the_first_rule_decides),
-    ("a target counts like any backup, and the others do not get it", counted_like_any_backup),
+    ("the first matching rule decides", the_first_rule_decides),
+    ("only the targets of a file count for its quorum", counted_like_any_backup),
     ("the rule and the place of a redirected file are explained", explained),
-    ("when the first target is down, the next takes it", the_next_target_takes_it),
-    ("it stays on the primary until a target has it", it_stays_until_one_takes_it),
+    ("the next target takes the file while the first target is down", the_next_target_takes_it),
+    ("a file stays on the primary until a target has the content", it_stays_until_one_takes_it),
     ("a dead target makes one file unreadable, and no listing wrong",
      a_dead_target_is_one_file_that_cannot_be_read),
-    ("who keeps it and is not configured any more is named", a_target_that_is_not_configured_any_more),
-    ("a place that alone has redirected files is not given up by the way",
+    ("a failed read names a holder that is no longer configured", a_target_that_is_not_configured_any_more),
+    ("accept needs --force to give up the only holder of a file",
      a_place_that_alone_has_files),
     ("targets are asked in the order given", asked_in_the_order_given),
-    ("a file goes and comes as it grows over a limit and shrinks", across_a_limit),
-    ("a file goes and comes with its name", across_names),
-    ("a directory moves and goes with what is kept elsewhere", with_its_directory),
-    ("no content is kept that nobody wants", nothing_is_kept_for_nothing),
-    ("nor what nobody knows to be kept", kept_unknown),
-    ("nor when no rule is left", kept_when_no_rule_is_left),
+    ("a file is released when it grows past a limit, and recalled when it shrinks", across_a_limit),
+    ("a rename across a rule releases or recalls the file", across_names),
+    ("a directory with redirected files is renamed and removed", with_its_directory),
+    ("targets remove the content of deleted and replaced files, also after a crash", nothing_is_kept_for_nothing),
+    ("a target removes unused content whose acknowledgement was lost", kept_unknown),
+    ("a target removes unused content after the last rule is gone", kept_when_no_rule_is_left),
     ("no crash leaves a file in two places, or in none", on_a_way_that_is_cut),
     ("under other policies a file keeps its place until it is written",
      it_keeps_its_place_under_other_policies),
     ("a rename under a new rule does not make a damaged copy the only copy",
      a_damaged_copy_is_not_the_only_copy),
-    ("policies that changed behind a crash lose no file", changed_while_it_was_dead),
-    ("policies change while files go and come", changed_while_it_runs),
-    ("a redirected file is read over a reload", read_over_a_reload),
+    ("rules that change after a crash lose no file", changed_while_it_was_dead),
+    ("rules may change during releases and recalls", changed_while_it_runs),
+    ("a redirected file can be read during a reload", read_over_a_reload),
     ("a large file comes from another target when one has lost it", large),
 ]
 

@@ -26,7 +26,7 @@ def local(site, name, **more):
 
 
 def reload(site, *items, code=0, **more):
-    """Write a configuration, and let the server follow it; what it found."""
+    """Write a configuration, reload, and return the command's result."""
     site.configure(list(items), **more)
     return json.loads(site.knarr("reload", "--json", code=code))
 
@@ -55,8 +55,8 @@ def nobody_notices(site):
 
 
 def transfers_go_on(site):
-    """An upload and a download in pieces, while a backup begins to serve reads, and ends to. Each reload is in the middle of
-    both: the clients wait for the rest of their pipes."""
+    """Each reload switches reads from the backup on or off. Both transfers are in progress: the clients wait for their
+    pipes."""
     site.configure([local(site, "b1")])
     site.start()
     pieces = [os.urandom(12 << 20) for _ in range(8)]
@@ -76,7 +76,6 @@ def transfers_go_on(site):
 
 
 def waits_go_on(site):
-    """For a backup that is down; one of them ends when the other backup is removed."""
     control = site.steer("control", "all down")
     slow = flaky("slow", site.path("slow"), control)
     site.configure([local(site, "b1"), slow])
@@ -97,7 +96,6 @@ def waits_go_on(site):
 
 
 def waits_end(site):
-    """What is waited for on a backup that goes is not waited for any longer."""
     gone = flaky("gone", site.path("gone"), site.steer("control", "all down"))
     site.configure([local(site, "b1"), gone])
     site.start()
@@ -108,8 +106,7 @@ def waits_end(site):
 
 
 def waits_for_no_removal(site):
-    """What new policies keep from a backup is not waited for there, and its removal is no acknowledgement; nor does
-    it count that a backup had it before."""
+    """Neither the removal of the copy nor the earlier copy counts as an acknowledgement."""
     slow = flaky("slow", site.path("slow"), site.steer("control", "all down"))
     backups = [local(site, "b1"), local(site, "b2"), slow]
     site.configure(backups)
@@ -137,7 +134,7 @@ def backups_come_and_go(site):
     site.write(ROOT + "third", "x", "--wait")
     same(names(site, "b1"), ["first", "second"])
     until(lambda: names(site, "b2") == ["first", "second", "third"], "it has the older files, too")
-    reload(site, local(site, "b1"), local(site, "b2"))  # back again: as a whole
+    reload(site, local(site, "b1"), local(site, "b2"))  # the returning backup gets all files
     site.in_sync()
     same(names(site, "b1"), ["first", "second", "third"])
 
@@ -166,7 +163,7 @@ def the_first_backup(site):
 
 
 def one_receives_again(site):
-    """What it lacked before it only served reads was promised to it, and so is what was written meanwhile."""
+    """The backup lacks files from before and during its read-only time."""
     one = flaky("one", site.path("one"), site.steer("control", "all down"))
     site.configure([local(site, "b1"), one])
     site.start()
@@ -182,7 +179,7 @@ def one_receives_again(site):
 
 
 def caches_keep_what_they_have(site):
-    """One that is filled from the primary is not filled again; "stale" would tell that it was not asked."""
+    """The cache is not refilled, and answers the next read."""
     cache = {"name": "cache", "backend": "memory", **WITH_READS}
     site.configure([local(site, "b1"), cache])
     site.start()
@@ -196,7 +193,7 @@ def caches_keep_what_they_have(site):
 
 
 def lazy_caches_begin_anew(site):
-    """What it had is owed to nobody any more, so it may be old."""
+    """The old content is no longer kept up to date, so it may be stale."""
     cache = {"name": "cache", "backend": "memory", **WITH_READS}
     site.configure([cache])
     site.start()
@@ -210,7 +207,6 @@ def lazy_caches_begin_anew(site):
 
 
 def a_hanging_one_goes(site):
-    """It is not asked; and it costs the others a moment only, also while it stays."""
     stuck = flaky("stuck", site.path("stuck"), site.steer("control", ""))
     site.configure([local(site, "b1"), stuck])
     site.start()
@@ -237,14 +233,14 @@ def excludes_are_followed(site):
     same([f["to"] for f in found], ["excludes[0]: FileOverSizePolicy 1 MiB"])
     site.knarr("write", ROOT + "after", "-", "--wait", stdin=large)
     site.in_sync()
-    same(names(site, "b1"), ["before"])  # which keeps its place until it is written
+    same(names(site, "b1"), ["before"])  # the old copy stays until the file changes
     site.knarr("write", ROOT + "before", "-", "--mode", "append", stdin=b"x")
     site.in_sync()
     same(names(site, "b1"), [])
 
 
 def removed_files_stay_removed(site):
-    """Their tree went and was made again while the backup was down, and policies kept the new file from it then."""
+    """The tree is removed and created again while the backup is down and excludes the new file."""
     slow = flaky("slow", site.path("slow"), site.steer("control", ""))
     site.configure([slow])
     site.start()
@@ -299,7 +295,7 @@ def needs_a_restart(site):
 
 
 def another_name(site):
-    """The marker tells that it is the same place."""
+    """The marker identifies the place."""
     site.configure([local(site, "b1")])
     site.start()
     site.write(ROOT + "a", "x", "--wait")
@@ -309,8 +305,8 @@ def another_name(site):
 
 
 def another_name_while_down(site):
-    """Nobody can tell whose place it is. It alone has a redirected file."""
-    needs_no_worker("the server cannot tell a renamed worker from a new worker, and refuses to remove the only keeper")
+    """The marker cannot be read, and the backup is the only holder of a redirected file."""
+    needs_no_worker("the server cannot tell a renamed worker from a new worker, and refuses to remove the only holder")
     def named(name, then=""):
         rule = {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": [name]}
         return [flaky(name, site.path("b1"), site.steer("control", then))], {"redirects": [rule]}
@@ -332,7 +328,7 @@ def another_name_while_down(site):
 
 
 def plans(site):
-    """The same with a server and without one; and neither it nor any place is changed."""
+    """The result is the same with and without a server."""
     needs_no_worker("the server does not know the directories")
     pdf = {"excludes": [{"type": "FileExtensionPolicy", "extensions": ["pdf"]}]}
     site.configure([local(site, "a"), local(site, "b", **pdf), local(site, "c"), local(site, "d"),
@@ -368,7 +364,7 @@ def plans(site):
 
 
 def killed_in_a_reload(site):
-    """A little later each time; at the end all that was promised is there."""
+    """Each kill comes a little later in the reload."""
     lane = Lane(site.programs, tempfile.mkdtemp(dir=site.directory), acks=1)
     try:
         for number in range(KILLS):
@@ -388,24 +384,24 @@ def killed_in_a_reload(site):
 
 stories = [
     ("clients notice nothing of %d reloads" % RELOADS, nobody_notices),
-    ("uploads and downloads go on over a reload", transfers_go_on),
-    ("who waits for backups waits on", waits_go_on),
-    ("nobody waits for a backup that was removed", waits_end),
-    ("nobody waits for a backup that gets it no more", waits_for_no_removal),
-    ("backups come and go", backups_come_and_go),
+    ("uploads and downloads continue across a reload", transfers_go_on),
+    ("waits for backups continue across a reload", waits_go_on),
+    ("a wait ends when its backup is removed", waits_end),
+    ("a wait ends when a new rule excludes the file", waits_for_no_removal),
+    ("a reload adds and removes backups", backups_come_and_go),
     ("a backup with the same place stays open", others_are_not_disturbed),
-    ("the first backup gets the files that were taken over", the_first_backup),
-    ("a backup that did not receive for a while gets all that it lacks", one_receives_again),
-    ("a cache keeps what it has over a reload", caches_keep_what_they_have),
-    ("a cache that is to be filled lazily begins anew", lazy_caches_begin_anew),
+    ("the first backup gets the imported files", the_first_backup),
+    ("a backup that was read-only for a while catches up", one_receives_again),
+    ("a cache keeps its content across a reload", caches_keep_what_they_have),
+    ("a cache that becomes lazy starts empty", lazy_caches_begin_anew),
     ("a backup that hangs holds up no reload, and can be removed", a_hanging_one_goes),
     ("a new exclude is followed from then on", excludes_are_followed),
-    ("a file that went is not there again when policies change back", removed_files_stay_removed),
-    ("a wrong file changes nothing, and all that is wrong is told", wrong_files),
-    ("what needs a restart is named, and nothing else is changed", needs_a_restart),
-    ("a backup with another name goes on where it was", another_name),
-    ("a backup that gets another name while it is down keeps what it has", another_name_while_down),
-    ("a plan tells what would change, and changes nothing", plans),
+    ("a removed file does not return when the rules change back", removed_files_stay_removed),
+    ("an invalid configuration changes nothing, and all errors are printed", wrong_files),
+    ("a setting that needs a restart is named, and nothing changes", needs_a_restart),
+    ("a renamed backup keeps its place", another_name),
+    ("a backup that is renamed while it is down keeps its files", another_name_while_down),
+    ("plan lists the effects of a configuration, and changes nothing", plans),
     ("a server that is killed in a reload loses nothing", killed_in_a_reload),
 ]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Backups that workers have: processes of their own, here and in other regions."""
+"""Backups at workers, on this machine and in other regions."""
 
 import json
 import os
@@ -30,7 +30,7 @@ from support import (LINK_PROTOCOL, TIMEOUT_SECONDS, backup, content_of, failed_
 MIB = 1 << 20
 ROOT = "viking://resources/"
 FAR = {"name": "far", "backend": "remote"}
-DOWN_SECONDS = 30  # a worker that is frozen is missed after 5
+DOWN_SECONDS = 30  # the server notices a frozen worker after 5 s
 
 
 class Worker:
@@ -99,7 +99,6 @@ def awaited(site):
 
 
 def killed(site):
-    """It gets what it lacks, whoever was killed."""
     site.configure([FAR, backup("b1", site.path("b1"))])
     site.start()
     worker = Worker(site)
@@ -117,7 +116,6 @@ def killed(site):
 
 
 def away(site):
-    """Nobody waits for it; it is told by name."""
     def answered_before_it_was_missed():
         worker.process.send_signal(signal.SIGSTOP)
         site.write(ROOT + "b", "while it is frozen")
@@ -142,7 +140,6 @@ def away(site):
 
 
 def frozen_and_replaced(site):
-    """What a frozen worker was asked, it does not do when it wakes up behind its successor."""
     site.configure([FAR])
     site.start()
     worker = Worker(site)
@@ -202,7 +199,7 @@ def second_worker(site):
 
 
 def sealed(site):
-    """Encrypted before it leaves: the worker has no key, and there is no plain text at its place."""
+    """The server encrypts, so the worker's place has no plain text."""
     configure(site, {**FAR, "operations": [{"operation": "read", "priority": 1},
                                            {"operation": "write", "priority": 1}]})
     site.start()
@@ -211,7 +208,7 @@ def sealed(site):
         put(site, name, size, "x", "--wait")
         same(unseal(key_of(site), "/default/resources/" + name, content_of(site.path("far/default/resources", name))),
              b"x" * size)
-        site.in_sync()  # nor does it lack anything above
+        site.in_sync()  # the backup has the parent directories, too
         damage(site.path("data/viking/default/resources", name), 100)
         site.knarr("get", ROOT + name, site.path("got"))
         same(content_of(site.path("got")), b"x" * size)
@@ -223,7 +220,7 @@ def sealed(site):
 
 
 def moved_and_replaced(site):
-    """A backup that was the server's own, as docs/users/workers.md has it; then with a new worker and an empty place."""
+    """The steps are those of docs/users/workers.md."""
     site.configure([backup("far", site.path("far"))])
     site.start()
     put(site, "a", MIB, "x", "--wait")
@@ -246,13 +243,13 @@ def moved_and_replaced(site):
 
 
 def not_mounted(site):
-    """Whatever else is where its files were gets nothing, and says so; neither while the server runs nor when it starts."""
+    """The backup is refused with a reason, while the server runs and after a restart."""
     site.configure([FAR])
     site.start()
     worker = Worker(site)
     site.write(ROOT + "a", "1", "--wait")
     site.stop()
-    site.start()  # it has nothing to say to the worker before the next change
+    site.start()  # the server sends the worker nothing before the next change
     site.in_sync()
     same(worker.stop(), 0)
     os.rename(site.path("far"), site.path("unmounted"))
@@ -273,18 +270,18 @@ def not_mounted(site):
 
 
 def failures_of(site):
-    """Some may be from before its first worker came."""
+    """Return the backup's count of failures, which includes the time before the first worker."""
     return site.status("far")["failures"]
 
 
 def strangers(site):
-    """What comes from them is no worker's word, and takes no memory."""
+    """Malformed messages count for no backup, and take no memory."""
     site.configure([FAR])
     server = site.start()
     Worker(site)
     site.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", LINK_PROTOCOL, "stranger", "far", 5, 1000]
+    hail = ["HAIL", LINK_PROTOCOL, "intruder", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(site)
     before = memory_of(server)
@@ -306,11 +303,11 @@ def strangers(site):
 
 
 class Twister(threading.Thread):
-    """Stands between a worker and its server, and lets the worker say what it never would."""
+    """A proxy between a worker and the server, which injects forged messages."""
 
     def __init__(self, site):
         super().__init__(daemon=True)
-        self.endpoint = "ipc://" + site.path("twister.sock")
+        self.endpoint = "ipc://" + site.path("injector.sock")
         self.worker, self.server = (zmq.Context.instance().socket(kind) for kind in (zmq.ROUTER, zmq.DEALER))
         self.worker.linger = self.server.linger = 0
         self.worker.bind(self.endpoint)
@@ -320,7 +317,7 @@ class Twister(threading.Thread):
         self.start()
 
     def say(self, head, *rest):
-        """To the server. The lies follow the next report."""
+        """Forward a message to the server. The forged messages follow the next PROGRESS."""
         session, number, *more = struct.unpack("<4Q", head)
         self.server.send_multipart([struct.pack("<4Q", session, number and number + self.told, *more), *rest])
         words = msgpack.unpackb(rest[0], raw=True) if rest else [None]
@@ -409,7 +406,7 @@ def of_a_narrow_link(site):
 
 
 class Server:
-    """Of a worker, and as silent as the story wants it."""
+    """A scripted server for a real worker."""
 
     def __init__(self, site):
         self.endpoint = "ipc://" + site.path("server.sock")
@@ -457,7 +454,7 @@ def given_up(site):
 
 
 def frozen_at(site, point, act):
-    """There the worker is frozen for longer than a session lasts, which it then has given up."""
+    """Freeze the worker at a fault point for longer than a session lasts. The worker must begin a new session."""
     with Server(site) as server:
         worker = Worker(site, server.endpoint, environment={"KNARR_FAULT": "call=point:%s do=freeze" % point})
         peer = server.hailed()
@@ -471,7 +468,6 @@ def frozen_at(site, point, act):
 
 
 def frozen_while_it_hears(site):
-    """What it took from the connection before that does not renew the session."""
     frozen_at(site, "heard when=2", lambda server, peer: server.beat(peer, 7))
 
 
@@ -481,13 +477,11 @@ def memory_of(process):
 
 
 def most_memory_of(process):
-    """That it ever had."""
     with open("/proc/%d/status" % process.pid) as file:
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmHWM"))
 
 
 def redirected(site):
-    """Files that are kept there alone are read from there."""
     site.configure([FAR], agfs={"redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["far"]}]})
     site.start()
@@ -511,13 +505,13 @@ def looked_at(site):
     same(worker.stop(), 0)
     looking = subprocess.Popen([os.path.join(site.programs, "knarrd"), "doctor"], cwd=site.directory,
                                env=site.environment(), stdout=subprocess.PIPE)
-    time.sleep(3)  # as long as it may take one that is far away to notice
+    time.sleep(3)  # a distant worker may need this long to reconnect
     worker.start()
     has(looking.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
 
 
 def is_told(site, endpoint, key):
-    """Whether a stranger with this key hears why it may not come in."""
+    """Return true if the server answers this key with an authentication error, and does not just disconnect."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger = 0
         socket.curve_publickey, socket.curve_secretkey = zmq.auth.load_certificate(site.path(key + "_secret"))
@@ -541,7 +535,7 @@ def known_by_its_key(site):
     port, = free_ports(1)
     site.configure([FAR, {"name": "near", "backend": "remote"}],
                    knarr={"worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": site.path("keys")})
-    for name in ("far-key", "near-key", "stranger"):
+    for name in ("far-key", "near-key", "intruder"):
         site.knarr("keygen", site.path(name))
     site.knarr("worker", "allow", "far", site.path("far-key"))
     site.knarr("worker", "allow", "near", site.path("near-key"))
@@ -551,14 +545,14 @@ def known_by_its_key(site):
     def dial(key, server_key="keys/server"):
         return Worker(site, "tcp://127.0.0.1:%d" % port, key=site.path(key), server_key=site.path(server_key))
 
-    for key, server_key in (("stranger", "keys/server"), ("near-key", "keys/server"), ("far-key", "stranger")):
+    for key, server_key in (("intruder", "keys/server"), ("near-key", "keys/server"), ("far-key", "intruder")):
         worker = dial(key, server_key)
         until(lambda: "unknown_key" in site.logged(), "the first is not known")
-        time.sleep(1.5)  # nothing comes of it
+        time.sleep(1.5)  # time for a change, which must not arrive
         same(site.status("far")["applied"], 0)
         same(worker.stop(), 0)
     same(site.logged().count("unknown_key"), 1)
-    same(is_told(site, "tcp://127.0.0.1:%d" % port, "stranger"), False)
+    same(is_told(site, "tcp://127.0.0.1:%d" % port, "intruder"), False)
     worker = dial("far-key")
     until(lambda: site.status("far")["pending"] == 0, "it is in sync")
     site.knarr("worker", "revoke", "far")
@@ -572,7 +566,7 @@ def known_by_its_key(site):
 
 
 def one_key(site):
-    """Somebody copied a key file: the first backup in ov.conf has the key, and the other one tells why it is down."""
+    """A key file was copied. The second backup in ov.conf is down, and names the reason."""
     port, = free_ports(1)
     site.configure([FAR, {"name": "near", "backend": "remote"}],
                    knarr={"worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": site.path("keys")})
@@ -607,7 +601,7 @@ def several_keys(site):
     keys = []
     for name in ("one", "other", "third"):
         site.knarr("keygen", site.path(name))
-        for _ in range(2):  # the second time it is there already
+        for _ in range(2):  # the second call changes nothing
             site.knarr("worker", "allow", "far", site.path(name))
         keys.append(("far", public_key(site, name)))
         same(listed("far"), keys)
@@ -627,7 +621,7 @@ def several_keys(site):
 
 
 def both_have_keys(site):
-    """Clients and workers are asked for theirs at doors of their own, and one opens no other."""
+    """Clients and workers have separate endpoints and key directories."""
     port, clients_port = free_ports(2)
     site.configure([FAR], knarr={
         "worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": site.path("workers"),
@@ -655,7 +649,7 @@ PORT = 1935
 
 
 def apart(story):
-    """With the server at home and its worker in another region, over an encrypted connection."""
+    """Wrap a story: the server is in the region "home", and accepts encrypted connections from the region "far"."""
     def tell(site):
         with Regions("home", "far") as net:
             site.configure([FAR], knarr={"worker_endpoint": "tcp://[::]:%d" % PORT,
@@ -682,27 +676,26 @@ def dial(site, net, version=4, **more):
 
 
 def received(net):
-    """Bytes, by all of that region."""
+    """Return the bytes that the region "far" has received."""
     process = net.run("far", ["cat", "/proc/net/dev"], stdout=subprocess.PIPE, text=True)
     lines = [line.split() for line in process.communicate()[0].splitlines()[2:]]
     return sum(int(line[1]) for line in lines if line[0] != "lo:")
 
 
 def listens(net, region):
-    """Does anything there wait for connections over TCP?"""
+    """Return true if a process in the region listens on a TCP port."""
     process = net.run(region, ["cat", "/proc/net/tcp", "/proc/net/tcp6"], stdout=subprocess.PIPE, text=True)
     return any(line.split()[3] == "0A" for line in process.communicate()[0].splitlines())
 
 
 def outbound_only(site, net):
-    """The worker connects, and the server is connected to."""
     dial(site, net)
     site.write(ROOT + "a", "1", "--wait")
     same([listens(net, region) for region in ("home", "far")], [True, False])
 
 
 def bad_link(site, net):
-    """Slow, with loss, reordering and doubles; over IPv6."""
+    """The link is slow, uses IPv6, and loses, reorders and duplicates packets."""
     net.link("home", "far", delay_ms=20, jitter_ms=5, loss=0.005, reorder=0.02, duplicate=0.01, rate_mbit=200)
     dial(site, net, 6)
     clients = site.workload("--threads", "2")
@@ -712,7 +705,7 @@ def bad_link(site, net):
 
 
 def narrow(site, net):
-    """1 Mbit/s for what comes much faster, and then a good link again: nobody goes round in circles."""
+    """Clients write much faster than the link's 1 Mbit/s. Then the link recovers."""
     net.link("home", "far", delay_ms=75, rate_mbit=1)
     dial(site, net)
     clients = site.workload("--threads", "4")
@@ -723,7 +716,7 @@ def narrow(site, net):
 
 
 def beside_a_large_one(site, net):
-    """Of a large file no more is on a slow link than keeps it busy: what is small does not wait long behind that."""
+    """The large file has only enough bytes in flight to keep the link busy."""
     net.link("home", "far", delay_ms=20, rate_mbit=2)
     dial(site, net, bandwidth_mbit=2)
     site.write(ROOT + "a", "1", "--wait")
@@ -780,7 +773,6 @@ def down_for_a_while(site, net):
 
 
 def one_way(site, net):
-    """The server is heard, and hears nothing; then the other way round."""
     dial(site, net)
     site.write(ROOT + "a", "1", "--wait")
     for sender, receiver in (("far", "home"), ("home", "far")):
@@ -794,7 +786,6 @@ def one_way(site, net):
 
 
 def full_region(site, net):
-    """What does not fit there waits, and clients do not notice."""
     with Mounted(site, "far", 4 * MIB) as disk:
         dial(site, net)
         site.write(ROOT + "a", "1", "--wait")
@@ -810,12 +801,12 @@ def full_region(site, net):
 
 
 def other_times(site, net):
-    """The clocks of both jump, each by itself; who is there and for how long goes by another one."""
+    """The worker's wall clock jumps. Sessions use the monotonic clock."""
     with net.inside("far"):
         Worker(site, "tcp://%s:%d" % (net.address("home"), PORT), key=site.path("far-key"),
                server_key=site.path("keys/server"), environment=turned(site))
     site.write(ROOT + "a", "1", "--wait")
-    site.knarr("rm", ROOT + "a", "--wait")  # the clients' history knows nothing of it
+    site.knarr("rm", ROOT + "a", "--wait")  # the clients' history does not have this file
     failures = failures_of(site)
     clients = site.workload("--threads", "2")
     with Turning(site):
@@ -827,7 +818,6 @@ def other_times(site, net):
 
 
 def restarted(site, net):
-    """The server and the worker, again and again, with clients at work and a long way between them."""
     net.link("home", "far", delay_ms=20)
     worker = dial(site, net)
     clients = site.workload("--threads", "4")
@@ -847,7 +837,7 @@ def restarted(site, net):
 
 
 def partitioned(site, net):
-    """Longer than anybody waits: the worker gets what it lacks when it is back, and that once."""
+    """The partition outlasts every timeout. The missing content is sent only once."""
     dial(site, net)
     site.write(ROOT + "a", "1", "--wait")
     net.cut("home", "far")
@@ -864,36 +854,36 @@ def partitioned(site, net):
 
 if __name__ == "__main__":
     main([
-        ("a backup that a worker has is like any other", like_any_other),
+        ("a backup at a worker behaves like a local backup", like_any_other),
         ("a client that waits for a worker does not wait for the delayed flush", awaited),
-        ("a worker that is away costs nobody anything", away),
+        ("an absent worker delays no write", away),
         ("kill -9 of the worker and of the server loses nothing", killed),
-        ("a worker that was frozen does nothing behind anybody's back", frozen_and_replaced),
+        ("a frozen worker that was replaced changes nothing when it wakes", frozen_and_replaced),
         ("a worker that is frozen in a rename delays its successor, and harms no file", frozen_in_a_rename),
         ("a second worker is refused until the first worker ends", second_worker),
         ("a worker needs no keys of encrypted files", sealed),
-        ("a backup becomes a worker's, and another one gets it with an empty place", moved_and_replaced),
+        ("a backup moves to a worker, and then to a new worker with an empty place", moved_and_replaced),
         ("a worker whose disk is not mounted gets nothing", not_mounted),
-        ("strangers at the workers' door harm nobody", strangers),
+        ("garbage at the workers' endpoint does no harm", strangers),
         ("a worker that lies harms no other backup", lying),
-        ("a worker of another version is told so", of_another_version),
-        ("a worker has no more of a link than it may", of_a_narrow_link),
-        ("a worker goes back to no session that it gave up", given_up),
-        ("nor does one that was frozen while it heard the server", frozen_while_it_hears),
-        ("redirected files may be kept by a worker alone", redirected),
-        ("doctor looks at its place through the worker", looked_at),
-        ("a worker has the backup that its key is for, and no other", known_by_its_key),
-        ("a backup may have several keys, which come and go one by one", several_keys),
-        ("of two backups with one key the first has it", one_key),
-        ("a worker's key opens nothing to clients", both_have_keys),
+        ("a worker of another protocol version is refused with the reason", of_another_version),
+        ("a worker stays within its bandwidth limit", of_a_narrow_link),
+        ("a worker ignores a session that it gave up", given_up),
+        ("a message from before a freeze does not renew a worker's session", frozen_while_it_hears),
+        ("a worker may be the only holder of a redirected file", redirected),
+        ("doctor checks a place through its worker", looked_at),
+        ("a worker's key gives access only to its own backup", known_by_its_key),
+        ("a backup may have several keys, which are allowed and revoked one by one", several_keys),
+        ("a key that two backups share works only for the first backup", one_key),
+        ("a worker's key does not work as a client's key", both_have_keys),
         ("a worker's region needs no open port", apart(outbound_only)),
         ("a bad link to another region loses nothing", apart(bad_link)),
-        ("a link that is much too slow delays, and no more", apart(narrow)),
+        ("a link that is much too slow only delays the backup", apart(narrow)),
         ("a large file delays no small one on a slow link", apart(beside_a_large_one)),
         ("a connection that was cut loses nothing", apart(cut_and_healed)),
         ("a large file may change while its worker is down", apart(down_for_a_while)),
-        ("a link that is cut one way only is none", apart(one_way)),
-        ("a region whose disk is full catches up when there is room", apart(full_region)),
+        ("a link that is cut in one direction counts as down", apart(one_way)),
+        ("a worker whose disk is full catches up when space is free", apart(full_region)),
         ("clocks in other regions may be wrong, and jump", apart(other_times)),
         ("server and worker are restarted under load, far from each other", apart(restarted)),
         ("after a long partition the worker gets what it lacks", apart(partitioned)),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What backups get, when, and what is told of them while they fail."""
+"""Replication to backups: acknowledgements, failures, and the status."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import time
 import paths  # noqa: F401
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, seconds_of, tree, until
 
-FOR_EVER = 3600000  # ms, or until the backup is told something else
+FOR_EVER = 3600000  # ms, or until the control file changes
 
 
 def one_flaky(site, line="", knarr=None, **backups):
@@ -77,7 +77,8 @@ def missed_quorum(site):
     site.steer("control", "change fail retry io")
 
     def write():
-        """Never told too early; in time, unless the machine was too busy for that, or for an ack."""
+        """The timeout is never early. Return the result if it came in time with two acks, which a busy machine may
+        miss."""
         began = time.monotonic()
         done = site.run("write", "viking://resources/a", "--content", "a", "--json")
         took = time.monotonic() - began
@@ -93,7 +94,7 @@ def missed_quorum(site):
     assert states["slow"] in ("pending", "failed"), states
     has(done.stderr.decode(), "primary", "2", "3", "slow")
     has(json.dumps(answer), "was told to fail")
-    # The primary has it, and so have those that acknowledged.
+    # The primary has the change.
     same(site.knarr("read", "viking://resources/a"), "a")
     site.steer("control", "")
     site.in_sync()
@@ -143,7 +144,7 @@ def sync_wait(site):
     site.refused("sync", "wait", "viking://resources/a", "--on", "slow", "--timeout", "0.3")
     site.refused("sync", "wait", "--timeout", "0.3")
     has(site.refused("sync", "wait", "--on", "nobody", "--timeout", "5"), "nobody")
-    # What is not owed below a URI is not waited for.
+    # A wait for a URI ignores pending changes elsewhere.
     site.knarr("sync", "wait", "viking://resources/elsewhere")
     site.steer("control", "")
     site.knarr("sync", "wait", seq)
@@ -151,13 +152,13 @@ def sync_wait(site):
 
 
 def memory_of(server):
-    """KiB of it that are in memory."""
+    """Return the resident memory in KiB."""
     with open("/proc/%d/status" % server.pid) as file:
         return int(next(line for line in file if line.startswith("VmRSS")).split()[1])
 
 
 def die_waiting(site, count):
-    """Clients that are killed while they wait for all; an upload says when that was noticed."""
+    """Kill clients during `sync wait`. The stage of a killed upload vanishes when the server has noticed."""
     stage = site.path("data/viking/.knarr-stage")
     clients = [site.start_client("sync", "wait") for _ in range(count)]
     clients.append(site.start_client("put", "-", "viking://resources/large"))
@@ -170,7 +171,7 @@ def die_waiting(site, count):
 
 
 def impatient_clients(site):
-    """They wait for thousands of files that do not come, and go: nothing is kept of it."""
+    """The clients wait for thousands of pending files, and then die or time out."""
     one_flaky(site, knarr={"breaker_max_ms": 30000}, retry_backoff_base_ms=2000)
     server = site.start()
     site.steer("control", "change down")
@@ -180,7 +181,7 @@ def impatient_clients(site):
         die_waiting(site, 40)
         for _ in range(40):
             site.refused("sync", "wait", "--timeout", "0.01")
-    # The second time, what the first was given is used again.
+    # The second round reuses the memory of the first round.
     assert memory_of(server) - before < 4 << 10, (before, memory_of(server))
 
 
@@ -200,8 +201,7 @@ def dead_target(site):
     before = status["failures"]
     write_many(site, 200, "more")
     time.sleep(0.5)
-    # In flight when it went down, or a probe, each after a longer wait; nothing for the files
-    # written since.
+    # Only changes in flight and probes fail. Files that were written since cause no attempt.
     assert site.status()["failures"] - before <= 10, (before, site.status())
 
 
@@ -239,7 +239,6 @@ def down_and_nothing_owed(site):
 
 
 def status_moves(site):
-    """The lag grows while it is down, and nothing is left of it afterwards."""
     one_flaky(site)
     site.start()
     until(lambda: site.status()["state"] == "idle", "idle")
@@ -259,7 +258,7 @@ def status_moves(site):
 
 
 def owed_with_its_tree(site):
-    """A new backup that is away has none of the files, though nothing is said of each."""
+    """The backup is down, so no single file has been offered yet."""
     site.configure()
     site.start()
     site.write("viking://resources/d/a", "abc", "--wait")
@@ -304,7 +303,7 @@ def one_bad_path(site):
     has(site.knarr("sync", "status", "viking://resources/bad"), "b1: failing")
     site.steer("control", "")
     time.sleep(0.5)
-    assert b"bad" not in replica(site)  # nobody tries before its time
+    assert b"bad" not in replica(site)  # no retry comes before the quarantine ends
     has(site.knarr("sync", "retry", "viking://resources/bad"), "1 path is tried again")
     site.in_sync()
     same(replica(site)[b"bad"], b"bad")
@@ -312,13 +311,12 @@ def one_bad_path(site):
 
 
 def retried_for_long(site):
-    """Who waits for what is tried again waits for as long as it takes."""
     one_flaky(site)
     site.start()
     site.steer("control", "change slow 3600000")
     site.write("viking://resources/a", "1")
     retrying = site.start_client("sync", "retry", "--wait")
-    time.sleep(1.5)  # it looks twice a second
+    time.sleep(1.5)  # the command polls twice a second
     same(retrying.poll(), None)
     site.steer("control", "")
     same(retrying.wait(TIMEOUT_SECONDS), 0)
@@ -454,7 +452,7 @@ def moved_with_a_directory(site):
 
 
 def every_operation(site):
-    """What clients do, in a row, arrives: also when a backup was away for half of it."""
+    """The backup is down during the second half."""
     one_flaky(site)
     site.start()
     for half in ("", "change down"):
@@ -483,7 +481,6 @@ def every_operation(site):
 
 
 def survives_kill(site):
-    """What was owed to a backup that is away is still owed after kill -9."""
     one_flaky(site)
     site.start()
     site.steer("control", "change down")
@@ -502,32 +499,32 @@ stories = [
     ("async answers without the backup", async_does_not_wait),
     ("sync answers at the k-th acknowledgement, and the rest goes on", kth_ack),
     ("sync without a count waits for all", all_acks),
-    ("a missed quorum says in time what exists where", missed_quorum),
+    ("a missed quorum is reported in time, with the state of each backup", missed_quorum),
     ("--wait waits, and --timeout ends it", wait_option),
     ("a receipt has number, size, hash and backups", receipt),
-    ("a receipt says what is still pending", receipt_pending),
+    ("a receipt names the pending backups", receipt_pending),
     ("sync wait takes a number, a URI, a backup", sync_wait),
-    ("clients that give up waiting cost nothing", impatient_clients),
-    ("a dead target costs a probe, not a failure for each file", dead_target),
+    ("abandoned waits leak no memory", impatient_clients),
+    ("a dead backup costs a probe, not a failure for each file", dead_target),
     ("a backlog drains when the backup is back, and the status is idle", drained),
     ("a backup that is down never stops the server from starting", down_at_start),
-    ("a place that cannot be opened is told, also while nothing is owed to it", down_and_nothing_owed),
-    ("the status moves while a backup is down", status_moves),
-    ("a file that is owed with its directory is not in sync", owed_with_its_tree),
-    ("a backlog costs by paths, not by writes", coalesced),
+    ("a place that cannot be opened is reported, also without pending changes", down_and_nothing_owed),
+    ("the lag grows while a backup is down, and returns to zero", status_moves),
+    ("an old file is not in sync on a new backup that is down", owed_with_its_tree),
+    ("many writes to one path are one pending change", coalesced),
     ("one bad path is quarantined alone, until an operator says retry", one_bad_path),
-    ("who tries again and waits does so for as long as it takes", retried_for_long),
+    ("sync retry --wait waits for a slow backup", retried_for_long),
     ("a quarantine expires into a probe", quarantine_expires),
     ("a quarantine survives a restart", quarantine_survives),
     ("a backup that hangs costs the others nothing", isolated),
     ("a memory backup is filled again after a restart", memory_refilled),
-    ("a lazy memory backup is not", memory_lazy),
+    ("a lazy memory backup stays empty after a restart", memory_lazy),
     ("a copy in memory is no acknowledgement", memory_is_no_ack),
     ("a count that needs memory waits for the other backups", count_needs_memory),
     ("a full memory backup fails nothing", memory_full),
-    ("what a directory takes along when it moves has a number", moved_with_a_directory),
+    ("the files in a renamed directory get the seq of the rename", moved_with_a_directory),
     ("every operation arrives", every_operation),
-    ("what is owed survives kill -9", survives_kill),
+    ("pending changes survive kill -9", survives_kill),
 ]
 
 if __name__ == "__main__":

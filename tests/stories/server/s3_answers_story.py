@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What an object store may say, and what becomes of it: a real one, whose answers are other ones now and then."""
+"""Errors and unusual responses of an S3 service. A proxy before a real service injects them."""
 
 import hashlib
 import json
@@ -32,7 +32,7 @@ def is_of(name, method="PUT", part=""):
 
 
 def times(count, matches, answer):
-    """A judge: the first requests of this kind are answered so, and the service does not hear of them."""
+    """Return a chooser for the proxy that gives this answer or fault to the first `count` matching requests."""
     left = [count]
 
     def judge(method, path):
@@ -44,7 +44,7 @@ def times(count, matches, answer):
 
 
 def count(proxy):
-    """How many answers were other ones."""
+    """Return the number of injected faults."""
     return sum(proxy.failed.values())
 
 
@@ -54,7 +54,7 @@ def in_bucket(site, service, **more):
     site.write(ROOT + "before", "so the directory is known")
 
 
-# ---- failures that may pass ------------------------------------------------------------------
+# ---- transient failures ------------------------------------------------------------------
 
 PASSING = [
     error(500, "InternalError"), error(503, "ServiceUnavailable"), error(503, "SlowDown"), error(400, "RequestTimeout"),
@@ -64,7 +64,7 @@ PASSING = [
 
 
 def passing(site, service):
-    """Each is asked again at once: with the primary there, whoever waits for the write does not hear of it."""
+    """The primary is in the bucket, and the client sees no error."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
         for i, answer in enumerate(PASSING):
@@ -74,7 +74,7 @@ def passing(site, service):
 
 
 def spoilt(site, service):
-    """What is sent and comes damaged is refused by the service, and sent again: a small file, and a part of a large one."""
+    """A small file, and a part of a large file."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
         for name, part, size in (("small", "/small", 5), ("large", "partNumber=2&", 12 * MIB)):
@@ -85,8 +85,7 @@ def spoilt(site, service):
 
 
 def held(site, service):
-    """A request that moves nothing for longer than configured is given up, and made anew: who waits for the file has it
-    while the first one is still held."""
+    """The write succeeds while the proxy still holds the first request."""
     is_written, let_go = threading.Event(), []
 
     def hold(ask):
@@ -105,7 +104,7 @@ def held(site, service):
 
 
 def unheard(site, service):
-    """The service did it, and its answer was lost: asked again, it says what is there, which is not sent another time."""
+    """The service stores the object, but the response is lost. One retry shows that the object exists."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
         site.start()
@@ -119,7 +118,6 @@ def unheard(site, service):
 
 
 def later(site, service):
-    """How long is what the service says."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
         proxy.choose_fault = times(1, is_of("a"), error(429, "TooManyRequests", ("Retry-After", "2")))
@@ -133,8 +131,7 @@ def later(site, service):
 
 
 def too_much(site, service):
-    """A service that takes three writes at once, and refuses the others, has to refuse few: less is asked of it at once.
-    When it takes more, it gets more."""
+    """The service refuses all but three concurrent writes. Later the service accepts any number."""
     state = {"under way": 0}
     lock = threading.Lock()
 
@@ -163,17 +160,17 @@ def too_much(site, service):
         site.write(ROOT + "before", "x", "--wait")
         proxy.choose_fault = judge
         found = []
-        for name, limit, takes in (("few", 3, 0.02), ("more", 1000, 0.2)):  # so long that a busy machine fills it, too
+        for name, limit, takes in (("few", 3, 0.02), ("more", 1000, 0.2)):  # slow enough for a busy machine to fill the window
             state.update({"limit": limit, "most": 0, "refused": 0, "takes": takes})
             site.knarr("put", "-r", site.path("many"), ROOT + name)
             site.in_sync()
             found.append((state["refused"], state["most"]))
         (refused, _), (_, most) = found
-        same((refused < 400, most > 12), (True, True), found)  # with 16 at once, whatever it says: 1,800
+        same((refused < 400, most > 12), (True, True), found)  # a fixed window of 16 gets 1,800 refusals
 
 
 def at_work(site, service):
-    """Who copies a large object, or joins its parts, may be silent for longer than others, by its size."""
+    """The timeout grows with the object's size."""
     def slowly(ask):
         answer = ask()
         time.sleep(4)
@@ -189,7 +186,7 @@ def at_work(site, service):
 
 
 def within(site, service):
-    """A 200 that failed all the same: of a copy, of an upload's end, and of some objects among many."""
+    """For a copy, for the completion of an upload, and for a batch delete."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
         proxy.choose_fault = times(1, lambda method, path: method == "POST" and "uploadId" in path, error(200, "InternalError"))
@@ -207,7 +204,7 @@ def within(site, service):
 
 
 def unsaid(site, service):
-    """A success that does not say what was done is none: it is cut, or empty, or of something in front of the service."""
+    """The body is truncated, empty, or a proxy's login page."""
     def blank_first(ask):
         status, headers, body = ask()
         return status, [header for header in headers if header[0].lower() != "content-length"], b" \r\n" + body
@@ -233,7 +230,8 @@ def unsaid(site, service):
 
 
 def refused_for_a_while(site, service, answer, reason):
-    """Why is told, and when the service has come round, what was written goes there."""
+    """Refuse all requests with this answer. The status must have the reason, and the backup must catch up
+    afterwards."""
     with Proxy(service) as proxy:
         proxy.choose_fault = lambda method, path: lambda ask: answer()
         site.configure([store(proxy)])
@@ -252,7 +250,7 @@ def told_region(site, service):
 
 
 def redirected(site, service):
-    """A HEAD has no body: where the bucket is, is in a header of the redirection."""
+    """A response to HEAD has no body, so a header names the region."""
     with Proxy(service) as proxy:
         proxy.choose_fault = lambda method, path: lambda ask: (301, [("x-amz-bucket-region", "eu-west-1")], b"")
         site.configure([store(proxy)])
@@ -262,7 +260,7 @@ def redirected(site, service):
 
 
 def wordless(site, service):
-    """A HEAD that is answered 400 says nothing of the file: when the keys are good again, it is done."""
+    """The cause may be expired keys, so the change is retried."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
         site.start()
@@ -276,7 +274,7 @@ def wordless(site, service):
 
 
 def no_clock(site, service):
-    """The service refuses the time of each request, and tells the very time that it was signed with."""
+    """The service refuses each request's time, although its own Date header agrees with that time."""
     def answer():
         now = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime())
         return error(403, "RequestTimeTooSkewed", ("Date", now))
@@ -285,7 +283,7 @@ def no_clock(site, service):
 
 
 def other_clock(site, service):
-    """The service refuses what was signed an hour ago; what time it has is in its refusal."""
+    """The service refuses the signature's time, and its response has the right time."""
     site.configure([store(service)])
     for jump in ("-1h", "+1h"):
         clock_story.start(site, jump)
@@ -295,7 +293,6 @@ def other_clock(site, service):
 
 
 def expired(site, service):
-    """Keys that ended before the machine said they would are asked for again."""
     with Proxy(service) as proxy, HTTPServer(("127.0.0.1", 0), Machine) as machine:
         start_with_keys_of(machine, site, proxy, service.temporary_keys(), 3600)
         site.write(ROOT + "a", "x", "--wait")
@@ -307,7 +304,6 @@ def expired(site, service):
 
 
 def renewed(site, service):
-    """Whoever renews the keys in a credentials file need not tell the server."""
     def say(key, secret):
         with open(site.path("credentials.new"), "w") as file:
             file.write("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n" % (key, secret))
@@ -318,14 +314,14 @@ def renewed(site, service):
     site.server_environment = {"AWS_SHARED_CREDENTIALS_FILE": site.path("credentials")}
     site.configure([settings])
     site.start()
-    site.run("write", ROOT + "a", "--content", "kept")  # it may be told that no backup has it yet
+    site.run("write", ROOT + "a", "--content", "kept")  # may fail, because no backup has the file yet
     has(until(lambda: site.status("store").get("reason"), "a reason"), "InvalidAccessKeyId")
     say(service.key, service.secret)
     site.in_sync()
     same(content(service, "a"), b"kept")
 
 
-# ---- what doctor says --------------------------------------------------------------------------
+# ---- doctor --------------------------------------------------------------------------
 
 
 def examined(site, label):
@@ -345,7 +341,7 @@ RIGHTS = {
 
 
 def rights(site, service):
-    """Each that the keys need: without it, its name is told, and nobody is sent to chmod a bucket."""
+    """The remedy is about the keys, not about chmod."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
         for right, (label, needs) in RIGHTS.items():
@@ -358,7 +354,7 @@ def rights(site, service):
 
 
 def careless(proxy, service, overlooks):
-    """What the proxy is to do instead of forward(): the service gets such requests without what they demand."""
+    """Return a replacement for proxy.forward() that drops the conditions and checksums of the selected requests."""
     forward = proxy.forward
 
     def forget(method, path, headers, body):
@@ -371,7 +367,7 @@ def careless(proxy, service, overlooks):
 
 
 def half_conditional(site, service):
-    """A service that keeps new objects from replacing others, but not newer versions."""
+    """The service supports If-None-Match, but ignores If-Match."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
         has(examined(site, "Backup store service")["detail"], "checksums, conditional writes")
@@ -380,7 +376,6 @@ def half_conditional(site, service):
 
 
 def takes_damage(site, service):
-    """A service that does not compare what came with its hash."""
     def is_damaged(headers, body):
         return headers["x-amz-content-sha256"] != hashlib.sha256(body).hexdigest()
 
@@ -392,7 +387,7 @@ def takes_damage(site, service):
 
 
 def tells_another_time(site, service):
-    """A service whose clock is an hour ahead, or behind; two minutes are not passed over either, and half of one is."""
+    """Two minutes cause a warning, and 30 seconds do not."""
     def turned(seconds):
         def ask_and_turn(ask):
             status, headers, body = ask()
@@ -409,11 +404,10 @@ def tells_another_time(site, service):
             same((check["status"], abs(found - seconds) < 20), (status, True), check)
 
 
-# ---- answers that are odd ---------------------------------------------------------------------
+# ---- unusual responses ---------------------------------------------------------------------
 
 
 def empty_pages(site, service):
-    """A page of a listing may have nothing in it, and more behind it."""
     def after_an_empty_one(method, path):
         query = path.partition("?")[2]
 
@@ -428,7 +422,7 @@ def empty_pages(site, service):
         in_bucket(site, proxy)
         for name in ("d/a", "d/b", "e/c"):
             site.write(ROOT + name, name)
-        service.ask("DELETE", "/knarr/openviking/default/resources/d/")  # only what is in it says that it is there
+        service.ask("DELETE", "/knarr/openviking/default/resources/d/")  # now only its files imply the directory
         site.stop()
         site.start()
         proxy.choose_fault = after_an_empty_one
@@ -440,7 +434,7 @@ def empty_pages(site, service):
 
 
 def their_names(site, service):
-    """OpenViking writes control characters as they are, which XML cannot have: such objects are found all the same."""
+    """OpenViking does not escape control characters, and XML cannot carry them."""
     names = ["a b", "plain", "tab\there", "x\x01y\nz"]
     for name in names:
         same(service.ask("PUT", urllib.parse.quote("/knarr/openviking/default/resources/d/" + name), body=name.encode())[0], 200)
@@ -469,7 +463,6 @@ def no_end(site, service):
 
 
 def other_lengths(site, service):
-    """More comes of a file than there is of it, says the service; or less, and that is all."""
     def more(ask):
         status, headers, body = ask()
         return status, [(name, "bytes 0-0/1" if name.lower() == "content-range" else value) for name, value in headers], body
@@ -490,7 +483,7 @@ def other_lengths(site, service):
 
 
 def encrypted_there(site, service):
-    """The tag of what a service encrypts with a key is no MD5, nor made of some: in parts or not, it is read."""
+    """The ETag of such an object is not derived from MD5."""
     def seal(ask):
         status, headers, body = ask()
         return status, [(name, '"%s' % ("0123456789abcdef" * 2) + value[33:] if name.lower() == "etag" else value)
@@ -505,7 +498,6 @@ def encrypted_there(site, service):
 
 
 def listed_late(site, service):
-    """An object that a listing did not have when its directory was copied: it moves, too."""
     def put_one(ask):
         same(service.ask("PUT", "/knarr/openviking/default/resources/d/late", body=b"late")[0], 200)
         return ask()
@@ -519,8 +511,7 @@ def listed_late(site, service):
 
 
 def removed_late(site, service):
-    """A removal that the service carries out long after its connection was lost does not take away a newer file, if the
-    service heeds conditions; none here does, so the proxy looks. What another program wrote is removed all the same."""
+    """This needs a conditional DELETE, which the proxy emulates. A file that another program wrote is still removed."""
     held = []
 
     def heed(ask):
@@ -545,7 +536,7 @@ def removed_late(site, service):
 
 
 def half_cleared(site, service):
-    """What was a directory at a file's path goes, also if the service would not delete it at first."""
+    """The service refuses the first removals."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
         site.start()
@@ -558,8 +549,8 @@ def half_cleared(site, service):
 
 
 def abandoned(site, service):
-    """Uploads that were begun a day ago, with a note and without, are ended, and no others, nor one that got a part
-    today; also if a page has only one of them, and again some hours later."""
+    """Uploads older than a day are aborted, with or without a note, unless they got a part today. Each page lists one
+    upload. The cleanup repeats some hours later."""
     def long_ago(method, path):
         def ask_for_one(_):
             _, _, query = path.partition("?")
@@ -600,8 +591,8 @@ def abandoned(site, service):
 
 
 def complete_long_ago(site, service):
-    """A note that a crash left of an upload that is complete: it goes, and nobody aborts the upload. Swift would take the
-    bytes from the object, if it had been killed, too, before it was done."""
+    """A crash has left the note of a completed upload. If Swift had crashed, too, an abort would destroy the object's
+    bytes."""
     def long_ago(ask):
         status, headers, body = ask()
         return status, headers, re.sub(rb"(?s)(<LastModified>)20..", rb"\g<1>2001", body)
@@ -628,7 +619,7 @@ def complete_long_ago(site, service):
 
 
 def hashes_left(site, service):
-    """The hashes beside a large file go within a week after it, if a day has passed; those of others stay."""
+    """Unused hashes that are older than a day go within a week."""
     def long_ago(ask):
         status, headers, body = ask()
         return status, headers, re.sub(rb"(?s)(<Key>[^<]*-blocks<.*?<LastModified>)20..", rb"\g<1>2001", body)
@@ -653,7 +644,6 @@ def hashes_left(site, service):
 
 
 def parts_in_pages(site, service):
-    """An upload goes on from all of its parts, however few a listing tells at once."""
     listed = []
 
     def by_twos(method, path):
@@ -678,7 +668,6 @@ def parts_in_pages(site, service):
 
 
 def parts_at_once(site, service):
-    """What a large file waits for is the store, not the primary: several of its parts are under way."""
     under_way, most = set(), [0]
 
     def note(method, path):
@@ -700,7 +689,7 @@ def parts_at_once(site, service):
 
 
 def renamed_there(site, service):
-    """Swift compares what is to be copied with another tag than the one that it tells."""
+    """In a conditional copy, Swift compares another ETag than the ETag that it reports."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
         site.start()
@@ -712,40 +701,40 @@ def renamed_there(site, service):
 
 
 stories = [
-    ("a failure that may pass is tried again", on(Ceph, passing)),
-    ("so is what came damaged there", on(Ceph, spoilt)),
-    ("and what is held on the way", on(Ceph, held)),
-    ("what was done and not heard of is not sent again", on(Ceph, unheard)),
-    ("when the service says", on(Ceph, later)),
-    ("if it is too much for the service, it gets less at once", on(Ceph, too_much)),
-    ("also one that looks like a success", on(Ceph, within)),
-    ("nor is one a success that does not say so", on(Ceph, unsaid)),
-    ("a service may take longer for what is large", on(Ceph, at_work)),
-    ("the right region is told", on(Ceph, told_region)),
-    ("also in a redirection", on(Ceph, redirected)),
-    ("an answer without a word blames no file", on(Ceph, wordless)),
-    ("and a clock that cannot be put right is told", on(Ceph, no_clock)),
+    ("a transient failure is retried", on(Ceph, passing)),
+    ("an upload that arrives damaged is sent again", on(Ceph, spoilt)),
+    ("a stalled request is abandoned and sent again", on(Ceph, held)),
+    ("an upload whose response was lost costs only one more request", on(Ceph, unheard)),
+    ("a retry waits as long as Retry-After says", on(Ceph, later)),
+    ("concurrency shrinks while the service throttles, and grows again", on(Ceph, too_much)),
+    ("an error inside a 200 response is a failure", on(Ceph, within)),
+    ("a 200 response without the expected result is a failure", on(Ceph, unsaid)),
+    ("a service may take longer to copy or complete a large object", on(Ceph, at_work)),
+    ("the status names the bucket's region from an error", on(Ceph, told_region)),
+    ("the status names the bucket's region from a redirect", on(Ceph, redirected)),
+    ("a 400 response to HEAD quarantines no file", on(Ceph, wordless)),
+    ("the status reports a clock skew that cannot be corrected", on(Ceph, no_clock)),
     ("a clock that is wrong by an hour does no harm", on(Ceph, other_clock)),
-    ("nor do keys that end early", on(with_tokens, expired)),
-    ("or that somebody renews in their file", on(Ceph, renewed)),
-    ("nor pages of a listing that have nothing in them", on(Ceph, empty_pages)),
-    ("nor names that XML cannot have", on(Ceph, their_names)),
-    ("a listing without an end is none", on(Ceph, no_end)),
-    ("nor is a file what is more than there is, or less", on(Ceph, other_lengths)),
-    ("a file is read that the service encrypts with a key", on(Ceph, encrypted_there)),
-    ("what is listed late moves with its directory", on(Ceph, listed_late)),
-    ("a removal that comes late leaves what is newer", on(Ceph, removed_late)),
-    ("a directory that a file replaces goes in the end", on(Ceph, half_cleared)),
-    ("uploads that nobody goes on with are ended", on(Ceph, abandoned)),
-    ("but for one that is complete", on(Swift, complete_long_ago)),
-    ("and hashes of what is gone go, too", on(Ceph, hashes_left)),
-    ("others go on from all their parts", on(Ceph, parts_in_pages)),
-    ("parts of a large file go side by side", on(Ceph, parts_at_once)),
-    ("and are not sent again for another name", on(Swift, renamed_there)),
-    ("doctor names a right that the keys have not", on(Ceph, rights)),
-    ("and knows whether all conditions are heeded", on(Ceph, half_conditional)),
-    ("whether what comes damaged is refused", on(Ceph, takes_damage)),
-    ("and what time it is there", on(Ceph, tells_another_time)),
+    ("keys that expire early are fetched again", on(with_tokens, expired)),
+    ("new keys in the credentials file work without a restart", on(Ceph, renewed)),
+    ("a listing continues after an empty page", on(Ceph, empty_pages)),
+    ("objects with control characters in their names are found", on(Ceph, their_names)),
+    ("an endless listing fails", on(Ceph, no_end)),
+    ("a response with a wrong length is not served", on(Ceph, other_lengths)),
+    ("an object with server-side encryption can be read", on(Ceph, encrypted_there)),
+    ("an object that is listed late moves with its directory", on(Ceph, listed_late)),
+    ("a delayed removal leaves a newer file", on(Ceph, removed_late)),
+    ("a directory is removed when a file replaces it", on(Ceph, half_cleared)),
+    ("abandoned uploads are aborted", on(Ceph, abandoned)),
+    ("a completed upload is not aborted", on(Swift, complete_long_ago)),
+    ("the block hashes of removed and replaced files are removed", on(Ceph, hashes_left)),
+    ("an upload resumes from a list of parts with several pages", on(Ceph, parts_in_pages)),
+    ("four parts of a large file are uploaded in parallel", on(Ceph, parts_at_once)),
+    ("a renamed large file is not uploaded again", on(Swift, renamed_there)),
+    ("doctor names each permission that the keys lack", on(Ceph, rights)),
+    ("doctor detects a service that ignores If-Match", on(Ceph, half_conditional)),
+    ("doctor warns of a service that accepts damaged uploads", on(Ceph, takes_damage)),
+    ("doctor warns of clock skew", on(Ceph, tells_another_time)),
 ]
 
 if __name__ == "__main__":

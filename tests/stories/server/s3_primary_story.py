@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A primary in a bucket: clients do not wait for each other, and what redirects and new policies do to files holds there, too."""
+"""A primary in a bucket: concurrency, the lease, redirects and migrations."""
 
 import concurrent.futures
 import json
@@ -32,13 +32,13 @@ DENIED = lambda ask: (403, [], b"<?xml version='1.0'?><Error><Code>AccessDenied<
 
 
 def files_of(service):
-    """The names of all files in the bucket, but for what is internal."""
+    """Return the names of all files in the bucket, except internal files."""
     names = [key for key in objects(service) if key and key[-1] != "/"]
     return [name for name in names if not is_internal(os.fsencode(os.path.basename(name)))]
 
 
 def side_by_side(site):
-    """No request of its kind is answered before as many are there: who asks for one after the other waits in vain."""
+    """The proxy holds each request until AT_ONCE requests wait. A server that sends them one by one would hang."""
     with Ceph() as service, Proxy(service) as proxy:
         site.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
         site.start()
@@ -102,7 +102,7 @@ def listed_from_rows(site):
 
 
 def beside_a_closed_one(site):
-    """The service lists a directory for nobody: the rows still name its files."""
+    """The service refuses to list a directory, but the rows still name its files."""
     old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
     copied = lambda: set(files_in(site.path("new/default/resources")))
     with Ceph() as service, Proxy(service) as proxy:
@@ -123,7 +123,7 @@ def beside_a_closed_one(site):
 
 
 def beside_a_backlog(site):
-    """An empty backup is filled; who reads meanwhile has his answer before most of that has come."""
+    """The read must end before half of the backlog is copied."""
     with Ceph() as service, Proxy(service) as proxy:
         primary = {"backend": "s3", "s3": store(proxy)["s3"]}
         site.configure([], agfs=primary)
@@ -163,7 +163,7 @@ def forecast(site):
 
 
 def only_in_a_bucket(site):
-    """A file that left for a bucket is found there by a start that knows no more than the map."""
+    """The next start has only the redirect map."""
     with Ceph() as service:
         site.configure([store(service, "one")], agfs={"redirects": [redirect.rule(redirect.extensions("zip"), "one")]})
         site.start()
@@ -177,7 +177,7 @@ def only_in_a_bucket(site):
 
 
 def other_on_a_backup(site):
-    """What a backup has is of the right size, and older: only its time tells, which a listing of the bucket does not."""
+    """The copy has the right size. Only its time differs, and a listing of the bucket has no file times."""
     migrate.begin(site)
     with open(site.path("one/default/resources/c.txt"), "w") as file:
         file.write("other")
@@ -293,7 +293,7 @@ HERE = (redirect.on_its_targets, redirect.it_stays_until_one_takes_it, redirect.
         redirect.nothing_is_kept_for_nothing, redirect.on_a_way_that_is_cut, maps.without_the_catalog,
         migrate.there_and_back, migrate.damaged_long_ago, other_on_a_backup)
 
-stories = [*redirect.stories, *maps.stories, *migrate.stories, ("what a backup has otherwise is replaced", other_on_a_backup)]
+stories = [*redirect.stories, *maps.stories, *migrate.stories, ("a differing copy on a backup is replaced", other_on_a_backup)]
 
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),
@@ -304,10 +304,10 @@ if __name__ == "__main__":
           ("clients read while a backup is filled", beside_a_backlog),
           ("one server uses a primary, and another machine gets the lease only from the operator", one_server),
           ("a server that was replaced while it was frozen has no lease, and ends", frozen),
-          ("the same if the successor has given up its lease", lambda site: frozen(site, False)),
+          ("a replaced server also ends if its successor has given up the lease", lambda site: frozen(site, False)),
           ("a server sends no request while its lease is not renewed", not_renewed),
           ("only an empty directory is removed", in_a_bucket(buckets.only_empty)),
           ("a listing shows every change that was answered", in_a_bucket(listings_are_current)),
           ("a forecast counts the files of a bucket", forecast),
-          ("what is only in a bucket outlives the loss of all that was known of it", only_in_a_bucket)] +
+          ("a file that was redirected to a bucket survives the loss of .knarr", only_in_a_bucket)] +
          [(sentence, in_a_bucket(story)) for sentence, story in stories if story in HERE])

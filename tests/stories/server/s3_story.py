@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A backup in an S3-compatible store, with real ones: Ceph's gateway and OpenStack Swift."""
+"""Backups and primaries in real S3 services: Ceph's gateway and OpenStack Swift."""
 
 import datetime
 import hashlib
@@ -34,12 +34,12 @@ def store(service, name="store", prefix="openviking", **more):
 
 
 def objects(service, prefix="openviking/default/resources/"):
-    """What another client finds there: {key below the prefix: size}."""
+    """Return {key below the prefix: size}."""
     return service.objects(prefix)
 
 
 def notes(service):
-    """Of uploads that are under way."""
+    """Return the notes of unfinished uploads."""
     return [name for name in objects(service, NOTES) if not name.endswith("-blocks")]
 
 
@@ -50,13 +50,13 @@ def content(service, name, prefix="openviking/default/resources/"):
 
 
 def beside(service, name):
-    """Where the hashes of a large file are."""
+    """Return the path of the object with a large file's block hashes."""
     key = "openviking/default/resources/" + name
     return "/%s/%s%s-blocks" % (service.bucket, NOTES, hashlib.sha256(key.encode()).hexdigest()[:32])
 
 
 def hashes(service, name):
-    """Once they are there, and of the version that is there, too: nobody waits for them but us."""
+    """Wait for the block hashes of the file's present version, and return them. No write waits for these hashes."""
     _, headers, _ = service.ask("HEAD", "/%s/openviking/default/resources/%s" % (service.bucket, name))
     tag = {key.lower(): value for key, value in headers.items()}["etag"].strip('"')
     until(lambda: tag.encode() in service.ask("GET", beside(service, name))[2], "it has hashes")
@@ -88,7 +88,6 @@ NAMES = ["a b", "\u00fcml\u00e4ut \u4f60\u597d", "+@!&='\"<>", "!41 !zz !3f", "t
 
 
 def every_name(site, service):
-    """Comes back from the store as it was."""
     site.configure([store(service, operations=READS)])
     site.start()
     os.makedirs(site.path("source"))
@@ -107,7 +106,7 @@ def every_name(site, service):
 
 
 def sealed(site, service):
-    """Encrypted like any other place; and read again, also in parts, and when the primary's copy is damaged."""
+    """The bucket also serves the read when the primary's copy is damaged."""
     configure(site, store(service), store(service, "plain", "plain", encryption={"enabled": False}))
     site.start()
     for name, size in (("small", 5), ("staged", 200000), ("large", 20 * MIB)):
@@ -120,7 +119,6 @@ def sealed(site, service):
 
 
 def redirected(site, service):
-    """Kept in the store alone, and read from there."""
     site.configure([store(service)], agfs={"redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["store"]}]})
     site.start()
@@ -133,7 +131,6 @@ def redirected(site, service):
 
 
 def gone_and_back(site, service):
-    """While the store does not answer, nobody waits for it; when it does, it gets what it lacks."""
     site.configure([store(service, s3={"stall_ms": 1000})])
     site.start()
     site.write(ROOT + "before", "1", "--wait")
@@ -147,7 +144,6 @@ def gone_and_back(site, service):
 
 
 def frozen(site, service):
-    """A store that takes a request and does not answer: later, the newest version is there."""
     site.configure([store(service, s3={"stall_ms": 1000})])
     site.start()
     site.write(ROOT + "a", "old", "--wait")
@@ -165,7 +161,7 @@ def frozen(site, service):
 
 
 def late(site, service):
-    """A request whose connection was lost, and that the store takes seconds later, behind a newer one."""
+    """The connection breaks, and the service executes the request seconds later, after a newer request."""
     with Proxy(service) as proxy:
         lost = []
 
@@ -197,7 +193,7 @@ def late(site, service):
 
 
 def much_too_late(site, service):
-    """When nobody looks any more: the service itself refuses what is older than what it has."""
+    """knarr no longer checks the object by then, so the request's condition must fail."""
     with Proxy(service) as proxy:
         proxy.late_seconds = 8
         lost = []
@@ -218,7 +214,6 @@ def much_too_late(site, service):
 
 
 def corrupt(site, service):
-    """What comes from the store, and is not what was put there, is no answer."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, operations=READS)])
         site.start()
@@ -230,8 +225,7 @@ def corrupt(site, service):
 
 
 def corrupt_piece(site, service):
-    """Of a large file without hashes they are compared with what was put there when the last one came; and it is read
-    anew."""
+    """Without block hashes, the check comes after the last piece. The file is then read again."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, operations=READS, s3={"part_bytes": 5 * MIB})])
         site.start()
@@ -257,7 +251,7 @@ def corrupt_piece(site, service):
 
 
 def spoils(offset):
-    """That byte of the file is another one in what is answered."""
+    """Return a fault that flips a bit at this offset of the file in a response."""
     def ask_and_spoil(ask):
         status, headers, body = ask()
         told = {name.lower(): value for name, value in headers}
@@ -270,8 +264,7 @@ PIECES = ((0, 1000), (256 * 1024 - 10, 20), (MIB, MIB), (2 * MIB + 1, 400000), (
 
 
 def lone_piece(site, service):
-    """Some bytes of a file are compared with what was put there, wherever they are: of one that was moved there, and of
-    large ones in parts and in one go, whose hashes are beside them."""
+    """For a renamed file, a multipart upload, and a large single upload."""
     with Proxy(service) as proxy:
         for name, size, part in (("moved", 4 * MIB + 1, 8), ("in-parts", 12 * MIB + 1, 5), ("in-one-go", 12 * MIB, 16)):
             site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": part * MIB})["s3"]})
@@ -296,7 +289,7 @@ def lone_piece(site, service):
 
 
 def other_hashes(site, service):
-    """If those beside a file came damaged, are not there, are too many or of another version, it is read all the same."""
+    """The hashes are damaged, missing, too many, or of another version."""
     with Proxy(service) as proxy:
         site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"part_bytes": 5 * MIB})["s3"]})
         site.start()
@@ -320,7 +313,7 @@ def other_hashes(site, service):
 
 
 def no_hashes_of_stages(site, service):
-    """Nor where there is no prefix, and a key begins with a name."""
+    """The bucket has no prefix, so a stage's key has no slash before its name."""
     settings = store(service, prefix="", s3={"part_bytes": 5 * MIB})["s3"]
     site.configure([], agfs={"backend": "s3", "s3": settings})
     site.start()
@@ -331,7 +324,7 @@ def no_hashes_of_stages(site, service):
 
 
 def half_renamed(site, service):
-    """kill -9 when what was copied to the new name is going from the old one."""
+    """The kill comes after the copy, during the removal of the old names."""
     with Proxy(service) as proxy:
         site.configure([], agfs={"backend": "s3", "s3": store(proxy)["s3"]})
         site.start()
@@ -347,7 +340,7 @@ def half_renamed(site, service):
 
 
 def renamed_with_a_break(site, service):
-    """The store fails when the first file has gone from the old name, for longer than anybody asks again."""
+    """The outage begins after the first old name is removed, and outlasts the retries of a request."""
     with Proxy(service) as proxy:
         site.configure([], agfs={"backend": "s3", "s3": store(proxy, s3={"disable_batch_delete": True})["s3"]})
         site.start()
@@ -366,7 +359,6 @@ def renamed_with_a_break(site, service):
 
 
 def other_ways(site, service):
-    """To say that a directory is there, and to delete; all as OpenViking has them."""
     ways = {"none": {"directory_marker_mode": "none"}, "nonempty": {"directory_marker_mode": "nonempty"},
             "singly": {"disable_batch_delete": True}}
     with Proxy(service) as proxy:
@@ -389,7 +381,7 @@ def other_ways(site, service):
 
 
 def other_names(site, service):
-    """Which characters are escaped in a key is as configured; also without TLS, for which the address need not ask."""
+    """The endpoint has no scheme, and "use_ssl" turns TLS off."""
     plain = {"endpoint": "127.0.0.1:%d" % service.port, "use_ssl": False}
     ways = {"default": ({}, "a!2Bb"), "another": ({"normalize_encoding_chars": "b"}, "a+!62"),
             "none": ({"normalize_encoding_chars": ""}, "a+b")}
@@ -403,7 +395,6 @@ def other_names(site, service):
 
 
 def keys_of_the_tools(site, service):
-    """Of the environment, and of the file where the AWS tools have them; with the token that belongs to them."""
     settings = store(service)
     del settings["s3"]["access_key"], settings["s3"]["secret_key"]
     key, secret, token = service.temporary_keys()
@@ -421,7 +412,7 @@ def keys_of_the_tools(site, service):
 
 
 def keys_for_a_while(site, service):
-    """As the store's token service gives them out."""
+    """The keys come from the service's STS."""
     key, secret, token = service.temporary_keys()
     keys = {"access_key": key, "secret_key": secret, "session_token": token}
     site.configure([store(service, s3=keys)])
@@ -438,7 +429,6 @@ def keys_for_a_while(site, service):
 
 
 def wrong_settings(site, service):
-    """Each is said, with what would be right, and nothing is lost meanwhile."""
     for wrong, said in (({"secret_key": "wrong"}, ("403", "SignatureDoesNotMatch")),
                         ({"bucket": "nobodys"}, ("NoSuchBucket",)),
                         ({"endpoint": "http://127.0.0.1:1"}, ("connect",))):
@@ -485,7 +475,7 @@ def resumed(site, service):
 
 
 def not_sent_again(site, proxy, service):
-    """The next server finds that the large file is there."""
+    """Start the server, and assert that no part of the large file is uploaded again."""
     proxy.choose_fault = lambda method, path: None
     proxy.count()
     site.start()
@@ -495,7 +485,7 @@ def not_sent_again(site, proxy, service):
 
 
 def completed(site, service):
-    """What was there before kill -9, but for the answer, is not sent again."""
+    """Only the response to the completion is lost before the kill."""
     with Proxy(service) as proxy:
         proxy.choose_fault = lambda method, path: "silence" if method == "POST" and "uploadId" in path else None
         site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
@@ -507,7 +497,7 @@ def completed(site, service):
 
 
 def same_as(site, service, prefix="openviking/"):
-    """The bucket has what the primary has, byte for byte, and nothing else."""
+    """Assert that the bucket and the primary have the same files."""
     there = objects(service, prefix)
     wanted = {os.fsdecode(path): bytes_ for path, bytes_ in tree(site.path("data/viking")).items()}
     found = {name.rstrip("/") for name in there
@@ -519,7 +509,6 @@ def same_as(site, service, prefix="openviking/"):
 
 
 def faults(site, service):
-    """Whatever the network does to a request or its answer, in the end both have the same."""
     chance = random.Random(SEED)
     with Proxy(service) as proxy:
         site.configure([store(proxy, operations=READS, s3={"stall_ms": 2000, "part_bytes": 5 * MIB}),
@@ -540,8 +529,8 @@ def faults(site, service):
 
 
 def encrypted_connection(site):
-    """TLS, with a certificate that only ca_file knows, and for no other host than the one with the bucket in its name;
-    headers of one's own."""
+    """Only ca_file has the certificate, which is valid only for the bucket's virtual host. Configured headers are
+    sent."""
     def run(*words):
         subprocess.run(words, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
@@ -569,7 +558,7 @@ def encrypted_connection(site):
 
 
 def primary(site, service):
-    """The journal stays here; what was answered is in the store, also after kill -9, and goes to the backups from there."""
+    """The journal stays local. Acknowledged changes are in the bucket, also after kill -9, and reach the backups."""
     agfs = {"backend": "s3", "s3": store(service)["s3"], "redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
     site.configure([backup("b1", site.path("b1"))], agfs=agfs)
@@ -594,7 +583,7 @@ def primary(site, service):
 
 
 def by_two_addresses(site, service):
-    """Before the first start, and at it: nobody would notice that one copy is missing."""
+    """Otherwise the operator would count on two copies, and have one copy."""
     other = store(service, "other", s3={"endpoint": service.url.replace("127.0.0.1", "localhost")})
     site.configure([store(service), other])
     done = site.run("doctor", name="knarrd")
@@ -606,7 +595,7 @@ def by_two_addresses(site, service):
 
 
 def interchange(site, service):
-    """A primary in a bucket is taken over, with a file that OpenViking redirected to _backups, and exported."""
+    """The import includes a file that OpenViking redirected to _backups. An export follows."""
     state = ("_system/.multiwrite.global.json", "default/resources/.sync_log.json", "default/_system/partitions/manifest.json")
     site.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
     site.start()
@@ -633,7 +622,6 @@ KILLS = 12
 
 
 def killed_backup(site, service):
-    """kill -9 of the server at any time, with the store as a backup."""
     site.configure([store(service), backup("b1", site.path("b1"))])
     site.start()
     clients = site.workload("--threads", "6")
@@ -645,7 +633,6 @@ def killed_backup(site, service):
 
 
 def killed_primary(site, service):
-    """And as the primary, whose content is compared with what clients were told."""
     site.configure([backup("b1", site.path("b1"))], agfs={"backend": "s3", "s3": store(service)["s3"]})
     site.start()
     clients = site.workload("--threads", "6")
@@ -674,15 +661,15 @@ OPERATIONS = {
 
 
 def is_over(asked):
-    """Nobody waits for the last requests of a large file: for its hashes, and the end of its stage."""
+    """Return true after the background requests of a large file: for its hashes, and for the removal of its stage."""
     staged = [path for path in asked if ".knarr-stage/" in path]
     return any(path.endswith("-blocks") for path in asked) and (
         not staged or any(path.startswith("DELETE") for path in staged))
 
 
 def asked(site, proxy, command):
-    """"2 HEAD, PUT", and "-" if nothing was asked.  Without the requests that come by the clock:
-    the lease of the primary, the markers, the manifest, and the primary's highest change."""
+    """Run a command, and return its requests, such as "2 HEAD, PUT", or "-". Periodic requests for the lease, the
+    markers and the manifest do not count."""
     proxy.count()
     site.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     site.in_sync()
@@ -698,7 +685,7 @@ def asked(site, proxy, command):
 
 
 def requests(site, service):
-    """As many as docs/reference/performance.md tells: with the primary in the store, and with a backup there."""
+    """The table is in docs/reference/performance.md, for a primary and for a backup in a bucket."""
     with open(site.path("large"), "w") as file:
         file.truncate(20 * MIB)
     with Proxy(service) as proxy:
@@ -717,7 +704,6 @@ def requests(site, service):
 
 
 def requests_for_none(site, service):
-    """The store is the primary, and is asked no more if a backup does not get the file."""
     with Proxy(service) as proxy:
         site.configure([backup("rest", site.path("rest"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])],
                        agfs={"backend": "s3", "s3": store(proxy)["s3"]})
@@ -728,7 +714,6 @@ def requests_for_none(site, service):
 
 
 def in_its_place(site, service):
-    """A directory that was there is not remembered when a file is in its place."""
     site.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
     site.start()
     for leave in (("mv", ROOT + "d", ROOT + "e"), ("rm", "-r", ROOT + "d")):
@@ -743,7 +728,7 @@ def in_its_place(site, service):
 
 
 def whole(site, service):
-    """A first piece is asked for as if it were all, which costs a store less; not for a while, once it was not."""
+    """A GET without a range is cheaper. After a large file, the server uses ranges for a while."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, operations=READS)])
         site.start()
@@ -769,7 +754,7 @@ def whole(site, service):
 
 
 class Machine(BaseHTTPRequestHandler):
-    """What a machine in Amazon's cloud says of its role (IMDSv2); a stand-in, there is no such machine here."""
+    """A stand-in for Amazon's instance metadata service (IMDSv2)."""
 
     def do_PUT(self):
         if self.server.silence_seconds:
@@ -779,24 +764,24 @@ class Machine(BaseHTTPRequestHandler):
             self.server.is_silent = False
             self.close_connection = True
             return
-        self.tell("token" if "X-aws-ec2-metadata-token-ttl-seconds" in self.headers else None)
+        self.respond("token" if "X-aws-ec2-metadata-token-ttl-seconds" in self.headers else None)
 
     def do_GET(self):
         roles = "/latest/meta-data/iam/security-credentials/"
         if self.headers.get("X-aws-ec2-metadata-token") != "token":
-            self.tell(None)
+            self.respond(None)
         elif self.path == roles:
-            self.tell("backup-role")
+            self.respond("backup-role")
         elif self.path == roles + "backup-role":
             self.server.times += 1
             until_ = datetime.datetime.utcnow() + datetime.timedelta(seconds=self.server.seconds)
             key, secret, token = self.server.keys
-            self.tell(json.dumps({"Code": "Success", "AccessKeyId": key, "SecretAccessKey": secret, "Token": token,
+            self.respond(json.dumps({"Code": "Success", "AccessKeyId": key, "SecretAccessKey": secret, "Token": token,
                                   "Expiration": until_.strftime("%Y-%m-%dT%H:%M:%SZ")}))
         else:
-            self.tell(None)
+            self.respond(None)
 
-    def tell(self, text):
+    def respond(self, text):
         self.send_response(200 if text else 401)
         self.end_headers()
         self.wfile.write((text or "").encode())
@@ -806,7 +791,8 @@ class Machine(BaseHTTPRequestHandler):
 
 
 def start_with_keys_of(machine, site, service, keys, seconds):
-    """Nobody configured any, and these end so soon; others are asked for 300 s before."""
+    """Start a server that gets its keys from the metadata service. The keys expire after `seconds`, and the server
+    renews them 300 s earlier."""
     machine.keys, machine.seconds, machine.times = keys, seconds, 0
     machine.silence_seconds, machine.silences, machine.is_silent = 0, 0, False
     threading.Thread(target=machine.serve_forever, daemon=True).start()
@@ -818,7 +804,7 @@ def start_with_keys_of(machine, site, service, keys, seconds):
 
 
 def role_of_the_machine(site, service):
-    """Nobody configured keys; they are asked for, and asked for again before they end."""
+    """The keys are renewed before they expire."""
     with HTTPServer(("127.0.0.1", 0), Machine) as machine:
         start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
 
@@ -831,7 +817,7 @@ def role_of_the_machine(site, service):
 
 
 def silent_machine(site, service):
-    """Keys are good until they end, also while nobody answers who is asked for others; and nothing waits for that."""
+    """No write waits for the renewal."""
     with HTTPServer(("127.0.0.1", 0), Machine) as machine:
         start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
         site.write(ROOT + "a", "x", "--wait")
@@ -867,44 +853,44 @@ def on(kind, story):
 
 
 stories = [
-    ("the guide's object store gets what the directory does", on(Ceph, guide)),
-    ("and so does one of other people's making", on(Swift, guide)),
-    ("every name comes back from the store", on(Ceph, every_name)),
-    ("what is in the store is encrypted, unless it is not to be", on(Ceph, sealed)),
-    ("redirected files are kept in the store", on(Ceph, redirected)),
-    ("a store that was away gets what it lacks, however slowly it takes it", on(Ceph, gone_and_back)),
-    ("what a frozen store was asked does not come behind what is newer", on(Ceph, frozen)),
-    ("nor does what was lost on the way", on(Ceph, late)),
-    ("not even when nobody looks any more", on(Ceph, much_too_late)),
-    ("what comes damaged from the store is no answer", on(Ceph, corrupt)),
-    ("nor are the pieces of a large file, one of which is damaged", on(Ceph, corrupt_piece)),
-    ("nor is a piece that is read alone", on(Ceph, lone_piece)),
-    ("not even with the other one", on(Swift, lone_piece)),
-    ("but what is wrong with its hashes is no reason not to read it", on(Ceph, other_hashes)),
-    ("what is staged has no hashes", on(Ceph, no_hashes_of_stages)),
-    ("requests and answers that fail in every way leave nothing wrong", on(Ceph, faults)),
-    ("settings that are wrong are told", on(Ceph, wrong_settings)),
-    ("directories are told, and objects deleted, as is configured", on(Ceph, other_ways)),
-    ("and keys named", on(Ceph, other_names)),
-    ("keys may be those of the AWS tools", on(with_tokens, keys_of_the_tools)),
-    ("or last for a while, with a token", on(with_tokens, keys_for_a_while)),
-    ("the primary may be in the store", on(Ceph, primary)),
-    ("few requests are made of it", on(Ceph, requests)),
-    ("nor more for a file that a backup does not get", on(Ceph, requests_for_none)),
-    ("but enough to see what is in a directory's place", on(Ceph, in_its_place)),
-    ("what is small is got in one go", on(Ceph, whole)),
+    ("the guide's configuration with a bucket works with Ceph", on(Ceph, guide)),
+    ("the guide's configuration with a bucket works with Swift", on(Swift, guide)),
+    ("every file name survives a bucket", on(Ceph, every_name)),
+    ("a bucket's files are encrypted, unless the backup opts out", on(Ceph, sealed)),
+    ("a bucket holds and serves redirected files", on(Ceph, redirected)),
+    ("a bucket catches up after an outage, even while the service throttles", on(Ceph, gone_and_back)),
+    ("requests to a frozen service do not overwrite a newer version", on(Ceph, frozen)),
+    ("the newest version returns after a delayed PUT or DELETE", on(Ceph, late)),
+    ("a very late PUT does not overwrite a newer version", on(Ceph, much_too_late)),
+    ("a damaged response is not served", on(Ceph, corrupt)),
+    ("a damaged piece of a large download is not served", on(Ceph, corrupt_piece)),
+    ("a damaged range from Ceph is not served", on(Ceph, lone_piece)),
+    ("a damaged range from Swift is not served", on(Swift, lone_piece)),
+    ("a file with unusable block hashes can still be read", on(Ceph, other_hashes)),
+    ("a stage gets no block hashes", on(Ceph, no_hashes_of_stages)),
+    ("after random network faults, the bucket equals the primary", on(Ceph, faults)),
+    ("the status explains wrong settings, and no change is lost", on(Ceph, wrong_settings)),
+    ("directory markers and batch deletes follow the settings", on(Ceph, other_ways)),
+    ("the escaping of object keys follows the settings", on(Ceph, other_names)),
+    ("keys may come from the AWS environment variables or credentials file", on(with_tokens, keys_of_the_tools)),
+    ("temporary keys work with their session token", on(with_tokens, keys_for_a_while)),
+    ("the primary may be in a bucket", on(Ceph, primary)),
+    ("each operation costs the documented requests", on(Ceph, requests)),
+    ("a file that a backup excludes costs no extra request", on(Ceph, requests_for_none)),
+    ("a cached directory is forgotten when a file replaces it", on(Ceph, in_its_place)),
+    ("a small file is fetched without a range", on(Ceph, whole)),
     ("a bucket behind two addresses is one place", on(Ceph, by_two_addresses)),
-    ("a primary in a bucket is taken over from OpenViking", on(Ceph, interchange)),
-    ("kill -9 loses nothing with the store as a backup", on(Ceph, killed_backup)),
-    ("nor with the other one", on(Swift, killed_backup)),
-    ("nor with the primary in the store", on(Ceph, killed_primary)),
-    ("nor half of a directory that is renamed there", on(Ceph, half_renamed)),
-    ("nor does it fail when the store does in the middle of that", on(Ceph, renamed_with_a_break)),
-    ("connections are encrypted, and the server must be who it should be", encrypted_connection),
+    ("a primary in a bucket is imported from OpenViking", on(Ceph, interchange)),
+    ("kill -9 loses nothing with a backup in Ceph", on(Ceph, killed_backup)),
+    ("kill -9 loses nothing with a backup in Swift", on(Swift, killed_backup)),
+    ("kill -9 loses nothing with the primary in a bucket", on(Ceph, killed_primary)),
+    ("a start completes the interrupted rename of a directory in a bucket", on(Ceph, half_renamed)),
+    ("the rename of a directory survives an outage of the service", on(Ceph, renamed_with_a_break)),
+    ("TLS connections verify the service's certificate", encrypted_connection),
     ("keys may come from the machine's role", on(with_tokens, role_of_the_machine)),
-    ("and are used until they end, whether it answers or not", on(with_tokens, silent_machine)),
-    ("a large upload goes on from the parts that are there", on(Ceph, resumed)),
-    ("and one that was completed is not sent again", on(Ceph, completed)),
+    ("a role's keys stay in use while the metadata service is silent", on(with_tokens, silent_machine)),
+    ("a large upload resumes from its uploaded parts", on(Ceph, resumed)),
+    ("a completed upload is not sent again after a kill", on(Ceph, completed)),
 ]
 
 if __name__ == "__main__":
