@@ -12,7 +12,7 @@ import threading
 import msgpack
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
-from redirect_story import away, extensions
+from redirect_story import await_released, extensions
 from remote_story import FAR, Worker
 from restore_story import ROOT, lose, two
 from support import AT_WORKERS, backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
@@ -182,7 +182,7 @@ def redirected(site):
                    agfs={"redirects": [{**extensions("zip"), "target": ["b", "c"]}]})
     site.start()
     site.write(ROOT + "a.zip", "first", "--wait")
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     same(site.stop(), 0)
     lag(site, lambda: site.write(ROOT + "a.zip", "other"))
     lose(site, catalog=True)

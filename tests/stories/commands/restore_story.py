@@ -12,7 +12,7 @@ from disk_story import Mounted
 from encryption_story import configure as encrypt
 from encryption_story import finds_nothing
 from places_story import newer_is_set_aside
-from redirect_story import ZIP, away, extensions, redirecting, seen
+from redirect_story import ZIP, await_released, extensions, redirecting, clients_see
 from remote_story import FAR, Worker
 from s3_story import store
 from services import Ceph
@@ -688,7 +688,7 @@ def redirected(site):
     redirecting(site, ZIP)
     site.write(ROOT + "a", "aa")
     site.write(ROOT + "d/b.zip", "bbb")
-    away(site, "d/b.zip")
+    await_released(site, "d/b.zip")
     same(site.stop(), 0)
     for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
         lose(site, catalog=catalog)
@@ -696,7 +696,7 @@ def redirected(site):
         same(files_in(site.path("data/viking")), ["default/resources/a"])
         site.start()
         site.in_sync()
-        seen(site, **{"a": "aa", "d/b.zip": "bbb"})
+        clients_see(site, **{"a": "aa", "d/b.zip": "bbb"})
         same(site.stop(), 0)
 
 

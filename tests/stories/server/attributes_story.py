@@ -36,7 +36,7 @@ APPEND, ONLY_ATTRIBUTES = 1, 5
 RETRY = 1
 
 
-def of(name):
+def attributes_for(name):
     return "etag: %s\nx-amz-meta-word: %s\n" % (name, SECRET)
 
 
@@ -52,7 +52,7 @@ def replace(site, name, attributes, **more):
 
 def fill(site, **more):
     for name, content in FILES.items():
-        same(write(site, name, content, of(name), **more), "none")
+        same(write(site, name, content, attributes_for(name), **more), "none")
 
 
 def final_answer(site, request):
@@ -89,7 +89,7 @@ def attributes(site, name, copy=None):
 
 def all_have(site, *copies, expected=None):
     site.in_sync()
-    expected = expected or {name: of(name) for name in FILES}
+    expected = expected or {name: attributes_for(name) for name in FILES}
     for copy in (None, *copies):
         same({name: attributes(site, name, copy) for name in expected}, expected, copy)
 
@@ -108,7 +108,7 @@ def restart(site, *copies):
         page(site, "LIST_COPY", "/default", copy, "", 0, 1)
 
 
-def life(site, *copies):
+def change_in_every_way(site, *copies):
     fill(site)
     all_have(site, *copies)
     for name in FILES:
@@ -116,7 +116,7 @@ def life(site, *copies):
         site.knarr("chmod", "444", ROOT + name + "2")
         site.knarr("cp", ROOT + name + "2", ROOT + name)
         same(replace(site, name + "2", "etag: later\n"), "none")
-    all_have(site, *copies, expected={**{name: of(name) for name in FILES},
+    all_have(site, *copies, expected={**{name: attributes_for(name) for name in FILES},
                                       **{name + "2": "etag: later\n" for name in FILES}})
     same(site.run("read", ROOT + "d/large2").stdout == LARGE, True)
     site.write(ROOT + "small", "+", "--append")
@@ -132,7 +132,7 @@ def everywhere(site):
     site.configure([backup("b1", site.path("b1")), {"name": "cache", "backend": "memory"}, FAR])
     site.start()
     Worker(site)
-    life(site, "b1", "cache", "far")
+    change_in_every_way(site, "b1", "cache", "far")
 
 
 def shown(site):
@@ -145,7 +145,7 @@ def shown(site):
          {"etag": "small", "x-amz-meta-word": SECRET})
     for after, limit, names in (("", 0, [".hidden", "d", "empty", "small"]), ("da", 1, ["empty"]), ("z", 0, [])):
         same([entry[0] for entry in page(site, "LIST", ROOT, after, limit, 0, 0, 1)], names)
-    same(page(site, "LIST", ROOT, "empty", 0, 0, 0, 1), [("small", version(site, "small"), of("small"))])
+    same(page(site, "LIST", ROOT, "empty", 0, 0, 0, 1), [("small", version(site, "small"), attributes_for("small"))])
     for text in ("Etag: 1\n", "etag: 1", "etag:1\n", ": 1\n", "a: \r\n", "a: \0\n", "a: %s\n" % ("x" * 3069)):
         same(write(site, "bad", b"", text), "invalid_argument", text)
     same(write(site, "small", b"x", "a: b\n", how=APPEND), "invalid_argument")
@@ -161,9 +161,9 @@ def conditions(site):
         write(site, name, content)
         first = version(site, name)
         with concurrent.futures.ThreadPoolExecutor(4) as clients:
-            causes = list(clients.map(lambda i: write(site, name, content, of(i), version=first), range(4)))
+            causes = list(clients.map(lambda i: write(site, name, content, attributes_for(i), version=first), range(4)))
         same(sorted(causes), ["conflict"] * 3 + ["none"])
-        same(attributes(site, name), of(causes.index("none")))
+        same(attributes(site, name), attributes_for(causes.index("none")))
         second = version(site, name)
         same([replace(site, name, "a: b\n", version=tried) for tried in (first, second, second)],
              ["conflict", "none", "conflict"])
@@ -198,18 +198,18 @@ def journal(site):
     site.configure([flaky("b1", site.path("b1"), site.steer("control", ""))], knarr={"checkpoint_interval_ms": 3600000})
     site.start()
     write(site, "old", LARGE, "etag: old\n")
-    write(site, "from", b"moved", of("to"))
+    write(site, "from", b"moved", attributes_for("to"))
     restart(site)
     site.steer("control", "put fail retry io")
     fill(site, wait=0)
-    replace(site, "old", of("old"), wait=0)
+    replace(site, "old", attributes_for("old"), wait=0)
     site.knarr("mv", ROOT + "from", ROOT + "to")
     site.stop(signal.SIGKILL)
     for name in (*FILES, "old", "to"):
         os.removexattr(at(site, PRIMARY, name), "user.knarr")
     site.configure([flaky("b1", site.path("b1"), site.steer("control", "")), backup("new", site.path("new"))])
     site.start()
-    all_have(site, "b1", "new", expected={name: of(name) for name in (*FILES, "old", "to")})
+    all_have(site, "b1", "new", expected={name: attributes_for(name) for name in (*FILES, "old", "to")})
 
 
 def restored(site):
@@ -241,9 +241,9 @@ def repaired(site):
     site.configure([backup(name, site.path(name)) for name in ("b1", "b2")],
                    agfs={"redirects": [{**ZIP, "target": ["b1"]}]})
     site.start()
-    expected = {name: of(name) for name in (*FILES, "both", "a.zip")}
+    expected = {name: attributes_for(name) for name in (*FILES, "both", "a.zip")}
     for name in expected:
-        write(site, name, FILES.get(name, b"x"), of(name))
+        write(site, name, FILES.get(name, b"x"), attributes_for(name))
     has_only(site, "primary", *FILES, "both")
     restart(site, "b1", "b2")
     for where, name in (("b1", "empty"), (PRIMARY, "d/large"), ("b1", "d/large"), ("b1", "a.zip"),
@@ -273,13 +273,13 @@ def redirected(site):
 
     configure({**ZIP, "target": ["b"]})
     site.start()
-    write(site, "a.zip", LARGE, of("a"))
+    write(site, "a.zip", LARGE, attributes_for("a"))
     write(site, "b.zip", LARGE, "etag: first\n")
     has_only(site, "primary")
-    same(replace(site, "b.zip", of("c")), "none")
+    same(replace(site, "b.zip", attributes_for("c")), "none")
     has_only(site, "primary")
     site.knarr("mv", ROOT + "b.zip", ROOT + "c.zip")
-    expected = {"a.zip": of("a"), "c.zip": of("c")}
+    expected = {"a.zip": attributes_for("a"), "c.zip": attributes_for("c")}
     for how in (signal.SIGKILL, signal.SIGTERM):
         site.stop(how)
         site.start()
@@ -302,16 +302,16 @@ def encrypted(site):
         for where in (PRIMARY, "sealed"):
             same({os.getxattr(at(site, where, name), "user.knarr")[:4] for name in FILES}, {b"OVE1"})
 
-    expected = {name: of(name) for name in (*FILES, "a.zip")}
+    expected = {name: attributes_for(name) for name in (*FILES, "a.zip")}
     encrypt(site, agfs={"redirects": [{**ZIP, "target": ["plain"]}]})
     site.start()
     fill(site)
-    write(site, "a.zip", b"zip", of("a.zip"))
-    replace(site, "d/large", of("d/large"))
+    write(site, "a.zip", b"zip", attributes_for("a.zip"))
+    replace(site, "d/large", attributes_for("d/large"))
     has_only(site, "primary", *FILES)
     all_have(site, "plain", expected=expected)
     finds_no_attribute()
-    same(os.getxattr(at(site, "plain", "small"), "user.knarr").decode(), of("small"))
+    same(os.getxattr(at(site, "plain", "small"), "user.knarr").decode(), attributes_for("small"))
     same(site.stop(), 0)
     same(site.run("key", "rotate", name="knarrd").returncode, 0)
     site.start()
@@ -331,15 +331,15 @@ def exfat_backup(site):
     site.configure([backup("usb", site.path("disk/usb"), keep_days=7)],
                    agfs={"redirects": [{**ZIP, "target": ["usb"]}]})
     site.start()
-    life(site, "usb")
+    change_in_every_way(site, "usb")
     fill(site)
     before = moment(site)
     site.knarr("rm", "-r", ROOT + "d", "--wait")
     site.knarr("restore", "usb", "--at", before)
-    write(site, "a.zip", LARGE, of("a.zip"))
-    write(site, "n" * 255, b"long", of("n" * 255))
+    write(site, "a.zip", LARGE, attributes_for("a.zip"))
+    write(site, "n" * 255, b"long", attributes_for("n" * 255))
     until(lambda: not os.path.exists(at(site, PRIMARY, "a.zip")), "the content leaves the primary")
-    expected = {name: of(name) for name in (*FILES, "a.zip", "n" * 255)}
+    expected = {name: attributes_for(name) for name in (*FILES, "a.zip", "n" * 255)}
     all_have(site, "usb", expected=expected)
     restart(site, "usb")
     for path in glob.glob(at(site, "disk/usb", "d/.knarr-attributes-*")):  # as if another program had copied the files
@@ -369,7 +369,7 @@ def bucket_backup(kind):
         with kind() as service:
             site.configure([store(service, s3={"part_bytes": 5 << 20})])
             site.start()
-            life(site, "store")
+            change_in_every_way(site, "store")
             write(site, "page", b"<p>", "content-type: text/html\ncache-control: no-cache\nx-amz-meta-a: b\n")
             found = service.ask("HEAD", "/%s/openviking/default/resources/page" % service.bucket)[1]
             found = {name.lower(): value for name, value in found.items()}
@@ -382,7 +382,7 @@ def bucket_primary(site):
         site.primary = {"backend": "s3", "s3": store(service)["s3"]}
         encrypt(site)
         site.start()
-        life(site, "sealed", "plain")
+        change_in_every_way(site, "sealed", "plain")
         same(page(site, "LIST", ROOT, "small", 0, 0, 0, 1), [("small2", version(site, "small2"), "etag: later\n")])
 
 

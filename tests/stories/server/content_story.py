@@ -88,7 +88,7 @@ def internal_names(site):
     assert "sync_log" not in site.knarr("tree", "-a", "viking://resources")
 
 
-def odd_names(site):
+def unusual_names(site):
     site.configure()
     site.start()
     names = [b"with space", b"tab\there", b"new\nline", b"quote'\"`$(x)", b"\xff\xfe no utf-8",
@@ -376,7 +376,7 @@ def many_at_once(site):
 
 stories = [
     ("internal names are refused by every operation and shown by none", internal_names),
-    ("a name may have any bytes", odd_names),
+    ("a name may have any bytes", unusual_names),
     ("invalid URIs and paths outside the root are refused", refused_names),
     ("nothing is read or written through a link in the primary", links_in_the_primary),
     ("an empty file is a file", empty_file),

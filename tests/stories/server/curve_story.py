@@ -14,7 +14,7 @@ URI = "viking://resources/secret.txt"
 SECRET = "nobody on the way may read this"
 
 
-def away(site, name, port=None):
+def remote_options(site, name, port=None):
     """Return the options of a remote client with this key."""
     return ("--endpoint", "tcp://127.0.0.1:%d" % (port or site.port),
             "--server-key", site.path("elsewhere/server"), "--key", site.path("elsewhere", name))
@@ -39,13 +39,13 @@ class Wire(threading.Thread):
 
     def __init__(self, port):
         super().__init__(daemon=True)
-        self.ear = socket.create_server(("127.0.0.1", 0))
-        self.port = self.ear.getsockname()[1]
-        self.there = socket.create_connection(("127.0.0.1", port))
-        self.heard = b""
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.upstream = socket.create_connection(("127.0.0.1", port))
+        self.recorded = b""
         self.start()
 
-    def pass_on(self, one, other):
+    def forward(self, one, other):
         while True:
             try:
                 some = one.recv(65536)
@@ -54,35 +54,35 @@ class Wire(threading.Thread):
                 some = b""
             if not some:
                 break
-            self.heard += some
+            self.recorded += some
         for end in (one, other):
             end.close()
 
     def run(self):
-        here, _ = self.ear.accept()
-        threading.Thread(target=self.pass_on, args=(here, self.there), daemon=True).start()
-        self.pass_on(self.there, here)
+        here, _ = self.listener.accept()
+        threading.Thread(target=self.forward, args=(here, self.upstream), daemon=True).start()
+        self.forward(self.upstream, here)
 
 
-def known(site):
+def known_key(site):
     set_up(site)
     site.start()
     site.write(URI, SECRET)  # a client on the server's machine needs no key option
-    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
+    same(site.knarr(*remote_options(site, "laptop"), "read", URI), SECRET)
     same(site.stop(), 0)
 
 
-def unknown(site):
+def unknown_key(site):
     set_up(site)
     site.start()
     site.write(URI, SECRET)
-    has(site.refused(*away(site, "unknown"), "read", URI), "does not know our key")
+    has(site.refused(*remote_options(site, "unknown"), "read", URI), "does not know our key")
     has(site.refused("--endpoint", "tcp://127.0.0.1:%d" % site.port, "read", URI),
         "keys are wrong or missing")
     os.link(site.path("elsewhere/unknown"), site.path("keys/unknown"))
-    same(site.knarr(*away(site, "unknown"), "read", URI), SECRET)
+    same(site.knarr(*remote_options(site, "unknown"), "read", URI), SECRET)
     os.unlink(site.path("keys/laptop"))
-    has(site.refused(*away(site, "laptop"), "read", URI), "does not know our key")
+    has(site.refused(*remote_options(site, "laptop"), "read", URI), "does not know our key")
 
 
 def other_files(site):
@@ -97,8 +97,8 @@ def other_files(site):
             file.write(content)
     site.start()
     site.write(URI, SECRET)
-    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
-    has(site.refused(*away(site, "unknown"), "read", URI), "does not know our key")
+    same(site.knarr(*remote_options(site, "laptop"), "read", URI), SECRET)
+    has(site.refused(*remote_options(site, "unknown"), "read", URI), "does not know our key")
 
 
 def copied(site):
@@ -113,7 +113,7 @@ def copied(site):
     has(site.logged(), "key_twice", "keys/laptop\" other=", "keys/laptop~\"", "keys/server.bak\"")
     site.write(URI, SECRET)
     copy("laptop", "laptop.sync-conflict-1")
-    same(site.knarr(*away(site, "laptop"), "read", URI), SECRET)
+    same(site.knarr(*remote_options(site, "laptop"), "read", URI), SECRET)
     has(site.logged(), "keys/laptop.sync-conflict-1\"")
     site.knarr("reload")
     has(site.run("doctor").stdout.decode(), "WARN  ", "keys/laptop~ has the key of ", "keys/server.bak has")
@@ -125,18 +125,18 @@ def impostor(site):
     site.start()
     os.unlink(site.path("elsewhere/server"))
     os.link(site.path("elsewhere/unknown"), site.path("elsewhere/server"))
-    has(site.refused(*away(site, "laptop"), "write", URI, "--content", SECRET),
+    has(site.refused(*remote_options(site, "laptop"), "write", URI, "--content", SECRET),
         "keys are wrong or missing")
 
 
-def unreadable(site):
+def encrypted_traffic(site):
     set_up(site)
     site.start()
     wire = Wire(site.port)
-    site.knarr(*away(site, "laptop", wire.port), "write", URI, "--content", SECRET)
+    site.knarr(*remote_options(site, "laptop", wire.port), "write", URI, "--content", SECRET)
     same(site.knarr("read", URI), SECRET)
-    same(len(wire.heard) > len(SECRET), True, "bytes on the wire")
-    same(SECRET.encode() in wire.heard, False, "the secret on the wire")
+    same(len(wire.recorded) > len(SECRET), True, "bytes on the wire")
+    same(SECRET.encode() in wire.recorded, False, "the secret on the wire")
 
 
 def refused_start(site):
@@ -151,7 +151,7 @@ def refused_start(site):
     has(site.logged(), "no key for encrypted connections", "knarr keygen")
 
 
-def kept(site):
+def keygen_replaces_nothing(site):
     file = site.path("key")
     site.knarr("keygen", file)
     same(os.stat(file + "_secret").st_mode & 0o777, 0o600)
@@ -164,7 +164,7 @@ def kept(site):
     has(site.refused("--endpoint", "tcp://127.0.0.1:9", "--server-key", file, "read", URI, code=2), "belong together")
 
 
-def arguments(site):
+def no_leading_dash(site):
     """One key in 85 would begin with a dash, and be taken for an option."""
     for i in range(400):
         site.knarr("keygen", site.path("keys", str(i)))
@@ -173,13 +173,13 @@ def arguments(site):
 
 
 main([
-    ("a client whose key the server knows is served from anywhere", known),
-    ("an unknown key is refused, and keys are added and removed without a restart", unknown),
+    ("a client whose key the server knows is served from anywhere", known_key),
+    ("an unknown key is refused, and keys are added and removed without a restart", unknown_key),
     ("other files in the key directory are ignored", other_files),
     ("a copy of a key is a warning", copied),
     ("a client refuses a server with another key", impostor),
-    ("the traffic is encrypted", unreadable),
+    ("the traffic is encrypted", encrypted_traffic),
     ("the server does not start if its secret key is missing or readable by others", refused_start),
-    ("keygen never replaces a key", kept),
-    ("no public key begins with a dash", arguments),
+    ("keygen never replaces a key", keygen_replaces_nothing),
+    ("no public key begins with a dash", no_leading_dash),
 ])

@@ -50,7 +50,7 @@ def finds_nothing(site, *where, what=SECRET):
                     assert what.encode() not in content_of(path), path
 
 
-def refuses(site, *parts):
+def start_is_refused(site, *parts):
     done = site.run(name="knarrd")
     assert done.returncode != 0
     has(done.stderr.decode(), *parts)
@@ -59,7 +59,7 @@ def refuses(site, *parts):
 # ---- what is stored ----------------------------------------------------------------------------
 
 
-def sealed_once(site):
+def encrypted_once(site):
     """The same bytes are on all encrypted places; a plain one has the content."""
     begin(site)
     for name, size in (("small", 5), ("empty", 0), ("staged", 200000), ("large", 9 * MIB)):
@@ -143,21 +143,21 @@ def keys_that_do_not_fit(site):
     same(site.stop(), 0)
     key = site.path("keys/master.key")
     os.chmod(key, 0o644)
-    refuses(site, "encryption.local.key_file", "others could read the key file", "chmod 600")
+    start_is_refused(site, "encryption.local.key_file", "others could read the key file", "chmod 600")
     os.rename(key, key + ".away")
-    refuses(site, "the key file", "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "the key file", "is missing, and what is stored at", "is encrypted")
     os.unlink(site.path("data/viking/backend_meta.json"))
-    refuses(site, "the key file", "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "the key file", "is missing, and what is stored at", "is encrypted")
     replace(key, os.urandom(32).hex())
     os.chmod(key, 0o600)
-    refuses(site, "encrypted with another root key")
+    start_is_refused(site, "encrypted with another root key")
     os.rename(key + ".away", key)
     os.chmod(key, 0o600)
     configure(site, on=False)
     with open(site.conf) as file:
         conf = file.read().replace('"encryption": {"enabled": false}', '"excludes": []')
     site.write_conf(conf)
-    refuses(site, "what is stored at", "is encrypted, and the configuration says that it is not")
+    start_is_refused(site, "what is stored at", "is encrypted, and the configuration says that it is not")
 
 
 def no_new_key(site):
@@ -178,7 +178,7 @@ def no_new_key(site):
     shutil.rmtree(site.path("data/.knarr"))
     makes_none("data")
     shutil.rmtree(site.path("data"))
-    refuses(site, site.path("sealed"), "is encrypted")
+    start_is_refused(site, site.path("sealed"), "is encrypted")
     makes_none("sealed")
     os.remove(site.path("sealed/backend_meta.json"))
     makes_none("sealed")
@@ -193,10 +193,10 @@ def from_plain(site):
     site.in_sync()
     same(site.stop(), 0)
     configure(site, backup("sealed", site.path("sealed")))
-    refuses(site, "is not encrypted, and the configuration says that it is", "legacy_plaintext")
+    start_is_refused(site, "is not encrypted, and the configuration says that it is", "legacy_plaintext")
     os.unlink(site.path("data/viking/backend_meta.json"))
     for _ in range(2):  # without backend_meta.json, each start inspects the files
-        refuses(site, "is not encrypted, and the configuration says that it is")
+        start_is_refused(site, "is not encrypted, and the configuration says that it is")
     configure(site, backup("sealed", site.path("sealed")), knarr={"legacy_plaintext": "allow"})
     site.start()
     put(site, "new", 4, "x", "--wait")
@@ -206,7 +206,7 @@ def from_plain(site):
     same(unseal(key_of(site), "/default/resources/old", stored(site, "sealed", "old")), b"xxxy")
 
 
-def all_of_it(site):
+def whole_workspace(site):
     """Each conversion is interrupted by a crash."""
     items = [backup("one", site.path("one")), backup("two", site.path("two"))]
     names = ["a", "d/b", "large"]
@@ -279,7 +279,7 @@ def rotated(site):
     same([(f["place"], f["files"], f["current"]) for f in found], [("primary", 4, True), ("one", 4, True)])
 
 
-def unread(site):
+def audit_of_unreadable_file(site):
     """An unreadable file may need the old key, so the operator must not discard that key."""
     begin(site, flaky("one", site.path("one"), site.steer("control", "")))
     for name in "ab":
@@ -311,11 +311,11 @@ def maps_rotated(site):
     same(opens(key_of(site), path, content_of(site.path("data/viking" + path))), True)
 
 
-def damage(path, *places):
+def damage(path, *offsets):
     """Flip a bit at each offset, and keep the file's time."""
     found = os.stat(path)
     with open(path, "r+b") as file:
-        for at in places:
+        for at in offsets:
             file.seek(at)
             was = file.read(1)
             file.seek(at)
@@ -323,7 +323,7 @@ def damage(path, *places):
     os.utime(path, ns=(found.st_atime_ns, found.st_mtime_ns))
 
 
-def is_mended_by_a_read(site, name, size):
+def is_repaired_by_a_read(site, name, size):
     """Read the file, and return true if the primary's copy is intact now. One read may not be enough: the server
     ignores new damage until the file's last repair has ended."""
     path = "/default/resources/" + name
@@ -332,9 +332,9 @@ def is_mended_by_a_read(site, name, size):
     return opens(key_of(site), path, content_of(site.path("data/viking" + path)))
 
 
-def primary_mended(site, sealed):
+def primary_repaired(site, is_encrypted):
     """The backup is not configured to serve reads."""
-    begin(site, backup("one", site.path("one"), encryption={"enabled": sealed}))
+    begin(site, backup("one", site.path("one"), encryption={"enabled": is_encrypted}))
     sizes = {"small": 5, "staged": 200000, "large": 9 * MIB}
     for name, size in sizes.items():
         put(site, name, size, "x", "--wait")
@@ -342,12 +342,12 @@ def primary_mended(site, sealed):
         path = site.path("data/viking/default/resources", name)
         for at in (0, 20, 90, os.path.getsize(path) - 1):
             damage(path, at)
-            until(lambda: is_mended_by_a_read(site, name, size), "it is written again")
+            until(lambda: is_repaired_by_a_read(site, name, size), "it is written again")
     same(files(site), sizes)
     has(content_of(site.path("log")).decode(), "mending", "/default/resources/staged")
 
 
-def mended(site):
+def backup_repaired(site):
     begin(site, backup("one", site.path("one"), operations=READS))
     put(site, "a", 70000, "x", "--wait")
     damage(site.path("one/default/resources/a"), 500)
@@ -393,7 +393,7 @@ def checked(site):
 
 if __name__ == "__main__":
     main([
-        ("a file is encrypted once for all places", sealed_once),
+        ("a file is encrypted once for all places", encrypted_once),
         ("an encrypted place has no plain text", nothing_in_plain),
         ("a redirected file has the encryption of its target", with_redirects),
         ("backups answer reads, encrypted or not", read_from_backups),
@@ -401,15 +401,15 @@ if __name__ == "__main__":
         ("a missing, wrong or world-readable key stops the start", keys_that_do_not_fit),
     ("no new key is made while a place has encrypted files", no_new_key),
         ("with legacy_plaintext, old files are encrypted at their next change", from_plain),
-        ("plan --apply encrypts and decrypts a whole workspace while the server runs", all_of_it),
+        ("plan --apply encrypts and decrypts a whole workspace while the server runs", whole_workspace),
         ("a new root key replaces the old key while the server runs", rotated),
         ("encryption and a new key leave no version in the old form", no_version_of_a_form),
-        ("key audit names the files that it cannot read", unread),
+        ("key audit names the files that it cannot read", audit_of_unreadable_file),
         ("OpenViking's maps have the new key, too", maps_rotated),
-        ("a damaged copy on a backup is skipped and repaired", mended),
+        ("a damaged copy on a backup is skipped and repaired", backup_repaired),
         ("a damaged file on the primary is read and repaired from an encrypted backup",
-         lambda site: primary_mended(site, True)),
-        ("a damaged file on the primary is read and repaired from a plain backup", lambda site: primary_mended(site, False)),
+         lambda site: primary_repaired(site, True)),
+        ("a damaged file on the primary is read and repaired from a plain backup", lambda site: primary_repaired(site, False)),
         ("OpenViking's encrypted workspace starts as it is", from_openviking),
         ("doctor checks the encryption of each place", checked),
     ])

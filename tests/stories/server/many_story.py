@@ -46,7 +46,7 @@ def step(what, server):
     print("    %s: %.0f s, at most %d MiB so far" % (what, time.monotonic() - began, peak_kb(server) >> 10), flush=True)
 
 
-def come_and_go(site):
+def many_files(site):
     with Ceph() as service:
         expected = make_files(site.path("source"))
         site.configure([store(service)])
@@ -76,15 +76,15 @@ def come_and_go(site):
 def one_large(site):
     """The file is sparse, with three written pieces. Only the bucket serves the read."""
     uri, size = "viking://resources/large", int(GIB * 1024) * MIB
-    places = {at: os.urandom(MIB) for at in (0, size // 8 // MIB * MIB, size - MIB)}
+    pieces = {at: os.urandom(MIB) for at in (0, size // 8 // MIB * MIB, size - MIB)}
     with Ceph(durable=True) as service:
         site.configure([store(service, operations=READS)])
         server = site.start()
         site.in_sync()  # waits for the first comparison
         service.kill("client.rgw")  # the bucket must get only the finished file
         with step("written", server):
-            for at in sorted(places):
-                site.knarr("write", uri, "-", "--offset", str(at), stdin=places[at])
+            for at in sorted(pieces):
+                site.knarr("write", uri, "-", "--offset", str(at), stdin=pieces[at])
         service.start_gateway()
         with step("in the store", server):
             site.in_sync()
@@ -94,7 +94,7 @@ def one_large(site):
             client = site.start_client("get", uri, "-")
             hole = bytes(MIB)
             for at in range(0, size, MIB):
-                same(client.stdout.read(MIB) == places.get(at, hole), True, "what is there at %d" % at)
+                same(client.stdout.read(MIB) == pieces.get(at, hole), True, "what is there at %d" % at)
             same((client.stdout.read(), client.wait(TIMEOUT_SECONDS)), (b"", 0))
         metrics = json.loads(site.knarr("sync", "status", "--json"))["read_route_metrics"]
         same((metrics["backup_hits"] > 0, metrics["primary_hits"]), (True, 0), metrics)
@@ -102,6 +102,6 @@ def one_large(site):
 
 
 main([
-    ("very many files are copied to a bucket, compared and removed in bounded memory", come_and_go),
+    ("very many files are copied to a bucket, compared and removed in bounded memory", many_files),
     ("a large file is copied to a bucket and read back in bounded memory", one_large),
 ])

@@ -8,7 +8,7 @@ import signal
 
 import paths  # noqa: F401
 from read_story import reading
-from redirect_story import ZIP, extensions, files, has_only, kept, kept_by_both, put, rule
+from redirect_story import ZIP, extensions, files, has_only, content_count, await_both_hold, put, rule
 from repair_story import rot
 from support import backup, content_of, files_in, flaky, has, main, same, until
 
@@ -32,7 +32,7 @@ def begin(site, *redirects, **more):
     site.in_sync()
 
 
-def follow(site, *redirects, **more):
+def reload(site, *redirects, **more):
     configure(site, *redirects, **more)
     same(json.loads(site.knarr("reload", "--json"))["status"], "done")
 
@@ -41,7 +41,7 @@ def apply(site, *more):
     return json.loads(site.knarr("plan", "--apply", "--json", *more))
 
 
-def are(site, **names):
+def places_have(site, **names):
     """Assert that each place has exactly these files, and that clients can read all files."""
     for where, expected in names.items():
         has_only(site, where, *expected.split())
@@ -57,25 +57,25 @@ def there_and_back(site):
     """A reload moves nothing. The migrations move the files to targets, to other targets, and back."""
     everything = " ".join(FILES)
     begin(site)
-    follow(site, ZIP, excludes=[NO_TMP])
-    are(site, primary=everything, one=everything, two=everything, rest=everything)
+    reload(site, ZIP, excludes=[NO_TMP])
+    places_have(site, primary=everything, one=everything, two=everything, rest=everything)
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt")
-    kept_by_both(site, 2)
-    follow(site, rule(extensions("zip"), "two"))
+    places_have(site, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt")
+    await_both_hold(site, 2)
+    reload(site, rule(extensions("zip"), "two"))
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=everything, rest="c.txt e.tmp")
-    until(lambda: (kept(site, "one"), kept(site, "two")) == (0, 2), "the old target lets go")
-    follow(site)
+    places_have(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=everything, rest="c.txt e.tmp")
+    until(lambda: (content_count(site, "one"), content_count(site, "two")) == (0, 2), "the old target lets go")
+    reload(site)
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary=everything, one=everything, two=everything, rest=everything)
-    kept_by_both(site, 0)
+    places_have(site, primary=everything, one=everything, two=everything, rest=everything)
+    await_both_hold(site, 0)
     same(apply(site, "--wait"), {"status": "done", "moved": 0})
 
 
 def killed(site):
     begin(site)
-    follow(site, ZIP)
+    reload(site, ZIP)
     site.steer("two.control", "all down")
     same(apply(site)["status"], "moving")
     site.stop(signal.SIGKILL)
@@ -83,16 +83,16 @@ def killed(site):
     has_only(site, "primary", "c.txt", "e.tmp")
     site.steer("two.control", "")
     until(lambda: b"arranged moved=" in content_of(site.path("log")), "it ends", 60)
-    kept_by_both(site, 2)
+    await_both_hold(site, 2)
 
 
 def damaged_long_ago(site):
     """The target's copy is damaged, but has the right size and time."""
     begin(site)
     rot(site.path("one/default/resources/a.zip"))
-    follow(site, rule(extensions("zip"), "one"))
+    reload(site, rule(extensions("zip"), "one"))
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary="c.txt e.tmp", one=" ".join(FILES), two="c.txt e.tmp", rest="c.txt e.tmp")
+    places_have(site, primary="c.txt e.tmp", one=" ".join(FILES), two="c.txt e.tmp", rest="c.txt e.tmp")
 
 
 def damaged_on_the_next_target(site):
@@ -100,14 +100,14 @@ def damaged_on_the_next_target(site):
     begin(site)
     rot(site.path("two/default/resources/a.zip"))
     site.knarr("sync", "pause", "two")
-    follow(site, rule(extensions("zip"), "one"))
+    reload(site, rule(extensions("zip"), "one"))
     apply(site)
     has_only(site, "primary", "c.txt", "e.tmp")
-    follow(site, rule(extensions("zip"), "two"))
+    reload(site, rule(extensions("zip"), "two"))
     site.knarr("sync", "resume", "two")
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
-    until(lambda: kept(site, "one") == 0, "the first target has let go")
+    places_have(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
+    until(lambda: content_count(site, "one") == 0, "the first target has let go")
     same(site.knarr("read", "viking://resources/a.zip"), "xxx")
 
 
@@ -115,7 +115,7 @@ def old_copy_replaces_a_lost_target(site):
     """No fresh copy can come from a target that is gone."""
     begin(site)
     site.knarr("sync", "pause", "two")
-    follow(site, rule(extensions("zip"), "one"))
+    reload(site, rule(extensions("zip"), "one"))
     apply(site)
     has_only(site, "primary", "c.txt", "e.tmp")
     same(site.stop(), 0)
@@ -124,7 +124,7 @@ def old_copy_replaces_a_lost_target(site):
     site.start()
     site.knarr("sync", "resume", "two")
     same(apply(site, "--wait")["status"], "done")
-    are(site, primary="c.txt e.tmp", two=" ".join(FILES))
+    places_have(site, primary="c.txt e.tmp", two=" ".join(FILES))
 
 
 def new_backup(site):
@@ -142,16 +142,16 @@ def new_backup(site):
     same(apply(site, "--wait"), {"status": "done", "moved": 0})
 
 
-def heed_modes():
+def drop_root_file_access():
     """Make servers that start from now on obey file modes, also as root."""
     drop_bound, override, read_search = 24, 1, 2
     for capability in (override, read_search):
         ctypes.CDLL(None).prctl(drop_bound, capability, 0, 0, 0)
 
 
-def closed(site):
+def unreadable_directory(site):
     """The migration names the directory, and the backups keep their copies of its files."""
-    heed_modes()
+    drop_root_file_access()
     old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
     site.configure([old])
     site.start()
@@ -174,7 +174,7 @@ def closed(site):
 
 
 stories = [
-    ("an unreadable directory does not delay other files", closed),
+    ("an unreadable directory does not delay other files", unreadable_directory),
     ("a new backup gets all existing files", new_backup),
     ("files move to the places that new rules name, and back", there_and_back),
     ("a target gets a fresh copy before the primary releases the content", damaged_long_ago),

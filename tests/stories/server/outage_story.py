@@ -19,8 +19,8 @@ def one_flaky(site, line=""):
     site.steer("control", line)
 
 
-def fails_for_a_while(site, deed):
-    one_flaky(site, deed)
+def fails_for_a_while(site, fault):
+    one_flaky(site, fault)
     for i in range(5):
         site.write(A + str(i), "x")
     until(lambda: "backup_down" in site.logged(), "the log says so")
@@ -49,10 +49,10 @@ def waiting_for_rights(site):
     one_flaky(site, "change fail refused permission_denied")
     site.write(A, "x")
     until(lambda: site.status()["state"] == "down", "the backup is down")
-    heard = site.refused("sync", "wait", "--timeout", "3")
+    errors = site.refused("sync", "wait", "--timeout", "3")
     # If the first write is still in the backup's log, the reason names the log first.
-    same(len(re.findall("still waiting for b1: .*(?:put|mkdir) was told to fail", heard)), 1, heard)
-    has(heard, "b1: failed")
+    same(len(re.findall("still waiting for b1: .*(?:put|mkdir) was told to fail", errors)), 1, errors)
+    has(errors, "b1: failed")
     waiting = site.start_client("sync", "wait")
     site.steer("control", "")
     same(waiting.wait(60), 0)
@@ -64,7 +64,7 @@ def waiting_for_a_dead_backup(site):
         "still waiting for b1: ", "was told to fail")
 
 
-def waiting_for_nothing(site):
+def waiting_for_an_invalid_path(site):
     """The backup refuses the name itself, so a retry cannot help."""
     one_flaky(site, "change fail refused invalid_path path=long")
     site.write(A + "long", "x")
@@ -159,7 +159,7 @@ stories = [
     ("a wait for a backup that is down prints the reason", waiting_for_a_dead_backup),
     ("a wait for a refused file prints the reason, and ends when the permissions are fixed",
      waiting_for_rights),
-    ("a wait fails at once if the backup can never take the file", waiting_for_nothing),
+    ("a wait fails at once if the backup can never take the file", waiting_for_an_invalid_path),
 ]
 
 if __name__ == "__main__":

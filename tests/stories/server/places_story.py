@@ -21,20 +21,20 @@ QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
 READS = {"operations": [{"operation": "read", "priority": 10}, {"operation": "write", "priority": 10}]}
 
 
-def stops(site, *parts):
+def start_is_refused(site, *parts):
     """Assert that the start is refused with exit status 1 and these words."""
     server = site.spawn()
     same(server.wait(TIMEOUT_SECONDS), 1, site.log_tail())
     has(site.log_tail(), *parts)
 
 
-def is_down(site, name, *parts):
+def await_down(site, name, *parts):
     """Wait until the backup is down with this reason."""
-    def is_told():
+    def has_reason():
         status = site.status(name)
         return status["state"] == "down" and all(part in status["reason"] for part in parts)
 
-    until(is_told, "%s is down: %s" % (name, parts))
+    until(has_reason, "%s is down: %s" % (name, parts))
 
 
 def with_one_write(site, *items):
@@ -66,8 +66,8 @@ def workspace_is_away(site):
     b = backup("b", site.path("b"), **READS)
     with_one_write(site, b)
     os.rename(site.path("data"), site.path("away"))
-    stops(site, "is new and empty, but backup 'b' has files of a workspace (last used ",
-          "knarr restore.", "knarr accept primary")
+    start_is_refused(site, "is new and empty, but backup 'b' has files of a workspace (last used ",
+                     "knarr restore.", "knarr accept primary")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(site.path("data")), [])
     same(site.logged().count("new_workspace"), 1, "of the first start only")
@@ -82,35 +82,35 @@ def first_backup_hangs(site):
     with_one_write(site, flaky("b", site.path("b"), site.steer("b.control", "")), backup("c", site.path("c")))
     shutil.rmtree(site.path("data"))
     site.steer("b.control", "all slow %d" % (TIMEOUT_SECONDS * 1000))
-    stops(site, "is new and empty, but backup 'c' has files")
+    start_is_refused(site, "is new and empty, but backup 'c' has files")
 
 
 def begins_anew(site):
     needs_no_worker("a start does not wait for workers")
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("data"))
-    stops(site, "is new and empty")
+    start_is_refused(site, "is new and empty")
     same(site.run("accept", "primary", name="knarrd").returncode, 0)
     site.start()
-    is_down(site, "b", "belongs to the workspace at", "knarr accept b")
+    await_down(site, "b", "belongs to the workspace at", "knarr accept b")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
 
 
 def primary_is_away(site):
     with_one_write(site, backup("b", site.path("b"), **READS))
     os.rename(site.path("data/viking"), site.path("away"))
-    stops(site, "there is nothing at", "Is the disk mounted?", "knarr restore")
+    start_is_refused(site, "there is nothing at", "Is the disk mounted?", "knarr restore")
     os.makedirs(site.path("data/viking/lost+found"))
-    stops(site, "there is nothing at")
+    start_is_refused(site, "there is nothing at")
     shutil.copytree(site.path("away/default"), site.path("data/viking/default"))
-    stops(site, "are other files than before", "knarr accept primary")
+    start_is_refused(site, "are other files than before", "knarr accept primary")
     same(site.run("accept", "primary", name="knarrd").returncode, 0)
     site.start()
     same(site.knarr("read", ROOT + "a"), "one")
     assert os.path.exists(site.path("data/.knarr.old-1"))
 
 
-def files_are_taken_over(site):
+def existing_files_are_imported(site):
     os.makedirs(site.path("data/viking/default/resources"))
     with open(site.path("data/viking/default/resources/old"), "w") as file:
         file.write("old")
@@ -134,7 +134,7 @@ def primary_is_a_backup(site):
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("data/viking"))
     shutil.copytree(site.path("b"), site.path("data/viking"))
-    stops(site, "these are the files of backup 'b'", "knarr restore")
+    start_is_refused(site, "these are the files of backup 'b'", "knarr restore")
 
 
 def old_journal(site):
@@ -158,7 +158,7 @@ def unreadable_state(site):
     with_one_write(site, backup("b", site.path("b")))
     for call, name, when in ("open", "journal", "1"), ("stat", "catalog.db", "1+"), ("open", "restoring", "1"):
         site.server_environment = {"KNARR_FAULT": "call=%s path=.knarr/%s when=%s do=EIO" % (call, name, when)}
-        stops(site, ".knarr/%s: Input/output error" % name)
+        start_is_refused(site, ".knarr/%s: Input/output error" % name)
     site.server_environment = {}
     site.start()
     same(site.knarr("read", ROOT + "a"), "one")
@@ -174,7 +174,7 @@ def old_files(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     os.rename(site.path("older"), site.path("data/viking"))
-    stops(site, "are older than the journal", "knarr restore.", "knarr accept primary")
+    start_is_refused(site, "are older than the journal", "knarr restore.", "knarr accept primary")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -216,7 +216,7 @@ def old_files_of_the_same_run(site):
     with_a_copy_of_the_same_run(site, "data/viking")
     same(site.stop(), 0)
     put_back(site, "copy", "data/viking")
-    stops(site, "are older than the journal", "knarr restore.")
+    start_is_refused(site, "are older than the journal", "knarr restore.")
     site.knarr("restore")
     site.start()
     site.in_sync()
@@ -277,7 +277,7 @@ def backup_is_away(site):
     os.mkdir(site.path("b"))
     site.start()
     site.write(ROOT + "b", "two")
-    is_down(site, "b", "backup 'b' is not found at", "knarr accept b")
+    await_down(site, "b", "backup 'b' is not found at", "knarr accept b")
     has(site.knarr("prune", "b"), "'b' is down", "backup 'b' is not found at", "from the last scan")
     same(os.listdir(site.path("b")), [])
     os.rmdir(site.path("b"))
@@ -293,7 +293,7 @@ def disk_is_replaced_while_it_runs(site):
     shutil.copytree(site.path("b"), site.path("again"))
     shutil.rmtree(site.path("b"))
     site.write(ROOT + "b", "two")
-    is_down(site, "b")
+    await_down(site, "b")
     shutil.rmtree(site.path("b"), ignore_errors=True)
     os.rename(site.path("again"), site.path("b"))
     site.in_sync()
@@ -309,7 +309,7 @@ def nothing_is_acknowledged_elsewhere(site):
     os.mkdir(site.path("b"))
     has(site.refused("write", ROOT + "b", "--content", "two", "--wait", "--timeout", "1"),
         "0 of 1 required backups succeeded")
-    is_down(site, "b", "backup 'b' is not found at")
+    await_down(site, "b", "backup 'b' is not found at")
     os.rmdir(site.path("b"))
     os.rename(site.path("away"), site.path("b"))
     site.in_sync()
@@ -332,7 +332,7 @@ def new_disk_while_it_runs(site):
     os.rename(site.path("b"), site.path("old"))
     os.mkdir(site.path("b"))
     site.write(ROOT + "b", "two")
-    is_down(site, "b", "backup 'b' is not found at", "knarr accept b")
+    await_down(site, "b", "backup 'b' is not found at", "knarr accept b")
     site.knarr("accept", "b")
     site.in_sync()
     same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
@@ -348,7 +348,7 @@ def leaves_out(site, count, *names):
     same(sorted(files_in(site.path("b/default/resources"))), sorted(names))
 
 
-def compared_when_told(site):
+def compared_after_accept(site):
     """The backup is healthy, and holds the lock of its directory."""
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
@@ -412,7 +412,7 @@ def photos(site):
     site.configure([backup("b", site.path("b"), **READS)])
     site.start()
     site.write(ROOT + "a", "one")
-    is_down(site, "b", "that are not knarr's", "Choose an empty directory")
+    await_down(site, "b", "that are not knarr's", "Choose an empty directory")
     same(tree(site.path("b")), {b"2019": None, b"2019/a.jpg": b"mine"})
 
 
@@ -427,7 +427,7 @@ def beside_photos(site):
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     site.write(ROOT + "a", "one")
-    is_down(site, "b", "that are not knarr's")
+    await_down(site, "b", "that are not knarr's")
     for when in ("without our account", "beside our account"):
         site.knarr("accept", "b")
         site.in_sync()
@@ -511,7 +511,7 @@ def newer_is_set_aside(site, *names):
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
     for name in names:
-        is_down(site, name, "it was set back")
+        await_down(site, name, "it was set back")
     for name in names:
         site.knarr("accept", name)
     for name in names:
@@ -562,8 +562,8 @@ def swapped(site):
     with_one_write(site, *both)
     site.configure([backup("b1", site.path("p2")), backup("b2", site.path("p1"))])
     site.start()
-    is_down(site, "b1", "is the location of 'b2'")
-    is_down(site, "b2", "is the location of 'b1'")
+    await_down(site, "b1", "is the location of 'b2'")
+    await_down(site, "b2", "is the location of 'b1'")
 
 
 def set_back(site):
@@ -576,13 +576,13 @@ def set_back(site):
     shutil.rmtree(site.path("data"))
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
-    is_down(site, "b", "it was set back", "knarr restore b", "knarr accept b")
+    await_down(site, "b", "it was set back", "knarr restore b", "knarr accept b")
     same(site.knarr("read", ROOT + "a"), "one")
     site.write(ROOT + "c", "three")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
     same(site.stop(), 0)
     site.start()
-    is_down(site, "b", "another server wrote to 'b'")
+    await_down(site, "b", "another server wrote to 'b'")
 
 
 def set_back_to_the_same_run(site):
@@ -596,7 +596,7 @@ def set_back_to_the_same_run(site):
     shutil.rmtree(site.path("data"))
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
-    is_down(site, "b", "it was set back")
+    await_down(site, "b", "it was set back")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -606,7 +606,7 @@ def set_back_after_a_crash(site):
     site.stop(signal.SIGKILL)
     put_back(site, "copy", "data")
     site.start()
-    is_down(site, "b", "it was set back")
+    await_down(site, "b", "it was set back")
     same(tree(site.path("b/default/resources")), NEWER)
 
 
@@ -631,7 +631,7 @@ def marker_changes_while_it_runs(site):
     foreign = "1" * 36 + "\nworkspace another\nrole backup b\n"
     replace(site.path("b/.knarr-place"), foreign)
     site.write(ROOT + "b", "two")
-    is_down(site, "b", "belongs to the workspace at")
+    await_down(site, "b", "belongs to the workspace at")
     same(marker(site, "b"), foreign)
 
 
@@ -647,7 +647,7 @@ def backup_is_away_without_a_catalog(site):
     os.rename(site.path("b"), site.path("away"))
     os.mkdir(site.path("b"))
     site.start()
-    is_down(site, "b", "backup 'b' is not found at")
+    await_down(site, "b", "backup 'b' is not found at")
     has(site.logged(), "redirects_unknown")
     same(site.stop(), 0)
     same(os.listdir(site.path("b")), [])
@@ -664,7 +664,7 @@ def another_workspace(site):
     with open(site.path("data/viking/default/resources/mine"), "w") as file:
         file.write("mine")
     site.start()
-    is_down(site, "b", "belongs to the workspace at", "knarr accept b")
+    await_down(site, "b", "belongs to the workspace at", "knarr accept b")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
 
 
@@ -692,7 +692,7 @@ def earlier_build(site):
         catalog.execute("PRAGMA user_version = 4")
     before = bytes_below(site.path("data"))
     advice = site.path("data/.knarr") + " is from an earlier build of knarr: remove this directory"
-    stops(site, advice)
+    start_is_refused(site, advice)
     has(" ".join(site.knarr("doctor", code=1).split()), "FAIL " + advice)
     has(site.refused("accept", "primary"), advice)
     same(bytes_below(site.path("data")), before)
@@ -716,7 +716,7 @@ def unmounted_during_the_open(site, has_mount_point):
     server.send_signal(signal.SIGCONT)
     has(server.stdout.readline(), b"ready")
     site.write(ROOT + "b", "two")
-    is_down(site, "b1", "Is the disk mounted?")
+    await_down(site, "b1", "Is the disk mounted?")
     same(os.path.exists(site.path("b1")), has_mount_point)
     assert not files_in(site.path("b1")) and not os.path.exists(site.path("b1/.knarr-manifest"))
 
@@ -729,7 +729,7 @@ def crash_after_the_first_open(site):
     site.server_environment = {}
     os.rename(site.path("b1"), site.path("unmounted"))
     site.start()
-    is_down(site, "b1", "Is the disk mounted?")
+    await_down(site, "b1", "Is the disk mounted?")
 
 
 stories = [
@@ -737,7 +737,7 @@ stories = [
     ("a backup that hangs does not hide the files of the next backup", first_backup_hangs),
     ("after accept, a new workspace starts beside old backups", begins_anew),
     ("a primary that is not there stops the start", primary_is_away),
-    ("existing files on the primary are imported", files_are_taken_over),
+    ("existing files on the primary are imported", existing_files_are_imported),
     ("a workspace without its .knarr starts", catalog_is_lost),
     ("the files of a backup are no primary", primary_is_a_backup),
     ("a .knarr that is older than the files is set aside", old_journal),
@@ -753,7 +753,7 @@ stories = [
     ("a change is not acknowledged by a disk that was replaced", nothing_is_acknowledged_elsewhere),
     ("a new disk is used after accept", new_disk),
     ("a running server uses a new disk after accept", new_disk_while_it_runs),
-    ("a running server compares a healthy backup after accept", compared_when_told),
+    ("a running server compares a healthy backup after accept", compared_after_accept),
     ("a backup without history skips and counts older files", older_files_are_left_out),
     ("a new backup counts the older files and their directories", filling_is_counted),
     ("files that are not knarr's are left alone", photos),

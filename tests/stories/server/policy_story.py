@@ -36,7 +36,7 @@ def names(site, name="some"):
     return sorted(path.decode() for path in tree(site.path(name, "default/resources")))
 
 
-def everything(site):
+def await_full_copy(site):
     site.in_sync()
     same(tree(site.path("all/default/resources")),
          tree(site.path("data/viking/default/resources")))
@@ -59,7 +59,7 @@ def whole_extension(site):
                 "zipper.md", "zip", "a.zip.txt", "x.zip/b.zip"):
         put(site, uri, 3)
     site.knarr("mkdir", ROOT + "empty.zip")
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["a.zip.txt", "empty.zip", "pdf-notes.txt", "x.zip", "x.zip/inside.txt",
                        "zip", "zipper.md"])
     same(excluded(site, "report.PDF"),
@@ -73,7 +73,7 @@ def strictly_larger(site):
     put(site, "over", MIB + 1)
     put(site, "both.zip", MIB + 1)
     put(site, "small.zip", 1)
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["just"])
     same(excluded(site, "over"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
     same(excluded(site, "both.zip"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
@@ -82,18 +82,18 @@ def strictly_larger(site):
 
 
 def refused_configurations(site):
-    def said(*words, agfs=None, rules=()):
+    def is_refused(*words, agfs=None, rules=()):
         site.configure([dict(backup("b1", site.path("b1")), excludes=list(rules))], agfs=agfs)
         has(site.run(name="knarrd").stderr.decode(), *words)
 
-    said("the pattern '(pdf|zip' at byte 1", "is not closed", rules=[extensions("(pdf|zip")])
-    said("the pattern '.*' at byte 1", "is any character", rules=[extensions(".*")])
-    said("must not contain target", rules=[dict(over_size(1), target=["b1"])])
+    is_refused("the pattern '(pdf|zip' at byte 1", "is not closed", rules=[extensions("(pdf|zip")])
+    is_refused("the pattern '.*' at byte 1", "is any character", rules=[extensions(".*")])
+    is_refused("must not contain target", rules=[dict(over_size(1), target=["b1"])])
     redirect = [dict(extensions("(pdf|zip)"), target=["b1"])]
-    said("redirects[0].target[0]", "x.zip", "'b1', which excludes it: see line",
-         "storage.agfs.backups.items[0].excludes[1]", agfs={"redirects": redirect},
-         rules=[extensions("mp4"), extensions("(mp4|ZIP)")])
-    said("redirect target 'b2' not found", agfs={"redirects": [dict(over_size(1), target=["b2"])]})
+    is_refused("redirects[0].target[0]", "x.zip", "'b1', which excludes it: see line",
+               "storage.agfs.backups.items[0].excludes[1]", agfs={"redirects": redirect},
+               rules=[extensions("mp4"), extensions("(mp4|ZIP)")])
+    is_refused("redirect target 'b2' not found", agfs={"redirects": [dict(over_size(1), target=["b2"])]})
 
 
 # ---- changes ---------------------------------------------------------------------------------------
@@ -106,22 +106,22 @@ def growing_and_shrinking(site):
     put(site, "f", MIB)
     same(names(site), ["f"])
     put(site, "f", 1, "y", "--mode", "append")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     site.knarr("truncate", ROOT + "f", "7", "--wait")
     same(content_of(site.path("some/default/resources/f")), b"x" * 7)
     put(site, "f", MIB, "z", "--offset", "7")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     put(site, "f", 5, "w")
     same(content_of(site.path("some/default/resources/f")), b"wwwww")
     site.knarr("truncate", ROOT + "f", str(MIB + 1), "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     same(excluded(site, "f"), {"some": "excludes[0]: FileOverSizePolicy 1 MiB"})
     site.knarr("rm", ROOT + "f", "--wait")
     put(site, "f", 1)
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["f"])
 
 
@@ -130,7 +130,7 @@ def renamed_across(site):
     site.start()
     put(site, "a.txt", 3)
     site.knarr("mv", ROOT + "a.txt", ROOT + "a.zip", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.ZIP", "--wait")
     site.knarr("chmod", "600", ROOT + "b.ZIP", "--wait")
@@ -143,7 +143,7 @@ def renamed_across(site):
     same(content_of(site.path("some/default/resources/b.txt")), b"cccc")
     put(site, "large", MIB + 1)
     site.knarr("mv", ROOT + "large", ROOT + "b.txt", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     same(excluded(site, "b.txt"), {"some": "excludes[1]: FileOverSizePolicy 1 MiB"})
     same(site.status("some")["failures"], 0)
@@ -154,20 +154,20 @@ def trees(site):
     site.start()
     for uri in ("d/a.txt", "d/b.zip", "d/e/c.zip", "d/e/d.txt", "d/only/z.zip"):
         put(site, uri, 3)
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["d", "d/a.txt", "d/e", "d/e/d.txt", "d/only"])
     site.knarr("mv", ROOT + "d", ROOT + "m.zip", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["m.zip", "m.zip/a.txt", "m.zip/e", "m.zip/e/d.txt", "m.zip/only"])
     same((excluded(site, "m.zip"), excluded(site, "m.zip/b.zip")),
          ({}, {"some": "excludes[0]: FileExtensionPolicy 'zip'"}))
     site.knarr("chmod", "700", ROOT + "m.zip", "--wait")
     same(excluded(site, "m.zip"), {})
     site.knarr("mv", ROOT + "m.zip/e/c.zip", ROOT + "m.zip/only/c.txt", "--wait")
-    everything(site)
+    await_full_copy(site)
     has(" ".join(names(site)), "m.zip/only/c.txt")
     site.knarr("rm", "-r", ROOT + "m.zip", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), [])
     same(site.status("some")["failures"], 0)
 
@@ -193,7 +193,7 @@ def while_away(site):
     site.stop(signal.SIGKILL)
     site.start()
     site.steer("control", "")
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["f", "f/e", "out.txt", "shrinks"])
     same(site.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], True)
     has(site.knarr("sync", "status", ROOT + "grows"), "some: excluded by excludes[1]")
@@ -212,7 +212,7 @@ def killed_at_once(site):
     site.stop(signal.SIGKILL)
     site.steer("control", "")
     site.start()
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["new.txt"])
 
 
@@ -227,7 +227,7 @@ def other_policies(site):
     same(names(site), ["a.txt", "keep.zip", "remove.zip", "rewrite.zip"])
     put(site, "rewrite.zip", 4)
     site.knarr("rm", ROOT + "remove.zip", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(names(site), ["a.txt", "keep.zip"])
     same(site.stop(), 0)
     # Any change copies a file that is no longer excluded.
@@ -235,7 +235,7 @@ def other_policies(site):
     site.start()
     same(names(site), ["a.txt", "keep.zip"])
     site.knarr("chmod", "600", ROOT + "rewrite.zip", "--wait")
-    everything(site)
+    await_full_copy(site)
     same(content_of(site.path("some/default/resources/rewrite.zip")), b"xxxx")
 
 
@@ -261,7 +261,7 @@ def refilled(site):
 # ---- acknowledgements -------------------------------------------------------------------------------------
 
 
-def who_acknowledges(site):
+def acknowledgements(site):
     """A backup that excludes the file is not awaited, even if that backup is down."""
     excluding(site, extensions("zip"), control="", sync_type="sync", write_ack_count=2,
               write_ack_timeout_ms=240000)
@@ -280,7 +280,7 @@ def who_acknowledges(site):
           "the one that is up acknowledges in time")
 
 
-def nobody_gets_it(site):
+def excluded_everywhere(site):
     """The configured count does not apply to such a file."""
     site.configure([dict(backup("b1", site.path("b1")), excludes=[extensions("zip")])],
                    sync_type="sync", write_ack_count=1)
@@ -352,8 +352,8 @@ stories = [
     ("a kill leaves no excluded file on a backup", killed_at_once),
     ("new rules apply to an existing file at its next change", other_policies),
     ("a memory backup is refilled without the excluded files", refilled),
-    ("only backups that get a file acknowledge it", who_acknowledges),
-    ("a file that all backups exclude fails only an explicit --acks", nobody_gets_it),
+    ("only backups that get a file acknowledge it", acknowledgements),
+    ("a file that all backups exclude fails only an explicit --acks", excluded_everywhere),
     ("exclusions are counted", counted),
     ("explain names the backups that would get a file", explained),
 ]

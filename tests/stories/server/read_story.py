@@ -46,7 +46,7 @@ def mark(site, name, uri, text):
     os.utime(path, ns=(times.st_atime_ns, times.st_mtime_ns))
 
 
-def without_it(site):
+def from_primary(site):
     site.configure([memory("b1"), backup("b2", site.path("b2"))])
     site.start()
     site.write(ROOT + "a", "x", "--wait")
@@ -217,7 +217,7 @@ def not_served(site, name):
         has(site.refused("read", ROOT + name, "--consistency", consistency), "NOT_FOUND")
 
 
-def made_whole(site):
+def old_files_of_a_new_backup(site):
     """The place has old files. A file that the primary lacks is held: no read returns that file, at any consistency."""
     site.configure([])
     site.start()
@@ -285,7 +285,7 @@ def receipt(site, *words):
     return json.loads(done.stderr.decode().splitlines()[0])
 
 
-def asked_otherwise(site):
+def consistency_option(site):
     control = site.steer("control", "")
     site.configure([reading(flaky("b1", site.path("b1"), control))])
     site.start()
@@ -302,9 +302,9 @@ def asked_otherwise(site):
             (("--consistency", "any", "--min-seq", str(second)), "new", "primary", second),
             (("--consistency", "primary"), "new", "primary", 0)):
         same(read(site, "a", *asked), text, asked)
-        told = receipt(site, ROOT + "a", *asked)
-        same((told["source"], told["seq"], told["size"]), (source, seq, 3), asked)
-        same((told["stale_ms"] > 0, told["stale_ms"] < 600000), (source == "b1", True), asked)
+        answer = receipt(site, ROOT + "a", *asked)
+        same((answer["source"], answer["seq"], answer["size"]), (source, seq, 3), asked)
+        same((answer["stale_ms"] > 0, answer["stale_ms"] < 600000), (source == "b1", True), asked)
     for asked in ((), ("--consistency", "primary"), ("--consistency", "any")):
         has(site.refused("read", ROOT + "a", "--min-seq", str(second + 1), *asked),
             "no change %d yet" % (second + 1), "INVALID_ARGUMENT")
@@ -324,8 +324,8 @@ def own_age(site):
         file.write("the operator's")
     site.start()
     seq = json.loads(site.write(ROOT + "a", "ours", "--json"))["seq"]
-    told = receipt(site, ROOT + "a")
-    same((told["source"], told["stale_ms"], told["seq"]), ("own", None, 0))
+    answer = receipt(site, ROOT + "a")
+    same((answer["source"], answer["stale_ms"], answer["seq"]), ("own", None, 0))
     same(read(site, "a", "--min-seq", str(seq)), "ours")
     same(read(site, "a", "--consistency", "primary"), "ours")
 
@@ -351,29 +351,29 @@ def counted(site):
         site.run("read", ROOT + draw.choice(["a", "b.zip", "b.zip", "none", "d"]))
         count += 1
     status = json.loads(site.knarr("sync", "status", "--json"))
-    tally = status["read_route_metrics"]
-    same(sum(tally.values()), count)
+    totals = status["read_route_metrics"]
+    same(sum(totals.values()), count)
     turns = count
     for one in status["backups"]:
         same(sum(one["reads"].values()), turns, one["reads"])
         turns -= one["reads"]["hits"]
-    same(turns, tally["primary_hits"] + tally["redirect_hits"] + tally["misses"])
-    same(status["backups"][0]["reads"]["hits"], tally["cache_hits"])
-    same(all(tally[name] for name in ("cache_hits", "primary_hits", "misses")), True, tally)
+    same(turns, totals["primary_hits"] + totals["redirect_hits"] + totals["misses"])
+    same(status["backups"][0]["reads"]["hits"], totals["cache_hits"])
+    same(all(totals[name] for name in ("cache_hits", "primary_hits", "misses")), True, totals)
 
 
 def refused_settings(site):
-    for given, said in (("newest", "'newest' is none of"), (1, "is none of"),
-                        ({}, "max_staleness_ms: missing"),
-                        ({"max_staleness_ms": -1}, "max_staleness_ms"),
-                        ({"staleness": 1}, "staleness")):
+    for given, message in (("newest", "'newest' is none of"), (1, "is none of"),
+                           ({}, "max_staleness_ms: missing"),
+                           ({"max_staleness_ms": -1}, "max_staleness_ms"),
+                           ({"staleness": 1}, "staleness")):
         site.configure(knarr={"read_consistency": given})
-        has(site.run(name="knarrd").stderr.decode(), "read_consistency", said)
+        has(site.run(name="knarrd").stderr.decode(), "read_consistency", message)
 
 
-DEEDS = ("", "change fail retry io", "change slow 5", "read fail retry io", "all down", "remove fail retry io",
-         "remove_tree fail retry io", "rename fail retry io", "change fail retry io path=f1",
-         "change fail retry io path=t2", "put lose retry io", "flush fail retry io")
+FAULTS = ("", "change fail retry io", "change slow 5", "read fail retry io", "all down", "remove fail retry io",
+          "remove_tree fail retry io", "rename fail retry io", "change fail retry io path=f1",
+          "change fail retry io path=t2", "put lose retry io", "flush fail retry io")
 
 
 def at_random(site):
@@ -390,10 +390,10 @@ def at_random(site):
     site.start()
     clients = site.workload("--reads", "60", "--threads", "6")
     draw = random.Random(7)
-    deeds = [deed for _ in range(2) for deed in draw.sample(DEEDS, len(DEEDS))]
-    for i, deed in enumerate(deeds):
-        site.steer("control", deed)
-        if i == len(DEEDS):
+    faults = [fault for _ in range(2) for fault in draw.sample(FAULTS, len(FAULTS))]
+    for i, fault in enumerate(faults):
+        site.steer("control", fault)
+        if i == len(FAULTS):
             site.kill_and_restart()
         time.sleep(0.2)
     site.steer("control", "")
@@ -406,7 +406,7 @@ def at_random(site):
 
 
 stories = [
-    ("the primary answers if no backup serves reads", without_it),
+    ("the primary answers if no backup serves reads", from_primary),
     ("the lowest priority is asked first, and the primary last", by_priority),
     ("a memory backup answers, also large files, and again after a restart", from_memory),
     ("a read never returns a deleted, replaced or renamed file", never_older),
@@ -415,9 +415,9 @@ stories = [
     ("a copy that hangs delays only one read", slow),
     ("a read-only backup serves its operator's files", own_copy),
     ("a large read goes on with the next copy", half_way),
-    ("a new backup serves none of its old files", made_whole),
+    ("a new backup serves none of its old files", old_files_of_a_new_backup),
     ("older versions are read if the configuration asks for it", any_version),
-    ("a read may choose its consistency, and the receipt names the source", asked_otherwise),
+    ("a read may choose its consistency, and the receipt names the source", consistency_option),
     ("a read-only backup's copy has no known age", own_age),
     ("the counts of reads add up", counted),
     ("a consistency that does not exist is refused", refused_settings),

@@ -10,7 +10,7 @@ import time
 import paths  # noqa: F401
 from disk_story import MIB, Mounted
 from read_story import reading
-from redirect_story import ROOT, ZIP, away, extensions, files, has_only, put, read_from, redirecting, rule, seen
+from redirect_story import ROOT, ZIP, await_released, extensions, files, has_only, put, await_read_order, redirecting, rule, clients_see
 from support import content_of, flaky, main, replace, same, until
 
 QUICK = {"checkpoint_interval_ms": 100}
@@ -22,14 +22,14 @@ def entries_of(site, directory=""):
         return json.load(file)
 
 
-def told_to_openviking(site):
+def maps_are_written(site):
     """Each directory has a map in OpenViking's format. The map is removed with its last entry."""
     redirecting(site, ZIP)
     for name in ("a.zip", "b.pdf", "c.txt", "d/e.zip"):
         put(site, name, 3)
-    away(site, "a.zip", "b.pdf", "d/e.zip")
+    await_released(site, "a.zip", "b.pdf", "d/e.zip")
     for name in ("a.zip", "b.pdf", "d/e.zip"):
-        read_from(site, name, "one, two")
+        await_read_order(site, name, "one, two")
     same(site.stop(), 0)
     found = entries_of(site)
     same((found["version"], sorted(found["entries"])), (1, ["a.zip", "b.pdf"]))
@@ -48,9 +48,9 @@ def without_the_catalog(site):
     redirecting(site, ZIP)
     for name in ("a.zip", "b.txt", "d/e.zip"):
         put(site, name, 3)
-    away(site, "a.zip", "d/e.zip")
+    await_released(site, "a.zip", "d/e.zip")
     for name in ("a.zip", "d/e.zip"):
-        read_from(site, name, "one, two")
+        await_read_order(site, name, "one, two")
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
     site.steer("two.control", "all down")
@@ -58,18 +58,18 @@ def without_the_catalog(site):
     until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "it is read again")
     site.steer("two.control", "")
     site.in_sync()
-    seen(site, **{"a.zip": "xxx", "b.txt": "xxx", "d/e.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx", "d/e.zip": "xxx"})
     has_only(site, "one", "a.zip", "b.txt", "d/e.zip")
     has_only(site, "rest", "b.txt")
     put(site, "a.zip", 2, "y", "--mode", "append")
-    seen(site, **{"a.zip": "xxxyy", "b.txt": "xxx", "d/e.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxxyy", "b.txt": "xxx", "d/e.zip": "xxx"})
 
 
-def when_nobody_can_say(site):
+def target_is_down(site):
     redirecting(site, rule(extensions("zip"), "one"))
     put(site, "a.zip", 3)
     put(site, "b.zip", 3)
-    away(site, "a.zip", "b.zip")
+    await_released(site, "a.zip", "b.zip")
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
     site.steer("one.control", "all down")
@@ -77,23 +77,23 @@ def when_nobody_can_say(site):
     same(files(site), {})
     put(site, "c.zip", 1)
     site.steer("one.control", "")
-    away(site, "c.zip")
+    await_released(site, "c.zip")
     site.knarr("reload")
-    seen(site, **{"c.zip": "x"})
+    clients_see(site, **{"c.zip": "x"})
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip"])
     site.start()
     until(lambda: files(site) == {"a.zip": 3, "b.zip": 3, "c.zip": 1}, "all are there again")
 
 
-def away_when_all_was_lost(site):
+def target_returns(site):
     """The target serves reads and has the only copy. A comparison with the new, incomplete catalog must not remove that
     copy."""
     one = reading(flaky("one", site.path("one"), site.steer("one.control", "")))
     site.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
     site.start()
     put(site, "a.zip", 3)
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
     site.steer("one.control", "all down")
@@ -105,7 +105,7 @@ def away_when_all_was_lost(site):
     same(site.stop(), 0)
     site.start()
     site.in_sync()
-    seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
+    clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx"})
 
 
 def from_openviking(site):
@@ -121,7 +121,7 @@ def from_openviking(site):
                    '"../c":{"targets":["one"]},"d.zip":{"targets":[7,"nobody"]},"e.zip":null}}')
     redirecting(site, ZIP)
     until(lambda: site.run("read", ROOT + "a.zip").stdout == b"old", "it can be read")
-    seen(site, **{"a.zip": "old", "b.zip": "new"})
+    clients_see(site, **{"a.zip": "old", "b.zip": "new"})
 
 
 def openviking_runs(site):
@@ -130,7 +130,7 @@ def openviking_runs(site):
     replace(site.path("data/viking/_system/.multiwrite.global.json"), '{"version":1,"next_seq":2}')
 
 
-def left_a_full_disk(site, disk):
+def redirect_on_a_full_disk(site, disk):
     """Redirect a file while the primary has no space for the map."""
     site.steer("one.control", "all down")
     site.steer("two.control", "all down")
@@ -142,69 +142,69 @@ def left_a_full_disk(site, disk):
     site.start()
     site.steer("one.control", "")
     site.steer("two.control", "")
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     time.sleep(5 * QUICK["checkpoint_interval_ms"] / 1000)
 
 
-def that_could_not_be_written(site):
+def unwritten_map(site):
     """OpenViking runs before the next start, and the map lacks the file."""
     with Mounted(site, "data/viking", MIB) as disk:
         redirecting(site, ZIP, knarr=QUICK)
-        left_a_full_disk(site, disk)
+        redirect_on_a_full_disk(site, disk)
         site.stop()
         disk.empty()
         openviking_runs(site)
         site.start()
-        seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
+        clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx"})
         same(site.stop(), 0)
         same(list(entries_of(site)["entries"]), ["a.zip"])
 
 
-def behind_a_crash(site):
+def unwritten_map_and_crash(site):
     """A start does not take the outdated map for OpenViking's work."""
     with Mounted(site, "data/viking", MIB) as disk:
         redirecting(site, ZIP, knarr=QUICK)
-        left_a_full_disk(site, disk)
+        redirect_on_a_full_disk(site, disk)
         site.stop(signal.SIGKILL)
         disk.empty()
         site.start()
-        seen(site, **{"a.zip": "xxx", "b.txt": "xxx"})
+        clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx"})
         same(site.stop(), 0)
         same(list(entries_of(site)["entries"]), ["a.zip"])
 
 
-def kept_elsewhere(site):
+def redirect_and_stop(site):
     """Redirect a file to both targets, and stop the server."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
-    away(site, "a.zip")
-    read_from(site, "a.zip", "one, two")
+    await_released(site, "a.zip")
+    await_read_order(site, "a.zip", "one, two")
     same(site.stop(), 0)
 
 
-def that_makes_no_sense(site):
+def malformed_map(site):
     """The map is set aside and written again."""
-    kept_elsewhere(site)
+    redirect_and_stop(site)
     replace(site.path(MAP), "{")
     for _ in range(2):
         openviking_runs(site)
         site.start()
-        seen(site, **{"a.zip": "xxx"})
+        clients_see(site, **{"a.zip": "xxx"})
         same(site.stop(), 0)
 
 
 def under_another_name(site):
     """The place is the same, and OpenViking looks for its name."""
-    kept_elsewhere(site)
+    redirect_and_stop(site)
     replace(site.conf, content_of(site.conf).decode().replace('"one"', '"uno"'))
     site.knarr("backup", "rename", "one", "uno", name="knarrd")
     site.start()
-    seen(site, **{"a.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx"})
     same(site.stop(), 0)
     same(entries_of(site)["entries"], {"a.zip": {"targets": ["uno", "two"]}})
 
 
-def told_later(site):
+def late_holder(site):
     """The second target gets the file much later, and no client changes anything meanwhile."""
     redirecting(site, ZIP, knarr=QUICK)
     site.steer("one.control", "link fail retry io")
@@ -217,16 +217,16 @@ def told_later(site):
 
 
 stories = [
-    ("the maps list the redirected files for OpenViking", told_to_openviking),
+    ("the maps list the redirected files for OpenViking", maps_are_written),
     ("redirected files survive the loss of .knarr", without_the_catalog),
-    ("a map stays while its target is down, and the next start reads the map again", when_nobody_can_say),
-    ("after the loss of .knarr, a returning target keeps its only copy", away_when_all_was_lost),
+    ("a map stays while its target is down, and the next start reads the map again", target_is_down),
+    ("after the loss of .knarr, a returning target keeps its only copy", target_returns),
     ("files that OpenViking redirected can be read", from_openviking),
-    ("no file is lost with a map that could not be written", that_could_not_be_written),
-    ("no file is lost with an unwritten map and a kill", behind_a_crash),
-    ("no file is lost with a malformed map", that_makes_no_sense),
+    ("no file is lost with a map that could not be written", unwritten_map),
+    ("no file is lost with an unwritten map and a kill", unwritten_map_and_crash),
+    ("no file is lost with a malformed map", malformed_map),
     ("maps have the new name of a backup", under_another_name),
-    ("a map is written again when a file gets another holder", told_later),
+    ("a map is written again when a file gets another holder", late_holder),
 ]
 
 if __name__ == "__main__":

@@ -52,25 +52,25 @@ def has_only(site, where, *names):
     until(lambda: found() == sorted(names), "%s has just %s" % (where, list(names)))
 
 
-def away(site, *names):
+def await_released(site, *names):
     """Wait until exactly these files have left the primary."""
     site.in_sync()
     seen = files(site)
     has_only(site, "primary", *[name for name in seen if name not in names])
 
 
-def kept(site, name):
+def content_count(site, name):
     """Return the number of redirected contents that a backup holds."""
     where = site.path(name, ".knarr-kept")
     return len(os.listdir(where)) if os.path.isdir(where) else 0
 
 
-def kept_by_both(site, count):
-    until(lambda: (kept(site, "one"), kept(site, "two")) == (count, count),
+def await_both_hold(site, count):
+    until(lambda: (content_count(site, "one"), content_count(site, "two")) == (count, count),
           "both keep %d contents" % count)
 
 
-def read_from(site, name, targets):
+def await_read_order(site, name, targets):
     """Wait until reads of the file go to these targets, in this order."""
     until(lambda: json.loads(site.knarr("explain", ROOT + name, "--json"))["read"] == targets,
           "%s is read from %s" % (name, targets))
@@ -82,7 +82,7 @@ def files(site):
             for e in json.loads(site.knarr("tree", ROOT, "--json")) if not e["isDir"]}
 
 
-def seen(site, **expected):
+def clients_see(site, **expected):
     """Assert that tree, read and stat show exactly these files."""
     same(files(site), {name: len(content) for name, content in expected.items()})
     for name, content in expected.items():
@@ -101,11 +101,11 @@ def on_its_targets(site):
     put(site, "a.zip", 3)
     put(site, "d/B.PDF", 4)
     put(site, "a.txt", 5)
-    away(site, "a.zip", "d/B.PDF")
+    await_released(site, "a.zip", "d/B.PDF")
     has_only(site, "one", "a.txt", "a.zip", "d/B.PDF")
     has_only(site, "two", "a.txt", "a.zip", "d/B.PDF")
     has_only(site, "rest", "a.txt")
-    seen(site, **{"a.zip": "xxx", "d/B.PDF": "xxxx", "a.txt": "xxxxx"})
+    clients_see(site, **{"a.zip": "xxx", "d/B.PDF": "xxxx", "a.txt": "xxxxx"})
     has(site.knarr("glob", "**/*.PDF", "-u", ROOT), "B.PDF")
     has(site.knarr("grep", "xxxx", "-u", ROOT), "B.PDF")
 
@@ -115,7 +115,7 @@ def the_first_rule_decides(site):
     put(site, "a.zip", 3)
     put(site, "b", 3)
     put(site, "empty", 0)
-    away(site, "a.zip", "b")
+    await_released(site, "a.zip", "b")
     has_only(site, "one", "b", "empty")
     has_only(site, "two", "a.zip", "empty")
 
@@ -137,7 +137,7 @@ def explained(site):
         "kept      not on the primary, by redirects[0]: FileExtensionPolicy '(pdf|zip)'",
         "rest  excluded by redirects[0]")
     put(site, "a.zip", 3)
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     found = json.loads(site.knarr("explain", ROOT + "a.zip", "--json"))
     same((found["read"], found["exists"], found["size"]), ("one, two", True, 3))
     assert "redirect" not in json.loads(site.knarr("explain", ROOT + "a.txt", "--json"))
@@ -149,35 +149,35 @@ def explained(site):
 # ---- dead targets ----------------------------------------------------------------------------
 
 
-def the_next_target_takes_it(site):
+def first_target_is_down(site):
     redirecting(site, ZIP, one="all down")
     put(site, "a.zip", 3)
     has_only(site, "primary")
-    seen(site, **{"a.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx"})
     site.steer("one.control", "")
     site.in_sync()
     site.steer("two.control", "all down")
     until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "read from the other")
 
 
-def it_stays_until_one_takes_it(site):
+def all_targets_are_down(site):
     redirecting(site, ZIP, one="all down", two="all down")
     put(site, "a.zip", 3)
-    seen(site, **{"a.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx"})
     has_only(site, "primary", "a.zip")
     site.stop(signal.SIGKILL)
     site.start()
-    seen(site, **{"a.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx"})
     site.steer("two.control", "")
     has_only(site, "primary")
-    seen(site, **{"a.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx"})
 
 
-def a_dead_target_is_one_file_that_cannot_be_read(site):
+def only_holder_is_down(site):
     redirecting(site, rule(extensions("zip"), "one"))
     put(site, "a.zip", 3)
     put(site, "a.txt", 3)
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     site.steer("one.control", "all down")
     same(files(site), {"a.zip": 3, "a.txt": 3})
     has(site.refused("read", ROOT + "a.zip"), "kept elsewhere", "UNAVAILABLE")
@@ -193,7 +193,7 @@ def a_dead_target_is_one_file_that_cannot_be_read(site):
 def a_target_that_is_not_configured_any_more(site):
     redirecting(site, rule(extensions("zip"), "one"))
     put(site, "a.zip", 3)
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     same(site.stop(), 0)
     site.configure([backup("rest", site.path("rest"))])
     site.start()
@@ -213,17 +213,17 @@ def accept(site, name, *more):
     return done.stderr.decode() if done.returncode else ""
 
 
-def a_place_that_alone_has_files(site):
+def accept_of_the_only_holder(site):
     """No --force is needed while another target holds the content."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     for name in ("one", "two"):
         site.knarr("plan", "--apply", "--wait")
-        read_from(site, "a.zip", "one, two")
+        await_read_order(site, "a.zip", "one, two")
         lose(site, name)
         same(accept(site, name), "")
         site.start()
-        seen(site, **{"a.zip": "xxx"})
+        clients_see(site, **{"a.zip": "xxx"})
     lose(site, "one")
     has(accept(site, "one"), "redirected files are where 'one' was, and nowhere else: 1, such as", "--force")
     same(accept(site, "one", "--force"), "")
@@ -237,7 +237,7 @@ def asked_in_the_order_given(site):
     put(site, "a.zip", 3)
     has_only(site, "primary")
     site.steer("two.control", "")
-    read_from(site, "a.zip", "two, one")
+    await_read_order(site, "a.zip", "two, one")
 
 
 # ---- changes ------------------------------------------------------------------------
@@ -249,111 +249,111 @@ def across_a_limit(site):
     put(site, "f", MIB)
     has_only(site, "primary", "f")
     put(site, "f", 2, "y", "--mode", "append")
-    away(site, "f")
+    await_released(site, "f")
     has_only(site, "rest")
     same(site.knarr("read", ROOT + "f"), "x" * MIB + "yy")
     put(site, "f", 1, "z", "--mode", "append")
     put(site, "f", 1, "w", "--offset", "1")
-    away(site, "f")
+    await_released(site, "f")
     same(site.knarr("read", ROOT + "f"), "xw" + "x" * (MIB - 2) + "yyz")
     site.knarr("truncate", ROOT + "f", "3")
     has_only(site, "primary", "f")
     same(site.knarr("read", ROOT + "f"), "xwx")
     has_only(site, "rest", "f")
     site.knarr("truncate", ROOT + "f", str(MIB + 1))
-    away(site, "f")
+    await_released(site, "f")
     put(site, "f", 2)
     has_only(site, "primary", "f")
-    seen(site, f="xx")
+    clients_see(site, f="xx")
 
 
 def across_names(site):
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
-    away(site, "a.zip")
+    await_released(site, "a.zip")
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.pdf")
-    away(site, "b.pdf")
+    await_released(site, "b.pdf")
     has_only(site, "one", "b.pdf")
     site.knarr("chmod", "600", ROOT + "b.pdf", "--wait")
     site.knarr("mv", ROOT + "b.pdf", ROOT + "c.txt")
     has_only(site, "primary", "c.txt")
-    seen(site, **{"c.txt": "xxx"})
+    clients_see(site, **{"c.txt": "xxx"})
     same(os.stat(site.path("data/viking/default/resources/c.txt")).st_mode & 0o777, 0o600)
     has_only(site, "rest", "c.txt")
     site.knarr("mv", ROOT + "c.txt", ROOT + "d.zip")
-    away(site, "d.zip")
+    await_released(site, "d.zip")
     has_only(site, "rest")
     put(site, "e.txt", 1)
     site.knarr("mv", ROOT + "d.zip", ROOT + "e.txt")
-    seen(site, **{"e.txt": "xxx"})
+    clients_see(site, **{"e.txt": "xxx"})
 
 
 def with_its_directory(site):
     redirecting(site, ZIP)
     for name in ("d/a.zip", "d/e/b.zip", "d/e/b.txt", "x/c.zip"):
         put(site, name, 3)
-    away(site, "d/a.zip", "d/e/b.zip", "x/c.zip")
+    await_released(site, "d/a.zip", "d/e/b.zip", "x/c.zip")
     site.knarr("mv", ROOT + "d", ROOT + "x/y")
-    seen(site, **{"x/y/a.zip": "xxx", "x/y/e/b.zip": "xxx", "x/y/e/b.txt": "xxx", "x/c.zip": "xxx"})
+    clients_see(site, **{"x/y/a.zip": "xxx", "x/y/e/b.zip": "xxx", "x/y/e/b.txt": "xxx", "x/c.zip": "xxx"})
     site.stop(signal.SIGKILL)
     site.start()
-    seen(site, **{"x/y/a.zip": "xxx", "x/y/e/b.zip": "xxx", "x/y/e/b.txt": "xxx", "x/c.zip": "xxx"})
+    clients_see(site, **{"x/y/a.zip": "xxx", "x/y/e/b.zip": "xxx", "x/y/e/b.txt": "xxx", "x/c.zip": "xxx"})
     site.in_sync()
     has_only(site, "one", "x/c.zip", "x/y/a.zip", "x/y/e/b.txt", "x/y/e/b.zip")
     site.knarr("rm", "-r", ROOT + "x/y")
-    seen(site, **{"x/c.zip": "xxx"})
+    clients_see(site, **{"x/c.zip": "xxx"})
     has_only(site, "one", "x/c.zip")
     site.knarr("rm", ROOT + "x/c.zip")
     same(files(site), {})
 
 
-def nothing_is_kept_for_nothing(site):
+def unused_content(site):
     redirecting(site, ZIP, knarr={"checkpoint_interval_ms": 50})
     for round in range(3):
         for name in ("a.zip", "b.zip", "d/c.zip"):
             put(site, name, 3 + round)
-        away(site, "a.zip", "b.zip", "d/c.zip")
+        await_released(site, "a.zip", "b.zip", "d/c.zip")
         if round == 1:
             site.stop(signal.SIGKILL)
             site.start()
     site.knarr("rm", "-r", ROOT + "d")
     put(site, "more.txt", 1)
-    kept_by_both(site, 2)
+    await_both_hold(site, 2)
 
 
-def kept_when_no_rule_is_left(site):
+def unused_content_without_rules(site):
     """The target is down until the rules are gone."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
-    away(site, "a.zip")
-    kept_by_both(site, 1)
+    await_released(site, "a.zip")
+    await_both_hold(site, 1)
     site.steer("two.control", "all down")
     site.knarr("rm", "viking://resources/a.zip")
-    until(lambda: kept(site, "one") == 0, "who is there lets go", 30)
+    until(lambda: content_count(site, "one") == 0, "who is there lets go", 30)
     same(site.stop(), 0)
     site.steer("two.control", "")
     configure(site)
     site.start()
-    kept_by_both(site, 0)
+    await_both_hold(site, 0)
 
 
-def kept_unknown(site):
+def unused_content_after_a_lost_answer(site):
     """The target stores the content, but the answer is lost. Then the file changes."""
     redirecting(site, ZIP)
     for is_killed in (False, True):
         site.steer("two.control", "link lose retry io")
         put(site, "a.zip", 3)
-        until(lambda: kept(site, "two") > 0, "it is kept")
+        until(lambda: content_count(site, "two") > 0, "it is kept")
         if is_killed:
             site.stop(signal.SIGKILL)
             site.start()
         put(site, "a.zip", 4)
         site.steer("two.control", "")
-        away(site, "a.zip")
-        kept_by_both(site, 1)
+        await_released(site, "a.zip")
+        await_both_hold(site, 1)
 
 
-def on_a_way_that_is_cut(site):
+def repeated_kills(site):
     """The server is killed again and again during releases and recalls."""
     redirecting(site, rule(over_size(0), "one", "two"), knarr={"checkpoint_interval_ms": 20})
     content = ""
@@ -365,21 +365,21 @@ def on_a_way_that_is_cut(site):
             site.knarr("mv", ROOT + "g", ROOT + "f")
         site.stop(signal.SIGKILL)
         site.start()
-        seen(site, f=content)
-    away(site, "f")
+        clients_see(site, f=content)
+    await_released(site, "f")
 
 
 # ---- other policies -----------------------------------------------------------------------------
 
 
-def it_keeps_its_place_under_other_policies(site):
+def under_other_rules(site):
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     put(site, "b.zip", 3)
-    away(site, "a.zip", "b.zip")
+    await_released(site, "a.zip", "b.zip")
     same(site.stop(), 0)
     redirecting(site)
-    seen(site, **{"a.zip": "xxx", "b.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxx", "b.zip": "xxx"})
     has_only(site, "primary")
     put(site, "a.zip", 4)
     has_only(site, "primary", "a.zip")
@@ -390,7 +390,7 @@ def it_keeps_its_place_under_other_policies(site):
     put(site, "a.zip", 5)
     has_only(site, "primary")
     has_only(site, "rest")
-    seen(site, **{"a.zip": "xxxxx", "b.zip": "xxx"})
+    clients_see(site, **{"a.zip": "xxxxx", "b.zip": "xxx"})
 
 
 def a_damaged_copy_is_not_the_only_copy(site):
@@ -406,29 +406,29 @@ def a_damaged_copy_is_not_the_only_copy(site):
         os.utime(copy, ns=(before.st_atime_ns, before.st_mtime_ns))
     redirecting(site, ZIP)
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
-    away(site, "b.zip")
-    seen(site, **{"b.zip": "xxx"})
+    await_released(site, "b.zip")
+    clients_see(site, **{"b.zip": "xxx"})
 
 
-def changed_while_it_was_dead(site):
+def rules_change_after_a_crash(site):
     """Only the journal says where the file went, and no policy does any more."""
     for policies in ([], [rule(extensions("doc"), "two")]):
         redirecting(site, ZIP, knarr={"checkpoint_interval_ms": 600000})
         put(site, "a.zip", 3)
-        away(site, "a.zip")
+        await_released(site, "a.zip")
         site.stop(signal.SIGKILL)
         for _ in range(2):  # a start sweeps content that no row needs
             redirecting(site, *policies)
-            seen(site, **{"a.zip": "xxx"})
+            clients_see(site, **{"a.zip": "xxx"})
             same(site.stop(), 0)
 
 
-def changed_while_it_runs(site):
+def rules_change_under_load(site):
     """Each reload comes during reads, changes and renames of redirected files."""
     redirecting(site, ZIP)
     put(site, "large.zip", 20 * MIB)
     put(site, "0.zip", MIB)
-    away(site, "large.zip", "0.zip")
+    await_released(site, "large.zip", "0.zip")
     for number in range(6):
         configure(site, *[[], [rule(extensions("zip"), "two")], [ZIP]][number % 3])
         traffic = [site.start_client("get", ROOT + "large.zip", site.path("got")),
@@ -452,8 +452,8 @@ def read_over_a_reload(site):
     """The reload restarts both holders, and their places open slowly."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
-    away(site, "a.zip")
-    kept_by_both(site, 1)
+    await_released(site, "a.zip")
+    await_both_hold(site, 1)
     time.sleep(3.5)  # outlasts the time for which reads wait for holders after a start
     configure(site, ZIP, one="open slow 1000", two="open slow 1000", control="other")
     clients = [site.start_client("reload")]
@@ -470,7 +470,7 @@ def large(site):
         for i in range(40):
             file.write(bytes([i]) * MIB)
     site.knarr("put", site.path("source"), ROOT + "large")
-    away(site, "large")
+    await_released(site, "large")
     site.in_sync()
     same(len(os.listdir(site.path("one/.knarr-kept"))), 1)
     until(lambda: os.path.isdir(site.path("two/.knarr-kept")), "both keep it")
@@ -484,27 +484,27 @@ stories = [
     ("the first matching rule decides", the_first_rule_decides),
     ("only the targets of a file count for its quorum", counted_like_any_backup),
     ("the rule and the place of a redirected file are explained", explained),
-    ("the next target takes the file while the first target is down", the_next_target_takes_it),
-    ("a file stays on the primary until a target has the content", it_stays_until_one_takes_it),
+    ("the next target takes the file while the first target is down", first_target_is_down),
+    ("a file stays on the primary until a target has the content", all_targets_are_down),
     ("a dead target makes one file unreadable, and no listing wrong",
-     a_dead_target_is_one_file_that_cannot_be_read),
+     only_holder_is_down),
     ("a failed read names a holder that is no longer configured", a_target_that_is_not_configured_any_more),
     ("accept needs --force to give up the only holder of a file",
-     a_place_that_alone_has_files),
+     accept_of_the_only_holder),
     ("targets are asked in the order given", asked_in_the_order_given),
     ("a file is released when it grows past a limit, and recalled when it shrinks", across_a_limit),
     ("a rename across a rule releases or recalls the file", across_names),
     ("a directory with redirected files is renamed and removed", with_its_directory),
-    ("targets remove the content of deleted and replaced files, also after a crash", nothing_is_kept_for_nothing),
-    ("a target removes unused content whose acknowledgement was lost", kept_unknown),
-    ("a target removes unused content after the last rule is gone", kept_when_no_rule_is_left),
-    ("no crash leaves a file in two places, or in none", on_a_way_that_is_cut),
+    ("targets remove the content of deleted and replaced files, also after a crash", unused_content),
+    ("a target removes unused content whose acknowledgement was lost", unused_content_after_a_lost_answer),
+    ("a target removes unused content after the last rule is gone", unused_content_without_rules),
+    ("no crash leaves a file in two places, or in none", repeated_kills),
     ("under other policies a file keeps its place until it is written",
-     it_keeps_its_place_under_other_policies),
+     under_other_rules),
     ("a rename under a new rule does not make a damaged copy the only copy",
      a_damaged_copy_is_not_the_only_copy),
-    ("rules that change after a crash lose no file", changed_while_it_was_dead),
-    ("rules may change during releases and recalls", changed_while_it_runs),
+    ("rules that change after a crash lose no file", rules_change_after_a_crash),
+    ("rules may change during releases and recalls", rules_change_under_load),
     ("a redirected file can be read during a reload", read_over_a_reload),
     ("a large file comes from another target when one has lost it", large),
 ]

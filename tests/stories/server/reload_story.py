@@ -38,7 +38,7 @@ def names(site, name):
 # ---- under load -----------------------------------------------------------------------------------
 
 
-def nobody_notices(site):
+def under_load(site):
     """Backups come and go, serve reads or not, and get large files or not. The journal's segments change their size."""
     sync = {"sync_type": "sync", "write_ack_count": 1}
     choices = [[local(site, "b1")],
@@ -162,7 +162,7 @@ def the_first_backup(site):
     same(names(site, "b1"), ["old"])
 
 
-def one_receives_again(site):
+def writable_again(site):
     """The backup lacks files from before and during its read-only time."""
     one = flaky("one", site.path("one"), site.steer("control", "all down"))
     site.configure([local(site, "b1"), one])
@@ -206,7 +206,7 @@ def lazy_caches_begin_anew(site):
     same(site.status("cache")["reads"]["hits"], 0)
 
 
-def a_hanging_one_goes(site):
+def hanging_backup(site):
     stuck = flaky("stuck", site.path("stuck"), site.steer("control", ""))
     site.configure([local(site, "b1"), stuck])
     site.start()
@@ -383,7 +383,7 @@ def killed_in_a_reload(site):
 
 
 stories = [
-    ("clients notice nothing of %d reloads" % RELOADS, nobody_notices),
+    ("clients notice nothing of %d reloads" % RELOADS, under_load),
     ("uploads and downloads continue across a reload", transfers_go_on),
     ("waits for backups continue across a reload", waits_go_on),
     ("a wait ends when its backup is removed", waits_end),
@@ -391,10 +391,10 @@ stories = [
     ("a reload adds and removes backups", backups_come_and_go),
     ("a backup with the same place stays open", others_are_not_disturbed),
     ("the first backup gets the imported files", the_first_backup),
-    ("a backup that was read-only for a while catches up", one_receives_again),
+    ("a backup that was read-only for a while catches up", writable_again),
     ("a cache keeps its content across a reload", caches_keep_what_they_have),
     ("a cache that becomes lazy starts empty", lazy_caches_begin_anew),
-    ("a backup that hangs holds up no reload, and can be removed", a_hanging_one_goes),
+    ("a backup that hangs holds up no reload, and can be removed", hanging_backup),
     ("a new exclude is followed from then on", excludes_are_followed),
     ("a removed file does not return when the rules change back", removed_files_stay_removed),
     ("an invalid configuration changes nothing, and all errors are printed", wrong_files),

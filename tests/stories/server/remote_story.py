@@ -198,7 +198,7 @@ def second_worker(site):
     equal(site)
 
 
-def sealed(site):
+def encrypted(site):
     """The server encrypts, so the worker's place has no plain text."""
     configure(site, {**FAR, "operations": [{"operation": "read", "priority": 1},
                                            {"operation": "write", "priority": 1}]})
@@ -274,14 +274,14 @@ def failures_of(site):
     return site.status("far")["failures"]
 
 
-def strangers(site):
+def garbage(site):
     """Malformed messages count for no backup, and take no memory."""
     site.configure([FAR])
     server = site.start()
     Worker(site)
     site.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", LINK_PROTOCOL, "intruder", "far", 5, 1000]
+    greeting = ["HAIL", LINK_PROTOCOL, "intruder", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(site)
     before = memory_of(server)
@@ -290,11 +290,11 @@ def strangers(site):
             socket.linger = 1000  # so that all is sent
             socket.connect("ipc://" + site.path("data/.knarr/workers.sock"))
             for _ in range(250):
-                message = [chance.choice([hail[0], "FAREWELL", "PROGRESS", "ASSIGN", "COMMIT"]),
-                           *(chance.choice([value, chance.choice(number), "x" * 300]) for value in hail[1:])]
+                message = [chance.choice([greeting[0], "FAREWELL", "PROGRESS", "ASSIGN", "COMMIT"]),
+                           *(chance.choice([value, chance.choice(number), "x" * 300]) for value in greeting[1:])]
                 head = struct.pack("<4Q", *(chance.choice(number) for _ in range(4)))
                 socket.send_multipart(chance.choice([
-                    [head, msgpack.packb(hail)], [head, msgpack.packb(message)], [head, msgpack.packb(message), os.urandom(9999)],
+                    [head, msgpack.packb(greeting)], [head, msgpack.packb(message)], [head, msgpack.packb(message), os.urandom(9999)],
                     [head], [os.urandom(chance.randrange(100))], [b""] * 9]))
     site.write(ROOT + "a", "2", "--wait")
     equal(site)
@@ -302,7 +302,7 @@ def strangers(site):
     assert memory_of(server) < before + 16 * MIB, "from %d to %d bytes" % (before, memory_of(server))
 
 
-class Twister(threading.Thread):
+class Injector(threading.Thread):
     """A proxy between a worker and the server, which injects forged messages."""
 
     def __init__(self, site):
@@ -313,18 +313,18 @@ class Twister(threading.Thread):
         self.worker.bind(self.endpoint)
         self.server.connect("ipc://" + site.path("data/.knarr/workers.sock"))
         self.lies = []
-        self.told = 0  # lies so far; the link numbers its messages
+        self.injected = 0  # lies so far; the link numbers its messages
         self.start()
 
-    def say(self, head, *rest):
+    def forward(self, head, *rest):
         """Forward a message to the server. The forged messages follow the next PROGRESS."""
         session, number, *more = struct.unpack("<4Q", head)
-        self.server.send_multipart([struct.pack("<4Q", session, number and number + self.told, *more), *rest])
+        self.server.send_multipart([struct.pack("<4Q", session, number and number + self.injected, *more), *rest])
         words = msgpack.unpackb(rest[0], raw=True) if rest else [None]
         while self.lies and words[0] == b"PROGRESS":
             message, *body = self.lies.pop()(words[2])
-            self.told += 1
-            self.server.send_multipart([struct.pack("<4Q", session, number + self.told, *more), msgpack.packb(message), *body])
+            self.injected += 1
+            self.server.send_multipart([struct.pack("<4Q", session, number + self.injected, *more), msgpack.packb(message), *body])
 
     def run(self):
         poller = zmq.Poller()
@@ -335,14 +335,14 @@ class Twister(threading.Thread):
                 frames = socket.recv_multipart()
                 if socket is self.worker:
                     peer = frames[0]
-                    self.say(*frames[1:])
+                    self.forward(*frames[1:])
                 else:
                     self.worker.send_multipart([peer, *frames])
 
 
 def lying(site):
     """The worker speaks for another backup, reports rows that nobody has offered, and sends the server's own messages."""
-    def boast(session):
+    def false_progress(session):
         result = ["RESULT", 0, "/default/resources/a", 1 << 62, 0, 0, "none", "", 0, 0, 0, 0]
         return ["PROGRESS", 1, session, 2, "", 0, *[1 << 62] * 7, 0, 0, 1 << 62, 1 << 62], msgpack.packb(result) * 100
 
@@ -357,21 +357,21 @@ def lying(site):
 
     site.configure([FAR, backup("b1", site.path("b1"))])
     server = site.start()
-    twister = Twister(site)
-    worker = Worker(site, twister.endpoint)
+    injector = Injector(site)
+    worker = Worker(site, injector.endpoint)
     site.write(ROOT + "a", "1", "--wait")
     site.knarr("sync", "pause", "b1")
     before = memory_of(server)
-    twister.lies = [boast, pull, ask_again, command] * 1000
+    injector.lies = [false_progress, pull, ask_again, command] * 1000
     put(site, "large", MIB, "x")
-    until(lambda: not twister.lies, "the lies are told")
+    until(lambda: not injector.lies, "the lies are told")
     site.write(ROOT + "a", "2")
     until(lambda: site.status("far")["pending"] == 0, "the session goes on")
     same(site.logged().count(" admitted "), 1, "sessions")
     equal(site)
     same((site.status("b1")["pending"], "repairing" in site.logged()), (2, False))
     same(worker.stop(), 0)
-    assert most_memory_of(server) < before + 64 * MIB, "from %d to %d bytes" % (before, most_memory_of(server))
+    assert peak_memory_of(server) < before + 64 * MIB, "from %d to %d bytes" % (before, peak_memory_of(server))
 
 
 def of_another_version(site):
@@ -390,7 +390,7 @@ def of_another_version(site):
         until(lambda: reason in site.logged(), "the log has the refusal")
 
 
-def of_a_narrow_link(site):
+def bandwidth_limit(site):
     """4 MiB that cannot be compressed take four seconds at 8 Mbit/s, there and back."""
     site.configure([{**FAR, "operations": [{"operation": "read", "priority": 1},
                                            {"operation": "write", "priority": 1}]}])
@@ -420,7 +420,7 @@ class Server:
     def __exit__(self, *_):
         self.socket.close()
 
-    def hailed(self):
+    def await_greeting(self):
         """The sender of the next HAIL."""
         while self.socket.poll(TIMEOUT_SECONDS * 1000):
             peer, head, *header = self.socket.recv_multipart()
@@ -442,9 +442,9 @@ def given_up(site):
     """The server is silent for so long that the worker gives up, and then would go on."""
     with Server(site) as server:
         Worker(site, server.endpoint)
-        first = server.hailed()
+        first = server.await_greeting()
         server.admit(first, 7)
-        peer = server.hailed()
+        peer = server.await_greeting()
         same(peer != first, True)
         server.admit(peer, 8)
         for session in (7, 8):
@@ -457,17 +457,17 @@ def frozen_at(site, point, act):
     """Freeze the worker at a fault point for longer than a session lasts. The worker must begin a new session."""
     with Server(site) as server:
         worker = Worker(site, server.endpoint, environment={"KNARR_FAULT": "call=point:%s do=freeze" % point})
-        peer = server.hailed()
+        peer = server.await_greeting()
         server.admit(peer, 7)
         act(server, peer)
         until(lambda: "fault: freeze" in site.logged(), "it is frozen")
         time.sleep(4.5)
         worker.process.send_signal(signal.SIGCONT)
-        server.hailed()
+        server.await_greeting()
         same(worker.stop(), 0)
 
 
-def frozen_while_it_hears(site):
+def frozen_after_a_message(site):
     frozen_at(site, "heard when=2", lambda server, peer: server.beat(peer, 7))
 
 
@@ -476,7 +476,7 @@ def memory_of(process):
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
-def most_memory_of(process):
+def peak_memory_of(process):
     with open("/proc/%d/status" % process.pid) as file:
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmHWM"))
 
@@ -492,7 +492,7 @@ def redirected(site):
     same(content_of(site.path("got")), b"x" * 3 * MIB)
 
 
-def looked_at(site):
+def checked_by_doctor(site):
     """doctor asks the server; without one it probes through the worker."""
     site.configure([FAR])
     site.start()
@@ -503,14 +503,14 @@ def looked_at(site):
     found = site.run("doctor", name="knarrd").stdout.decode()
     has(found, "remote at far: a test file was written, read, overwritten", "Backup far space")
     same(worker.stop(), 0)
-    looking = subprocess.Popen([os.path.join(site.programs, "knarrd"), "doctor"], cwd=site.directory,
-                               env=site.environment(), stdout=subprocess.PIPE)
+    doctor = subprocess.Popen([os.path.join(site.programs, "knarrd"), "doctor"], cwd=site.directory,
+                              env=site.environment(), stdout=subprocess.PIPE)
     time.sleep(3)  # a distant worker may need this long to reconnect
     worker.start()
-    has(looking.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
+    has(doctor.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
 
 
-def is_told(site, endpoint, key):
+def gets_auth_failure(site, endpoint, key):
     """Return true if the server answers this key with an authentication error, and does not just disconnect."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger = 0
@@ -552,7 +552,7 @@ def known_by_its_key(site):
         same(site.status("far")["applied"], 0)
         same(worker.stop(), 0)
     same(site.logged().count("unknown_key"), 1)
-    same(is_told(site, "tcp://127.0.0.1:%d" % port, "intruder"), False)
+    same(gets_auth_failure(site, "tcp://127.0.0.1:%d" % port, "intruder"), False)
     worker = dial("far-key")
     until(lambda: site.status("far")["pending"] == 0, "it is in sync")
     site.knarr("worker", "revoke", "far")
@@ -648,9 +648,9 @@ def both_have_keys(site):
 PORT = 1935
 
 
-def apart(story):
+def in_two_regions(story):
     """Wrap a story: the server is in the region "home", and accepts encrypted connections from the region "far"."""
-    def tell(site):
+    def run_story(site):
         with Regions("home", "far") as net:
             site.configure([FAR], knarr={"worker_endpoint": "tcp://[::]:%d" % PORT,
                                          "worker_curve_dir": site.path("keys")})
@@ -660,7 +660,7 @@ def apart(story):
                 site.start()
             story(site, net)
             end(site)
-    return tell
+    return run_story
 
 
 def end(site):
@@ -800,7 +800,7 @@ def full_region(site, net):
         end(site)
 
 
-def other_times(site, net):
+def jumping_clock(site, net):
     """The worker's wall clock jumps. Sessions use the monotonic clock."""
     with net.inside("far"):
         Worker(site, "tcp://%s:%d" % (net.address("home"), PORT), key=site.path("far-key"),
@@ -861,30 +861,30 @@ if __name__ == "__main__":
         ("a frozen worker that was replaced changes nothing when it wakes", frozen_and_replaced),
         ("a worker that is frozen in a rename delays its successor, and harms no file", frozen_in_a_rename),
         ("a second worker is refused until the first worker ends", second_worker),
-        ("a worker needs no keys of encrypted files", sealed),
+        ("a worker needs no keys of encrypted files", encrypted),
         ("a backup moves to a worker, and then to a new worker with an empty place", moved_and_replaced),
         ("a worker whose disk is not mounted gets nothing", not_mounted),
-        ("garbage at the workers' endpoint does no harm", strangers),
+        ("garbage at the workers' endpoint does no harm", garbage),
         ("a worker that lies harms no other backup", lying),
         ("a worker of another protocol version is refused with the reason", of_another_version),
-        ("a worker stays within its bandwidth limit", of_a_narrow_link),
+        ("a worker stays within its bandwidth limit", bandwidth_limit),
         ("a worker ignores a session that it gave up", given_up),
-        ("a message from before a freeze does not renew a worker's session", frozen_while_it_hears),
+        ("a message from before a freeze does not renew a worker's session", frozen_after_a_message),
         ("a worker may be the only holder of a redirected file", redirected),
-        ("doctor checks a place through its worker", looked_at),
+        ("doctor checks a place through its worker", checked_by_doctor),
         ("a worker's key gives access only to its own backup", known_by_its_key),
         ("a backup may have several keys, which are allowed and revoked one by one", several_keys),
         ("a key that two backups share works only for the first backup", one_key),
         ("a worker's key does not work as a client's key", both_have_keys),
-        ("a worker's region needs no open port", apart(outbound_only)),
-        ("a bad link to another region loses nothing", apart(bad_link)),
-        ("a link that is much too slow only delays the backup", apart(narrow)),
-        ("a large file delays no small one on a slow link", apart(beside_a_large_one)),
-        ("a connection that was cut loses nothing", apart(cut_and_healed)),
-        ("a large file may change while its worker is down", apart(down_for_a_while)),
-        ("a link that is cut in one direction counts as down", apart(one_way)),
-        ("a worker whose disk is full catches up when space is free", apart(full_region)),
-        ("clocks in other regions may be wrong, and jump", apart(other_times)),
-        ("server and worker are restarted under load, far from each other", apart(restarted)),
-        ("after a long partition the worker gets what it lacks", apart(partitioned)),
+        ("a worker's region needs no open port", in_two_regions(outbound_only)),
+        ("a bad link to another region loses nothing", in_two_regions(bad_link)),
+        ("a link that is much too slow only delays the backup", in_two_regions(narrow)),
+        ("a large file delays no small one on a slow link", in_two_regions(beside_a_large_one)),
+        ("a connection that was cut loses nothing", in_two_regions(cut_and_healed)),
+        ("a large file may change while its worker is down", in_two_regions(down_for_a_while)),
+        ("a link that is cut in one direction counts as down", in_two_regions(one_way)),
+        ("a worker whose disk is full catches up when space is free", in_two_regions(full_region)),
+        ("clocks in other regions may be wrong, and jump", in_two_regions(jumping_clock)),
+        ("server and worker are restarted under load, far from each other", in_two_regions(restarted)),
+        ("after a long partition the worker gets what it lacks", in_two_regions(partitioned)),
     ])

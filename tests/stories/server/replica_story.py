@@ -170,7 +170,7 @@ def die_waiting(site, count):
     until(lambda: not os.listdir(stage), "it is seen that they have gone")
 
 
-def impatient_clients(site):
+def abandoned_waits(site):
     """The clients wait for thousands of pending files, and then die or time out."""
     one_flaky(site, knarr={"breaker_max_ms": 30000}, retry_backoff_base_ms=2000)
     server = site.start()
@@ -188,7 +188,7 @@ def impatient_clients(site):
 # ---- failures ---------------------------------------------------------------------------------------
 
 
-def dead_target(site):
+def dead_backup(site):
     """Two hundred files for a backup that is down: a few probes, not two hundred failures."""
     one_flaky(site, knarr={"breaker_max_ms": 30000}, retry_backoff_base_ms=2000)
     site.start()
@@ -230,7 +230,7 @@ def down_at_start(site):
     same(replica(site), {b"a": b"a"})
 
 
-def down_and_nothing_owed(site):
+def down_without_changes(site):
     one_flaky(site, "open fail retry io")
     site.start()
     has(until(lambda: site.status()["state"] == "down" and site.status(), "down")["reason"], "was told to fail")
@@ -257,7 +257,7 @@ def status_moves(site):
     same(site.entries("viking://resources/a")[0]["all_synced"], True)
 
 
-def owed_with_its_tree(site):
+def pending_on_a_new_backup(site):
     """The backup is down, so no single file has been offered yet."""
     site.configure()
     site.start()
@@ -381,8 +381,8 @@ def memory_refilled(site):
 
 def counts_of(site, *more):
     """Writes a file, and returns the receipt's required and actual acknowledgements."""
-    told = json.loads(site.knarr("write", "counted", "--content", "x", "--json", *more))
-    return told["required"], told["acked"]
+    answer = json.loads(site.knarr("write", "counted", "--content", "x", "--json", *more))
+    return answer["required"], answer["acked"]
 
 
 def memory_is_no_ack(site):
@@ -504,13 +504,13 @@ stories = [
     ("a receipt has number, size, hash and backups", receipt),
     ("a receipt names the pending backups", receipt_pending),
     ("sync wait takes a number, a URI, a backup", sync_wait),
-    ("abandoned waits leak no memory", impatient_clients),
-    ("a dead backup costs a probe, not a failure for each file", dead_target),
+    ("abandoned waits leak no memory", abandoned_waits),
+    ("a dead backup costs a probe, not a failure for each file", dead_backup),
     ("a backlog drains when the backup is back, and the status is idle", drained),
     ("a backup that is down never stops the server from starting", down_at_start),
-    ("a place that cannot be opened is reported, also without pending changes", down_and_nothing_owed),
+    ("a place that cannot be opened is reported, also without pending changes", down_without_changes),
     ("the lag grows while a backup is down, and returns to zero", status_moves),
-    ("an old file is not in sync on a new backup that is down", owed_with_its_tree),
+    ("an old file is not in sync on a new backup that is down", pending_on_a_new_backup),
     ("many writes to one path are one pending change", coalesced),
     ("one bad path is quarantined alone, until an operator says retry", one_bad_path),
     ("sync retry --wait waits for a slow backup", retried_for_long),

@@ -14,7 +14,7 @@ from http.server import HTTPServer
 import paths  # noqa: F401
 import clock_story
 from proxy import Proxy
-from s3_story import MIB, NOTES, READS, ROOT, Machine, content, objects, on, start_with_keys_of, store, with_tokens
+from s3_story import MIB, NOTES, READS, ROOT, MetadataService, content, objects, on, start_with_keys_of, store, with_tokens
 from services import Ceph, Swift
 from support import has, main, same, until
 
@@ -35,12 +35,12 @@ def times(count, matches, answer):
     """Return a chooser for the proxy that gives this answer or fault to the first `count` matching requests."""
     left = [count]
 
-    def judge(method, path):
+    def choose_fault(method, path):
         if not left[0] or not matches(method, path):
             return None
         left[0] -= 1
         return answer if callable(answer) or isinstance(answer, str) else lambda ask: answer
-    return judge
+    return choose_fault
 
 
 def count(proxy):
@@ -56,24 +56,24 @@ def in_bucket(site, service, **more):
 
 # ---- transient failures ------------------------------------------------------------------
 
-PASSING = [
+TRANSIENT = [
     error(500, "InternalError"), error(503, "ServiceUnavailable"), error(503, "SlowDown"), error(400, "RequestTimeout"),
     error(409, "OperationAborted"), error(400, "BadDigest"), (502, [], b"<html>Bad Gateway</html>"), (504, [], b""),
     (404, [("Content-Type", "text/html")], b"<html>This is not the service</html>"), error(200, "InternalError"),
 ]
 
 
-def passing(site, service):
+def transient(site, service):
     """The primary is in the bucket, and the client sees no error."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
-        for i, answer in enumerate(PASSING):
+        for i, answer in enumerate(TRANSIENT):
             proxy.choose_fault = times(2, is_of("f%d" % i), answer)
             site.write(ROOT + "f%d" % i, "%d" % i)
             same((content(service, "f%d" % i), count(proxy)), (b"%d" % i, 2 * i + 2), answer)
 
 
-def spoilt(site, service):
+def damaged_upload(site, service):
     """A small file, and a part of a large file."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
@@ -84,7 +84,7 @@ def spoilt(site, service):
             same((content(service, name) == source, proxy.failed.pop("spoil", 0)), (True, 1), name)
 
 
-def held(site, service):
+def stalled(site, service):
     """The write succeeds while the proxy still holds the first request."""
     is_written, let_go = threading.Event(), []
 
@@ -103,7 +103,7 @@ def held(site, service):
         is_written.set()
 
 
-def unheard(site, service):
+def lost_response(site, service):
     """The service stores the object, but the response is lost. One retry shows that the object exists."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
@@ -117,7 +117,7 @@ def unheard(site, service):
              (2, b"precious"), asked)
 
 
-def later(site, service):
+def retry_after(site, service):
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
         proxy.choose_fault = times(1, is_of("a"), error(429, "TooManyRequests", ("Retry-After", "2")))
@@ -130,12 +130,12 @@ def later(site, service):
         same(time.monotonic() - began >= 21, True)
 
 
-def too_much(site, service):
+def throttled(site, service):
     """The service refuses all but three concurrent writes. Later the service accepts any number."""
     state = {"under way": 0}
     lock = threading.Lock()
 
-    def judge(method, path):
+    def choose_fault(method, path):
         return take if method == "PUT" else None
 
     def take(ask):
@@ -158,7 +158,7 @@ def too_much(site, service):
         site.configure([store(proxy)], sync_type="async")
         site.start()
         site.write(ROOT + "before", "x", "--wait")
-        proxy.choose_fault = judge
+        proxy.choose_fault = choose_fault
         found = []
         for name, limit, takes in (("few", 3, 0.02), ("more", 1000, 0.2)):  # slow enough for a busy machine to fill the window
             state.update({"limit": limit, "most": 0, "refused": 0, "takes": takes})
@@ -169,7 +169,7 @@ def too_much(site, service):
         same((refused < 400, most > 12), (True, True), found)  # a fixed window of 16 gets 1,800 refusals
 
 
-def at_work(site, service):
+def slow_large_object(site, service):
     """The timeout grows with the object's size."""
     def slowly(ask):
         answer = ask()
@@ -185,7 +185,7 @@ def at_work(site, service):
         same((objects(service), count(proxy)), ({"": 0, "before": 25, "copy": 64 * MIB}, 2))
 
 
-def within(site, service):
+def error_in_a_200(site, service):
     """For a copy, for the completion of an upload, and for a batch delete."""
     with Proxy(service) as proxy:
         in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
@@ -203,7 +203,7 @@ def within(site, service):
         same((objects(service), count(proxy)), ({"": 0, "before": 25}, 3))
 
 
-def unsaid(site, service):
+def incomplete_200(site, service):
     """The body is truncated, empty, or a proxy's login page."""
     def blank_first(ask):
         status, headers, body = ask()
@@ -243,13 +243,13 @@ def refused_for_a_while(site, service, answer, reason):
         same(content(service, "a"), b"kept")
 
 
-def told_region(site, service):
+def region_in_an_error(site, service):
     refused_for_a_while(site, service,
                         lambda: error(400, "AuthorizationHeaderMalformed", more="<Region>eu-west-1</Region>"),
                         'is in the region "eu-west-1"')
 
 
-def redirected(site, service):
+def region_in_a_redirect(site, service):
     """A response to HEAD has no body, so a header names the region."""
     with Proxy(service) as proxy:
         proxy.choose_fault = lambda method, path: lambda ask: (301, [("x-amz-bucket-region", "eu-west-1")], b"")
@@ -259,7 +259,7 @@ def redirected(site, service):
         has(until(lambda: site.status("store").get("reason"), "a reason"), 'is in the region "eu-west-1"')
 
 
-def wordless(site, service):
+def error_without_a_body(site, service):
     """The cause may be expired keys, so the change is retried."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
@@ -273,7 +273,7 @@ def wordless(site, service):
         site.in_sync()
 
 
-def no_clock(site, service):
+def uncorrectable_skew(site, service):
     """The service refuses each request's time, although its own Date header agrees with that time."""
     def answer():
         now = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime())
@@ -293,7 +293,7 @@ def other_clock(site, service):
 
 
 def expired(site, service):
-    with Proxy(service) as proxy, HTTPServer(("127.0.0.1", 0), Machine) as machine:
+    with Proxy(service) as proxy, HTTPServer(("127.0.0.1", 0), MetadataService) as machine:
         start_with_keys_of(machine, site, proxy, service.temporary_keys(), 3600)
         site.write(ROOT + "a", "x", "--wait")
         before = machine.times
@@ -304,19 +304,19 @@ def expired(site, service):
 
 
 def renewed(site, service):
-    def say(key, secret):
+    def write_credentials(key, secret):
         with open(site.path("credentials.new"), "w") as file:
             file.write("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n" % (key, secret))
         os.rename(site.path("credentials.new"), site.path("credentials"))
     settings = store(service)
     del settings["s3"]["access_key"], settings["s3"]["secret_key"]
-    say("ended", "ended")
+    write_credentials("ended", "ended")
     site.server_environment = {"AWS_SHARED_CREDENTIALS_FILE": site.path("credentials")}
     site.configure([settings])
     site.start()
     site.run("write", ROOT + "a", "--content", "kept")  # may fail, because no backup has the file yet
     has(until(lambda: site.status("store").get("reason"), "a reason"), "InvalidAccessKeyId")
-    say(service.key, service.secret)
+    write_credentials(service.key, service.secret)
     site.in_sync()
     same(content(service, "a"), b"kept")
 
@@ -324,7 +324,7 @@ def renewed(site, service):
 # ---- doctor --------------------------------------------------------------------------
 
 
-def examined(site, label):
+def doctor_check(site, label):
     done = site.run("doctor", "--json", name="knarrd")
     return next(check for check in json.loads(done.stdout)["checks"] if check["label"] == label)
 
@@ -346,14 +346,14 @@ def rights(site, service):
         site.configure([store(proxy)])
         for right, (label, needs) in RIGHTS.items():
             proxy.choose_fault = lambda method, path: needs(method, path) and (lambda ask: error(403, "AccessDenied"))
-            check = examined(site, "Backup store" + label)
+            check = doctor_check(site, "Backup store" + label)
             has(check["detail"], "the keys need the right s3:" + right)
             has(check["fix"], "the keys")
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "users", "buckets.md")) as file:
         has(file.read(), *("`%s`" % right for right in RIGHTS))
 
 
-def careless(proxy, service, overlooks):
+def forward_unchecked(proxy, service, overlooks):
     """Return a replacement for proxy.forward() that drops the conditions and checksums of the selected requests."""
     forward = proxy.forward
 
@@ -370,9 +370,9 @@ def half_conditional(site, service):
     """The service supports If-None-Match, but ignores If-Match."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)])
-        has(examined(site, "Backup store service")["detail"], "checksums, conditional writes")
-        proxy.forward = careless(proxy, service, lambda headers, body: "If-Match" in headers)
-        has(examined(site, "Backup store service")["detail"], "no conditional writes")
+        has(doctor_check(site, "Backup store service")["detail"], "checksums, conditional writes")
+        proxy.forward = forward_unchecked(proxy, service, lambda headers, body: "If-Match" in headers)
+        has(doctor_check(site, "Backup store service")["detail"], "no conditional writes")
 
 
 def takes_damage(site, service):
@@ -380,13 +380,13 @@ def takes_damage(site, service):
         return headers["x-amz-content-sha256"] != hashlib.sha256(body).hexdigest()
 
     with Proxy(service) as proxy:
-        proxy.forward = careless(proxy, service, is_damaged)
+        proxy.forward = forward_unchecked(proxy, service, is_damaged)
         site.configure([store(proxy)])
-        check = examined(site, "Backup store service")
+        check = doctor_check(site, "Backup store service")
         same((check["status"], check["detail"]), ("WARN", "the service accepts damaged uploads"))
 
 
-def tells_another_time(site, service):
+def clock_skew(site, service):
     """Two minutes cause a warning, and 30 seconds do not."""
     def turned(seconds):
         def ask_and_turn(ask):
@@ -399,7 +399,7 @@ def tells_another_time(site, service):
         site.configure([store(proxy)])
         for seconds, status in ((3600, "WARN"), (-3600, "WARN"), (120, "WARN"), (-120, "WARN"), (30, "PASS")):
             proxy.choose_fault = turned(seconds)
-            check = examined(site, "Backup store service")
+            check = doctor_check(site, "Backup store service")
             found = int(re.search(r"its clock is (-?\d+) s ahead of ours", check["detail"]).group(1))
             same((check["status"], abs(found - seconds) < 20), (status, True), check)
 
@@ -411,12 +411,12 @@ def empty_pages(site, service):
     def after_an_empty_one(method, path):
         query = path.partition("?")[2]
 
-        def all_the_same(_):
+        def real_page(_):
             status, headers, body = service.ask("GET", "/" + service.bucket, query.replace("continuation-token=more&", ""))
             return status, list(headers.items()), body
         if method != "GET" or "list-type" not in query:
             return None
-        return all_the_same if "continuation-token=more" in query else lambda _: EMPTY_PAGE
+        return real_page if "continuation-token=more" in query else lambda _: EMPTY_PAGE
 
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
@@ -433,7 +433,7 @@ def empty_pages(site, service):
         same(objects(service), {"": 0, "before": 25, "f/a": 3, "f/b": 3})
 
 
-def their_names(site, service):
+def control_characters(site, service):
     """OpenViking does not escape control characters, and XML cannot carry them."""
     names = ["a b", "plain", "tab\there", "x\x01y\nz"]
     for name in names:
@@ -454,7 +454,7 @@ def their_names(site, service):
     same(objects(service), {"": 0, "before": 25})
 
 
-def no_end(site, service):
+def endless_listing(site, service):
     with Proxy(service) as proxy:
         in_bucket(site, proxy)
         site.write(ROOT + "d/a", "x")
@@ -462,7 +462,7 @@ def no_end(site, service):
         has(site.refused("rm", "-r", ROOT + "d"), "has no end")
 
 
-def other_lengths(site, service):
+def wrong_lengths(site, service):
     def more(ask):
         status, headers, body = ask()
         return status, [(name, "bytes 0-0/1" if name.lower() == "content-range" else value) for name, value in headers], body
@@ -484,13 +484,13 @@ def other_lengths(site, service):
 
 def encrypted_there(site, service):
     """The ETag of such an object is not derived from MD5."""
-    def seal(ask):
+    def encrypt(ask):
         status, headers, body = ask()
         return status, [(name, '"%s' % ("0123456789abcdef" * 2) + value[33:] if name.lower() == "etag" else value)
                         for name, value in headers] + [("x-amz-server-side-encryption", "aws:kms")], body
 
     with Proxy(service) as proxy:
-        proxy.choose_fault = lambda method, path: seal if method in ("GET", "HEAD") and is_of("file", method)(method, path) else None
+        proxy.choose_fault = lambda method, path: encrypt if method in ("GET", "HEAD") and is_of("file", method)(method, path) else None
         in_bucket(site, proxy, s3={"part_bytes": 5 * MIB})
         for size in (1, 12 * MIB):
             site.knarr("put", "-", ROOT + "file", stdin=b"x" * size)
@@ -514,7 +514,7 @@ def removed_late(site, service):
     """This needs a conditional DELETE, which the proxy emulates. A file that another program wrote is still removed."""
     held = []
 
-    def heed(ask):
+    def check_condition(ask):
         wanted = ask.headers["If-Match"]
         there = service.ask("HEAD", "/knarr/openviking/default/resources/a")[1].get("ETag")
         return ask() if wanted in (None, there.strip('"')) else error(412, "PreconditionFailed")
@@ -524,12 +524,12 @@ def removed_late(site, service):
         return error(500, "InternalError")
 
     with Proxy(service) as proxy:
-        proxy.choose_fault = lambda method, path: (heed if held else hold) if is_of("a", "DELETE")(method, path) else None
+        proxy.choose_fault = lambda method, path: (check_condition if held else hold) if is_of("a", "DELETE")(method, path) else None
         in_bucket(site, proxy)
         site.write(ROOT + "a", "old")
         site.knarr("rm", ROOT + "a")
         site.write(ROOT + "a", "new")
-        same((heed(held[0])[0], content(service, "a")), (412, b"new"))
+        same((check_condition(held[0])[0], content(service, "a")), (412, b"new"))
         same(service.ask("PUT", "/knarr/openviking/default/resources/a", body=b"theirs")[0], 200)
         site.knarr("rm", ROOT + "a")
         same(objects(service), {"": 0, "before": 25})
@@ -701,26 +701,26 @@ def renamed_there(site, service):
 
 
 stories = [
-    ("a transient failure is retried", on(Ceph, passing)),
-    ("an upload that arrives damaged is sent again", on(Ceph, spoilt)),
-    ("a stalled request is abandoned and sent again", on(Ceph, held)),
-    ("an upload whose response was lost costs only one more request", on(Ceph, unheard)),
-    ("a retry waits as long as Retry-After says", on(Ceph, later)),
-    ("concurrency shrinks while the service throttles, and grows again", on(Ceph, too_much)),
-    ("an error inside a 200 response is a failure", on(Ceph, within)),
-    ("a 200 response without the expected result is a failure", on(Ceph, unsaid)),
-    ("a service may take longer to copy or complete a large object", on(Ceph, at_work)),
-    ("the status names the bucket's region from an error", on(Ceph, told_region)),
-    ("the status names the bucket's region from a redirect", on(Ceph, redirected)),
-    ("a 400 response to HEAD quarantines no file", on(Ceph, wordless)),
-    ("the status reports a clock skew that cannot be corrected", on(Ceph, no_clock)),
+    ("a transient failure is retried", on(Ceph, transient)),
+    ("an upload that arrives damaged is sent again", on(Ceph, damaged_upload)),
+    ("a stalled request is abandoned and sent again", on(Ceph, stalled)),
+    ("an upload whose response was lost costs only one more request", on(Ceph, lost_response)),
+    ("a retry waits as long as Retry-After says", on(Ceph, retry_after)),
+    ("concurrency shrinks while the service throttles, and grows again", on(Ceph, throttled)),
+    ("an error inside a 200 response is a failure", on(Ceph, error_in_a_200)),
+    ("a 200 response without the expected result is a failure", on(Ceph, incomplete_200)),
+    ("a service may take longer to copy or complete a large object", on(Ceph, slow_large_object)),
+    ("the status names the bucket's region from an error", on(Ceph, region_in_an_error)),
+    ("the status names the bucket's region from a redirect", on(Ceph, region_in_a_redirect)),
+    ("a 400 response to HEAD quarantines no file", on(Ceph, error_without_a_body)),
+    ("the status reports a clock skew that cannot be corrected", on(Ceph, uncorrectable_skew)),
     ("a clock that is wrong by an hour does no harm", on(Ceph, other_clock)),
     ("keys that expire early are fetched again", on(with_tokens, expired)),
     ("new keys in the credentials file work without a restart", on(Ceph, renewed)),
     ("a listing continues after an empty page", on(Ceph, empty_pages)),
-    ("objects with control characters in their names are found", on(Ceph, their_names)),
-    ("an endless listing fails", on(Ceph, no_end)),
-    ("a response with a wrong length is not served", on(Ceph, other_lengths)),
+    ("objects with control characters in their names are found", on(Ceph, control_characters)),
+    ("an endless listing fails", on(Ceph, endless_listing)),
+    ("a response with a wrong length is not served", on(Ceph, wrong_lengths)),
     ("an object with server-side encryption can be read", on(Ceph, encrypted_there)),
     ("an object that is listed late moves with its directory", on(Ceph, listed_late)),
     ("a delayed removal leaves a newer file", on(Ceph, removed_late)),
@@ -734,7 +734,7 @@ stories = [
     ("doctor names each permission that the keys lack", on(Ceph, rights)),
     ("doctor detects a service that ignores If-Match", on(Ceph, half_conditional)),
     ("doctor warns of a service that accepts damaged uploads", on(Ceph, takes_damage)),
-    ("doctor warns of clock skew", on(Ceph, tells_another_time)),
+    ("doctor warns of clock skew", on(Ceph, clock_skew)),
 ]
 
 if __name__ == "__main__":

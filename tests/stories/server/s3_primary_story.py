@@ -49,10 +49,10 @@ def side_by_side(site):
                                    ("PUT", ("write", "--content", "y")), ("GET", ("write", "--mode", "append", "--content", "z"))):
                 together = threading.Barrier(AT_ONCE)
 
-                def judge(method, path):
+                def choose_fault(method, path):
                     if method == awaited and "/resources/" in path and "list-type" not in path:
                         together.wait(TIMEOUT_SECONDS)
-                proxy.choose_fault = judge
+                proxy.choose_fault = choose_fault
                 for done in [clients.submit(site.knarr, words[0], ROOT + str(i), *words[1:]) for i in range(AT_ONCE)]:
                     done.result()
                 proxy.choose_fault = lambda method, path: None
@@ -101,7 +101,7 @@ def listed_from_rows(site):
         same([path for path in asked if "default" in path], [])
 
 
-def beside_a_closed_one(site):
+def unlistable_directory(site):
     """The service refuses to list a directory, but the rows still name its files."""
     old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
     copied = lambda: set(files_in(site.path("new/default/resources")))
@@ -134,11 +134,11 @@ def beside_a_backlog(site):
         site.stop()
         fetched = []
 
-        def judge(method, path):
+        def choose_fault(method, path):
             if method == "GET" and "/resources/many/" in path:
                 fetched.append(path)
                 time.sleep(0.2)
-        proxy.choose_fault = judge
+        proxy.choose_fault = choose_fault
         site.configure([{"name": "b1", "backend": "memory"}], agfs=primary)
         site.start()
         until(lambda: len(fetched) > 1, "it is being filled", TIMEOUT_SECONDS)
@@ -189,7 +189,7 @@ def leases(service):
     return [key for key in service.objects("") if key.endswith(".knarr-lease")]
 
 
-def another(site, service):
+def second_site(site, service):
     """A server with a workspace of its own for the same primary."""
     other = Site(site.programs, os.path.join(site.directory, "other"))
     other.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
@@ -203,7 +203,7 @@ def one_server(site):
         site.start()
         site.write(ROOT + "a", "x")
         os.mkdir(site.path("other"))
-        other = another(site, service)
+        other = second_site(site, service)
         try:
             refused = other.spawn()
             same(refused.wait(TIMEOUT_SECONDS), 1)
@@ -242,7 +242,7 @@ def frozen(site, successor_stays=True):
         first = site.start()
         site.write(ROOT + "a", "old")
         os.mkdir(site.path("other"))
-        other = another(site, service)
+        other = second_site(site, service)
         try:
             proxy.choose_fault = freeze
             site.start_client("rm", ROOT + "a")
@@ -281,17 +281,17 @@ def not_renewed(site):
 
 
 def in_a_bucket(story):
-    def tell(site):
+    def run_story(site):
         with Ceph() as service:
             site.primary = {"backend": "s3", "s3": store(service)["s3"]}
             site.on_primary = lambda: files_of(service)
             story(site)
-    return tell
+    return run_story
 
 
-HERE = (redirect.on_its_targets, redirect.it_stays_until_one_takes_it, redirect.across_a_limit, redirect.with_its_directory,
-        redirect.nothing_is_kept_for_nothing, redirect.on_a_way_that_is_cut, maps.without_the_catalog,
-        migrate.there_and_back, migrate.damaged_long_ago, other_on_a_backup)
+REUSED = (redirect.on_its_targets, redirect.all_targets_are_down, redirect.across_a_limit, redirect.with_its_directory,
+          redirect.unused_content, redirect.repeated_kills, maps.without_the_catalog,
+          migrate.there_and_back, migrate.damaged_long_ago, other_on_a_backup)
 
 stories = [*redirect.stories, *maps.stories, *migrate.stories, ("a differing copy on a backup is replaced", other_on_a_backup)]
 
@@ -300,7 +300,7 @@ if __name__ == "__main__":
           ("a new small file is one request", one_request),
           ("a second import sends nothing, and times and modes come back", imported_twice),
           ("a listing sends no request to the bucket", listed_from_rows),
-          ("a directory that the service does not list holds up nothing else", beside_a_closed_one),
+          ("a directory that the service does not list holds up nothing else", unlistable_directory),
           ("clients read while a backup is filled", beside_a_backlog),
           ("one server uses a primary, and another machine gets the lease only from the operator", one_server),
           ("a server that was replaced while it was frozen has no lease, and ends", frozen),
@@ -310,4 +310,4 @@ if __name__ == "__main__":
           ("a listing shows every change that was answered", in_a_bucket(listings_are_current)),
           ("a forecast counts the files of a bucket", forecast),
           ("a file that was redirected to a bucket survives the loss of .knarr", only_in_a_bucket)] +
-         [(sentence, in_a_bucket(story)) for sentence, story in stories if story in HERE])
+         [(sentence, in_a_bucket(story)) for sentence, story in stories if story in REUSED])

@@ -49,7 +49,7 @@ def content(service, name, prefix="openviking/default/resources/"):
     return body
 
 
-def beside(service, name):
+def hashes_path(service, name):
     """Return the path of the object with a large file's block hashes."""
     key = "openviking/default/resources/" + name
     return "/%s/%s%s-blocks" % (service.bucket, NOTES, hashlib.sha256(key.encode()).hexdigest()[:32])
@@ -59,8 +59,8 @@ def hashes(service, name):
     """Wait for the block hashes of the file's present version, and return them. No write waits for these hashes."""
     _, headers, _ = service.ask("HEAD", "/%s/openviking/default/resources/%s" % (service.bucket, name))
     tag = {key.lower(): value for key, value in headers.items()}["etag"].strip('"')
-    until(lambda: tag.encode() in service.ask("GET", beside(service, name))[2], "it has hashes")
-    return service.ask("GET", beside(service, name))[2]
+    until(lambda: tag.encode() in service.ask("GET", hashes_path(service, name))[2], "it has hashes")
+    return service.ask("GET", hashes_path(service, name))[2]
 
 
 def guide(site, service):
@@ -105,7 +105,7 @@ def every_name(site, service):
     same("!2B!40!&='\"<>" in found, True, found)  # as OpenViking writes it
 
 
-def sealed(site, service):
+def encrypted(site, service):
     """The bucket also serves the read when the primary's copy is damaged."""
     configure(site, store(service), store(service, "plain", "plain", encryption={"enabled": False}))
     site.start()
@@ -165,12 +165,12 @@ def late(site, service):
     with Proxy(service) as proxy:
         lost = []
 
-        def judge(method, path):
+        def choose_fault(method, path):
             if method != "PUT" or not path.endswith("/a") or lost:
                 return None
             lost.append(path)
             return "late"
-        proxy.choose_fault = judge
+        proxy.choose_fault = choose_fault
         site.configure([store(proxy)])
         site.start()
         site.write(ROOT + "a", "old")
@@ -179,12 +179,12 @@ def late(site, service):
         time.sleep(proxy.late_seconds + 1)
         until(lambda: content(service, "a") == b"newest", "the newest is there again")
 
-        def judge_removal(method, path):
+        def delay_removal(method, path):
             if method != "DELETE" or not path.endswith("/a") or len(lost) > 1:
                 return None
             lost.append(path)
             return "late"
-        proxy.choose_fault = judge_removal
+        proxy.choose_fault = delay_removal
         site.knarr("rm", ROOT + "a", "--wait")
         site.write(ROOT + "a", "anew", "--wait")
         same(len(lost), 2)
@@ -198,12 +198,12 @@ def much_too_late(site, service):
         proxy.late_seconds = 8
         lost = []
 
-        def judge(method, path):
+        def choose_fault(method, path):
             if method != "PUT" or not path.endswith("/a") or len(lost) > 1:
                 return None
             lost.append(path)
             return "late" if len(lost) == 1 else None
-        proxy.choose_fault = judge
+        proxy.choose_fault = choose_fault
         site.configure([store(proxy)])
         site.start()
         site.write(ROOT + "a", "old")
@@ -234,30 +234,30 @@ def corrupt_piece(site, service):
             site.knarr("put", "-", ROOT + name, "--wait", stdin=source)
             if name == "parts":
                 hashes(service, name)
-                service.ask("DELETE", beside(service, name))
+                service.ask("DELETE", hashes_path(service, name))
             site.knarr("get", ROOT + name, site.path("got"))
             same(content_of(site.path("got")) == source, True)
             pieces = []
 
-            def judge(method, path):
+            def choose_fault(method, path):
                 if method != "GET" or not path.endswith(name):
                     return None
                 pieces.append(path)
                 return "corrupt" if len(pieces) == 3 else None
-            proxy.choose_fault = judge
+            proxy.choose_fault = choose_fault
             site.knarr("get", ROOT + name, site.path("got"))
             same((content_of(site.path("got")) == source, len(pieces) >= 3), (True, True))
             proxy.choose_fault = lambda method, path: None
 
 
-def spoils(offset):
+def corrupt_at(offset):
     """Return a fault that flips a bit at this offset of the file in a response."""
-    def ask_and_spoil(ask):
+    def ask_and_corrupt(ask):
         status, headers, body = ask()
-        told = {name.lower(): value for name, value in headers}
-        at = offset - int(re.match(r"bytes (\d+)-", told.get("content-range", "bytes 0-")).group(1))
+        stated = {name.lower(): value for name, value in headers}
+        at = offset - int(re.match(r"bytes (\d+)-", stated.get("content-range", "bytes 0-")).group(1))
         return status, headers, body[:at] + bytes([body[at] ^ 1]) + body[at + 1:] if 0 <= at < len(body) else body
-    return ask_and_spoil
+    return ask_and_corrupt
 
 
 PIECES = ((0, 1000), (256 * 1024 - 10, 20), (MIB, MIB), (2 * MIB + 1, 400000), (-5, 5))
@@ -281,7 +281,7 @@ def lone_piece(site, service):
                 offset = begin % size
                 piece = ("read", ROOT + name, "--offset", str(offset), "--limit", str(length))
                 same(site.run(*piece).stdout == source[offset:offset + length], True, "%s from %d" % (name, offset))
-                spoil = spoils(offset + length // 2)
+                spoil = corrupt_at(offset + length // 2)
                 proxy.choose_fault = lambda method, path: spoil if method == "GET" and path.endswith(name) else None
                 has(site.refused(*piece), "is not what is there")
                 proxy.choose_fault = lambda method, path: None
@@ -300,15 +300,15 @@ def other_hashes(site, service):
             now = hashes(service, "a")
             others = {"of another version": before, "too many": now * 9}
             if change in others:
-                same(service.ask("PUT", beside(service, "a"), body=others[change])[0], 200)
+                same(service.ask("PUT", hashes_path(service, "a"), body=others[change])[0], 200)
             elif change == "missing":
-                service.ask("DELETE", beside(service, "a"))
+                service.ask("DELETE", hashes_path(service, "a"))
             proxy.choose_fault = lambda method, path: "corrupt" if change == "corrupt" and path.endswith("-blocks") else None
             proxy.count()
             for offset in (5 * MIB + 1, 12 * MIB - 5):
                 piece = ("read", ROOT + "a", "--offset", str(offset), "--limit", "5")
                 same(site.run(*piece).stdout == source[offset:offset + 5], True, "%s from %d" % (change, offset))
-            same(proxy.count()["GET " + beside(service, "a")], 1)
+            same(proxy.count()["GET " + hashes_path(service, "a")], 1)
             before = now
 
 
@@ -348,17 +348,17 @@ def renamed_with_a_break(site, service):
             site.write(ROOT + "d/" + name, name)
         away = []
 
-        def judge(method, path):
+        def choose_fault(method, path):
             if method == "DELETE" and "/d/" in path and not away:
                 away.append(time.monotonic())
                 return None
             return "refuse" if away and time.monotonic() < away[0] + 8 else None
-        proxy.choose_fault = judge
+        proxy.choose_fault = choose_fault
         site.knarr("mv", ROOT + "d", ROOT + "e")
         same(site.knarr("ls", "-r", ROOT).split(), ["e/", "e/a", "e/b", "e/c"])
 
 
-def other_ways(site, service):
+def marker_and_delete_settings(site, service):
     ways = {"none": {"directory_marker_mode": "none"}, "nonempty": {"directory_marker_mode": "nonempty"},
             "singly": {"disable_batch_delete": True}}
     with Proxy(service) as proxy:
@@ -380,7 +380,7 @@ def other_ways(site, service):
             same([key for key in objects(service, name + "/default/resources/") if key.startswith("f")], [], name)
 
 
-def other_names(site, service):
+def escaping_settings(site, service):
     """The endpoint has no scheme, and "use_ssl" turns TLS off."""
     plain = {"endpoint": "127.0.0.1:%d" % service.port, "use_ssl": False}
     ways = {"default": ({}, "a!2Bb"), "another": ({"normalize_encoding_chars": "b"}, "a+!62"),
@@ -411,7 +411,7 @@ def keys_of_the_tools(site, service):
         same(site.stop(), 0)
 
 
-def keys_for_a_while(site, service):
+def session_token(site, service):
     """The keys come from the service's STS."""
     key, secret, token = service.temporary_keys()
     keys = {"access_key": key, "secret_key": secret, "session_token": token}
@@ -429,14 +429,14 @@ def keys_for_a_while(site, service):
 
 
 def wrong_settings(site, service):
-    for wrong, said in (({"secret_key": "wrong"}, ("403", "SignatureDoesNotMatch")),
-                        ({"bucket": "nobodys"}, ("NoSuchBucket",)),
-                        ({"endpoint": "http://127.0.0.1:1"}, ("connect",))):
+    for wrong, words in (({"secret_key": "wrong"}, ("403", "SignatureDoesNotMatch")),
+                         ({"bucket": "nobodys"}, ("NoSuchBucket",)),
+                         ({"endpoint": "http://127.0.0.1:1"}, ("connect",))):
         site.configure([store(service, s3=wrong)])
         site.start()
         site.write(ROOT + "a", "kept")
         # At first, the status may still have the reason from the last start.
-        until(lambda: all(part in site.status("store").get("reason", "") for part in said), "the reason has %s" % (said,))
+        until(lambda: all(part in site.status("store").get("reason", "") for part in words), "the reason has %s" % (words,))
         same(site.stop(), 0)
     site.configure([store(service)])
     site.start()
@@ -667,7 +667,7 @@ def is_over(asked):
         not staged or any(path.startswith("DELETE") for path in staged))
 
 
-def asked(site, proxy, command):
+def requests_of(site, proxy, command):
     """Run a command, and return its requests, such as "2 HEAD, PUT", or "-". Periodic requests for the lease, the
     markers and the manifest do not count."""
     proxy.count()
@@ -695,25 +695,25 @@ def requests(site, service):
             site.start()
             for name in ("made", "seen"):  # so the directory is known
                 site.write(ROOT + name, "before", "--wait")
-            found.append([asked(site, proxy, command) for command in OPERATIONS.values()])
+            found.append([requests_of(site, proxy, command) for command in OPERATIONS.values()])
             same(site.stop(), 0)
             shutil.rmtree(site.path("data"))  # a workspace keeps its primary
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "reference", "performance.md")) as file:
-        told = [line.split(" | ")[:3] for line in file if line.startswith("| ")]
-    same([row for row in zip(OPERATIONS, *found) if ["| " + row[0], *row[1:]] not in told], [])
+        stated = [line.split(" | ")[:3] for line in file if line.startswith("| ")]
+    same([row for row in zip(OPERATIONS, *found) if ["| " + row[0], *row[1:]] not in stated], [])
 
 
-def requests_for_none(site, service):
+def requests_for_an_excluded_file(site, service):
     with Proxy(service) as proxy:
         site.configure([backup("rest", site.path("rest"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])],
                        agfs={"backend": "s3", "s3": store(proxy)["s3"]})
         site.start()
         for name in ("made", "seen"):  # so the directory is known
             site.write(ROOT + name, "before", "--wait")
-        same(asked(site, proxy, "write @a.tmp --content x"), "PUT")
+        same(requests_of(site, proxy, "write @a.tmp --content x"), "PUT")
 
 
-def in_its_place(site, service):
+def file_replaces_directory(site, service):
     site.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
     site.start()
     for leave in (("mv", ROOT + "d", ROOT + "e"), ("rm", "-r", ROOT + "d")):
@@ -727,7 +727,7 @@ def in_its_place(site, service):
         site.knarr("rm", ROOT + "d")
 
 
-def whole(site, service):
+def without_a_range(site, service):
     """A GET without a range is cheaper. After a large file, the server uses ranges for a while."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, operations=READS)])
@@ -753,7 +753,7 @@ def whole(site, service):
         same(statuses("small", 5), [206])
 
 
-class Machine(BaseHTTPRequestHandler):
+class MetadataService(BaseHTTPRequestHandler):
     """A stand-in for Amazon's instance metadata service (IMDSv2)."""
 
     def do_PUT(self):
@@ -805,7 +805,7 @@ def start_with_keys_of(machine, site, service, keys, seconds):
 
 def role_of_the_machine(site, service):
     """The keys are renewed before they expire."""
-    with HTTPServer(("127.0.0.1", 0), Machine) as machine:
+    with HTTPServer(("127.0.0.1", 0), MetadataService) as machine:
         start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
 
         def written():
@@ -818,7 +818,7 @@ def role_of_the_machine(site, service):
 
 def silent_machine(site, service):
     """No write waits for the renewal."""
-    with HTTPServer(("127.0.0.1", 0), Machine) as machine:
+    with HTTPServer(("127.0.0.1", 0), MetadataService) as machine:
         start_with_keys_of(machine, site, service, service.temporary_keys(), 301)
         site.write(ROOT + "a", "x", "--wait")
         machine.silence_seconds = 0.9
@@ -846,17 +846,17 @@ def with_tokens():
 
 
 def on(kind, story):
-    def tell(site):
+    def run_story(site):
         with kind() as service:
             story(site, service)
-    return tell
+    return run_story
 
 
 stories = [
     ("the guide's configuration with a bucket works with Ceph", on(Ceph, guide)),
     ("the guide's configuration with a bucket works with Swift", on(Swift, guide)),
     ("every file name survives a bucket", on(Ceph, every_name)),
-    ("a bucket's files are encrypted, unless the backup opts out", on(Ceph, sealed)),
+    ("a bucket's files are encrypted, unless the backup opts out", on(Ceph, encrypted)),
     ("a bucket holds and serves redirected files", on(Ceph, redirected)),
     ("a bucket catches up after an outage, even while the service throttles", on(Ceph, gone_and_back)),
     ("requests to a frozen service do not overwrite a newer version", on(Ceph, frozen)),
@@ -870,15 +870,15 @@ stories = [
     ("a stage gets no block hashes", on(Ceph, no_hashes_of_stages)),
     ("after random network faults, the bucket equals the primary", on(Ceph, faults)),
     ("the status explains wrong settings, and no change is lost", on(Ceph, wrong_settings)),
-    ("directory markers and batch deletes follow the settings", on(Ceph, other_ways)),
-    ("the escaping of object keys follows the settings", on(Ceph, other_names)),
+    ("directory markers and batch deletes follow the settings", on(Ceph, marker_and_delete_settings)),
+    ("the escaping of object keys follows the settings", on(Ceph, escaping_settings)),
     ("keys may come from the AWS environment variables or credentials file", on(with_tokens, keys_of_the_tools)),
-    ("temporary keys work with their session token", on(with_tokens, keys_for_a_while)),
+    ("temporary keys work with their session token", on(with_tokens, session_token)),
     ("the primary may be in a bucket", on(Ceph, primary)),
     ("each operation costs the documented requests", on(Ceph, requests)),
-    ("a file that a backup excludes costs no extra request", on(Ceph, requests_for_none)),
-    ("a cached directory is forgotten when a file replaces it", on(Ceph, in_its_place)),
-    ("a small file is fetched without a range", on(Ceph, whole)),
+    ("a file that a backup excludes costs no extra request", on(Ceph, requests_for_an_excluded_file)),
+    ("a cached directory is forgotten when a file replaces it", on(Ceph, file_replaces_directory)),
+    ("a small file is fetched without a range", on(Ceph, without_a_range)),
     ("a bucket behind two addresses is one place", on(Ceph, by_two_addresses)),
     ("a primary in a bucket is imported from OpenViking", on(Ceph, interchange)),
     ("kill -9 loses nothing with a backup in Ceph", on(Ceph, killed_backup)),
