@@ -170,7 +170,7 @@ class Lane:
                 if time.monotonic() < end:
                     continue
                 raise Broken("the server was not ready within %d s: %s"
-                             % (TIMEOUT_SECONDS, self.last_words()))
+                             % (TIMEOUT_SECONDS, self.log_tail()))
             more = os.read(self.server.stdout.fileno(), 4096)
             if not more:
                 return False
@@ -215,7 +215,7 @@ class Lane:
             self.server.kill()
             self.server.wait()
             raise Broken("the server did not end within %d s of signal %d: %s"
-                         % (TIMEOUT_SECONDS, how, self.last_words()))
+                         % (TIMEOUT_SECONDS, how, self.log_tail()))
         finally:
             self.server.stdout.close()
             self.tell("m %d %s" % (time.monotonic_ns(), mark))
@@ -367,13 +367,13 @@ class Lane:
     def settle(self, may_be_torn=False):
         """A server without faults brings everything to rest."""
         if not self.start():
-            raise Broken("the server does not start again: %s" % self.last_words())
+            raise Broken("the server does not start again: %s" % self.log_tail())
         self.see_primary()
         if may_be_torn:
             self.look_for_damage()
         self.wait_until_in_sync()
         if self.is_redirected and not self._fetch_all():
-            raise Broken("a client does not get what is there: %s" % self.last_words())
+            raise Broken("a client does not get what is there: %s" % self.log_tail())
         self.note_counters()
 
     def sync_wait(self, seconds):
@@ -390,13 +390,13 @@ class Lane:
             with open(self.log.name, "rb") as log:
                 log.seek(self.log_start)
                 if b"file_damaged place=primary" in log.read():
-                    raise Broken("a file on the primary is torn: %s" % self.last_words())
+                    raise Broken("a file on the primary is torn: %s" % self.log_tail())
 
     def wait_until_in_sync(self):
         done = self.sync_wait(TIMEOUT_SECONDS)
         if done.returncode != 0:
             raise Broken("the backups do not catch up: %s%s%s"
-                         % (done.stdout, done.stderr, self.last_words()))
+                         % (done.stdout, done.stderr, self.log_tail()))
 
     def note_counters(self):
         """What became of all that each backup was promised, for the checker to add up."""
@@ -428,7 +428,7 @@ class Lane:
         words = lines[-1].split()
         return dict(zip(words[::2], map(int, words[1::2]))), lines[:-1]
 
-    def last_words(self):
+    def log_tail(self):
         self.log.flush()
         with open(self.log.name, "rb") as file:
             file.seek(self.log_start)
