@@ -139,9 +139,9 @@ blocking_read(struct blocking place, struct reading *reading, struct report *rep
 void
 names_add(struct names *names, const char *name, const struct entry *entry)
 {
-    if (names->count == names->room) {
-        names->room = names->room ? 2 * names->room : 16;
-        names->at = memory_resize(names->at, names->room * sizeof *names->at);
+    if (names->count == names->capacity) {
+        names->capacity = names->capacity ? 2 * names->capacity : 16;
+        names->at = memory_resize(names->at, names->capacity * sizeof *names->at);
     }
     names->at[names->count++] = (struct name){ *entry, view_dup(view_of(name)) };
 }

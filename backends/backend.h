@@ -10,7 +10,8 @@
  * all of them see a change that has returned.
  *
  * A change establishes a state, whatever the state was before. So repeating a change is harmless,
- * also after a crash in the middle. Missing parents are created, and anything in the way is removed.
+ * also after a crash in the middle. Missing parents are created, and anything in the way is
+ * removed.
  *
  *     PUT          path is a file with this content. The file appears complete or not at all.
  *     MKDIR        path is a directory, and existing content stays.
@@ -61,7 +62,7 @@ struct succession {
     struct fingerprint replaced; /* of the stored bytes */
     bool ends_copy;              /* the path should have a file of an earlier change */
     bool has_gap;                /* the place has missed a change in between */
-    bool is_repeated;            /* an earlier attempt may have kept the file */
+    bool is_repeated;            /* an earlier attempt may have saved the old version */
     bool is_repair;              /* the file is the same version: damaged, or in another form */
 };
 
@@ -96,7 +97,7 @@ struct change {
     bool is_path_ready;  /* the parent is a directory, and path is no directory */
 };
 
-/* `content` is the whole content of a PUT. */
+/* Apply a change. `content` is the whole content of a PUT. */
 enum outcome blocking_change(struct blocking, const struct change *, const void *content,
     struct report *);
 
@@ -118,7 +119,9 @@ struct upload {
 
 void upload_start(struct upload *, struct blocking);
 bool upload_write(struct upload *, struct view); /* false: the upload is full, or has failed */
-/* The file appears now. If `source` is not DONE: no file, that outcome, and the report stays. */
+/*
+ * Publish the file. If `source` is not DONE: discard the file, return `source`, leave the report.
+ */
 enum outcome upload_end(struct upload *, enum outcome source, struct report *);
 
 /* The time for a copy. A power cut can reset a file's time to 0, but for a PUT 0 means now. */
@@ -147,14 +150,18 @@ struct entry {
     uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
 };
 
-/* "kind", "size", "time", "mode" or NULL, within the limits of both places. Directories are equal. */
+/*
+ * Return the first difference within the limits of both places: "kind", "size", "time", "mode" or
+ * NULL. Directories are equal.
+ */
 const char *entry_difference(const struct entry *, const struct entry *);
 
 struct lookup {
     const char *path;
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
-    struct fingerprint *kept;      /* a disk sets this result if it finds a kept version; or NULL */
+    struct fingerprint
+        *old_version; /* a disk sets this result if it finds an old version; or NULL */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);
@@ -193,7 +200,7 @@ struct names {
         struct entry entry;
         char *name;
     } * at;
-    size_t count, room;
+    size_t count, capacity;
     bool has_more;
     char *last;        /* the next page begins after this name */
     struct bytes rest; /* the kind keeps the later pages here, so a directory is read once */
@@ -223,7 +230,7 @@ struct backend_args {
     bool is_primary;    /* backups copy this place: a failed change must not take effect later */
     bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
     bool skips_syncs;   /* "durable" covers only the end of the process, not a power cut */
-    bool keeps_flushed; /* a power cut leaves a replaced file old or new, never torn */
+    bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
     uint64_t keep_days; /* of old versions, under the paths of base/names/past.h; or 0 */
 
     /* The settings of single kinds. */
@@ -234,14 +241,14 @@ struct backend_args {
 };
 
 /* Copy the arguments, for use after the configuration is freed. */
-void backend_args_keep(struct backend_args *, const struct backend_args *given);
-void backend_args_drop(struct backend_args *);
+void backend_args_copy(struct backend_args *, const struct backend_args *given);
+void backend_args_fini(struct backend_args *);
 
 enum backend_trait {
-    RENAMES_WHOLE = 1 << 0,      /* a RENAME is one atomic step, for directories too */
-    KEEPS_MODE = 1 << 1,         /* modes and directories are stored */
-    KEEPS_OVER_RESTART = 1 << 2, /* flushed changes survive a restart */
-    IS_NEAR = 1 << 3,            /* no network: other jobs run only during a sync */
+    RENAMES_ATOMICALLY = 1 << 0, /* a RENAME is one atomic step, for directories too */
+    STORES_MODES = 1 << 1,       /* modes and directories are stored */
+    IS_PERSISTENT = 1 << 2,      /* flushed changes survive a restart */
+    HAS_NO_NETWORK = 1 << 3,     /* no network: other jobs run only during a sync */
     EXTENDS = 1 << 4,            /* see change.whole */
 };
 
@@ -249,7 +256,7 @@ struct space {
     uint64_t free_bytes, total_bytes, free_files; /* UINT64_MAX: unknown */
 };
 
-/* The kept versions that ended up to a time. */
+/* The old versions that ended up to a time. */
 struct old_versions {
     uint64_t before_ns;
     bool removes;   /* only on a disk */
@@ -280,7 +287,7 @@ struct backend_kind {
     enum outcome (*finish)(struct backend *, struct upload *, struct report *);
     void (*drop)(struct backend *, struct draft *);
 
-    /* Optional: visit all kept versions. The job pauses, so its owner must call fibers_resume(). */
+    /* Optional: visit all old versions. The job pauses, so its owner must call fibers_resume(). */
     enum outcome (
         *versions)(struct backend *, struct fiber *, struct old_versions *, struct report *);
     /* Optional: the handle's descriptor of the root, or -1. */

@@ -345,7 +345,7 @@ flaky_directory(struct backend *self)
 /* The traits are the traits of local. If the wrapped kind is memory, a restart loses the files. */
 const struct backend_kind backend_flaky = {
     .name = "flaky",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | IS_NEAR,
+    .traits = RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK,
     .open = flaky_open,
     .close = flaky_close,
     .begin = flaky_begin,

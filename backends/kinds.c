@@ -45,7 +45,7 @@ change_name(enum change_kind kind)
 }
 
 void
-backend_args_keep(struct backend_args *kept, const struct backend_args *given)
+backend_args_copy(struct backend_args *kept, const struct backend_args *given)
 {
     const char *place = given->place ? given->place : "";
 
@@ -57,7 +57,7 @@ backend_args_keep(struct backend_args *kept, const struct backend_args *given)
 }
 
 void
-backend_args_drop(struct backend_args *kept)
+backend_args_fini(struct backend_args *kept)
 {
     free((char *) (uintptr_t) kept->name);
     free((char *) (uintptr_t) kept->place);

@@ -95,7 +95,7 @@ null_space(struct backend *self, struct space *space, struct report *report)
 
 const struct backend_kind backend_null = {
     .name = "null",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | IS_NEAR,
+    .traits = RENAMES_ATOMICALLY | STORES_MODES | HAS_NO_NETWORK,
     .open = null_open,
     .close = null_close,
     .begin = null_begin,

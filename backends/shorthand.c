@@ -15,15 +15,15 @@ backend_describe(const struct backend_kind *kind, struct backend *backend, const
 }
 
 enum outcome
-backend_look(const struct backend_kind *kind, struct backend *backend, const char *path,
+backend_lookup(const struct backend_kind *kind, struct backend *backend, const char *path,
     struct entry *entry, struct report *report)
 {
     return backend_describe(kind, backend, path, entry, NULL, report);
 }
 
 enum outcome
-backend_do(const struct backend_kind *kind, struct backend *backend, const struct change *change,
-    const void *content, struct report *report)
+backend_change(const struct backend_kind *kind, struct backend *backend,
+    const struct change *change, const void *content, struct report *report)
 {
     return blocking_change((struct blocking){ kind, backend, NULL }, change, content, report);
 }

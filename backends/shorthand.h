@@ -5,15 +5,15 @@
 
 #include "backends/backend.h"
 
-enum outcome backend_look(const struct backend_kind *, struct backend *, const char *path,
+enum outcome backend_lookup(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct report *);
 
-/* Like backend_look, and also read the attributes. */
+/* Like backend_lookup, and also read the attributes. */
 enum outcome backend_describe(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct attributes *, struct report *);
 
 /* Apply a change with the complete content, if any. */
-enum outcome backend_do(const struct backend_kind *, struct backend *, const struct change *,
+enum outcome backend_change(const struct backend_kind *, struct backend *, const struct change *,
     const void *content, struct report *);
 
 enum outcome backend_flush(const struct backend_kind *, struct backend *, struct report *);

@@ -22,7 +22,7 @@ enum {
     ATTRIBUTES_STORED_BYTES = ATTRIBUTES_BYTES + 100, /* with encryption */
 };
 
-/* Room for the attributes that a backend finds. Start with length 0 and the flag false. */
+/* A buffer for the attributes that a backend finds. Start with length 0 and the flag false. */
 struct attributes {
     size_t length;
     bool are_unsupported; /* the place cannot store attributes */

@@ -10,17 +10,17 @@
 
 struct bytes {
     char *at;
-    size_t length, room;
+    size_t length, capacity;
 };
 
 /* Reserve `count` more bytes and return their address. The caller writes and counts the bytes. */
 static inline char *
 bytes_more(struct bytes *bytes, size_t count)
 {
-    if (bytes->room - bytes->length < count) {
-        bytes->room =
-            bytes->length + count > 2 * bytes->room ? bytes->length + count : 2 * bytes->room;
-        bytes->at = memory_resize(bytes->at, bytes->room);
+    if (bytes->capacity - bytes->length < count) {
+        bytes->capacity = bytes->length + count > 2 * bytes->capacity ? bytes->length + count
+                                                                      : 2 * bytes->capacity;
+        bytes->at = memory_resize(bytes->at, bytes->capacity);
     }
     return bytes->at + bytes->length;
 }

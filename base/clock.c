@@ -41,7 +41,7 @@ clock_ms(void)
 }
 
 uint64_t
-clock_awake_ms(void)
+clock_boot_ms(void)
 {
     return clock_source == &real_clock ? read_clock(CLOCK_BOOTTIME) / 1000000 : clock_ms();
 }

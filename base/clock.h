@@ -19,7 +19,7 @@ extern const struct clock_source *clock_source;
 
 uint64_t clock_ns(void);        /* monotonic */
 uint64_t clock_ms(void);        /* monotonic */
-uint64_t clock_awake_ms(void);  /* monotonic, and includes the time while the machine sleeps */
+uint64_t clock_boot_ms(void);   /* monotonic, and includes the time while the machine sleeps */
 uint64_t clock_wall_ns(void);   /* since 1970 */
 uint64_t clock_thread_ns(void); /* processor time of the calling thread */
 

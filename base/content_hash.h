@@ -4,7 +4,7 @@
 /*
  * content_hash - SHA-256 (FIPS 180-4) of the content of a file, as `sha256sum` computes it.
  *
- * Size and time may show that two files differ. Only the hash proves that two files are equal.
+ * Size and time may show that two files differ. Only the hash shows that two files are equal.
  */
 
 #include "base/view.h"

@@ -6,8 +6,8 @@
  *
  * `disk` points to a table of calls. Their meaning, results and errno are those of the system calls
  * with the same names. Three tables exist: the real system calls, a table that counts calls and
- * injects faults (test builds, base/fault/disk_fault.h), and the table of the simulator. No other code
- * opens, writes, syncs or renames files.
+ * injects faults (test builds, base/fault/disk_fault.h), and the table of the simulator. No other
+ * code opens, writes, syncs or renames files.
  *
  * openat() stays below its directory (openat2 with RESOLVE_BENEATH and RESOLVE_NO_SYMLINKS): "..",
  * absolute paths and symbolic links cannot leave the directory. With AT_FDCWD, the path is trusted.
@@ -50,7 +50,7 @@ struct disk {
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);
-    ssize_t (*getxattr)(int fd, const char *name, void *into, size_t room);
+    ssize_t (*getxattr)(int fd, const char *name, void *into, size_t capacity);
     int (*setxattr)(int fd, const char *name, const void *from, size_t bytes);
     int (*space)(int fd, struct statvfs *);
     int (
@@ -92,7 +92,7 @@ extern _Thread_local const char *disk_site;
  */
 int disk_rename(int from_dir, const char *from, int to_dir, const char *to);
 
-/* Complete or failed: these functions continue after EINTR and after short reads and writes. */
+/* Write all bytes, or fail. These functions continue after EINTR and after short writes. */
 int disk_write_all(int fd, const void *from, size_t bytes, off_t offset);
 int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* changes `from` */
 /*
@@ -101,12 +101,12 @@ int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* cha
  */
 enum { DISK_HOLE_BYTES = 64 << 10 };
 int disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset);
-/* short only at the end of the file */
+/* Read all bytes. The result is short only at the end of the file. */
 ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 
 /*
- * Set an extended attribute, also of a file without write permission. Returns 0, or the error of the
- * attribute, or -1 with errno if the file has lost its mode.
+ * Set an extended attribute, also of a file without write permission. Returns 0, or the error of
+ * the attribute, or -1 with errno if the file has lost its mode.
  */
 int disk_write_xattr(int fd, const char *name, const void *from, size_t bytes);
 

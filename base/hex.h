@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Write two lower-case digits for each byte, and a NUL. */
+/* hex - write two lower-case digits for each byte, and a NUL. */
 static inline void
 hex_write(char *text, const uint8_t *bytes, size_t count)
 {

@@ -53,10 +53,10 @@ log_setup(enum log_level least, int is_json)
 static void
 log_put(struct log_line *line, const char *text, size_t length)
 {
-    const size_t room = sizeof line->text - LOG_TAIL_BYTES - line->length;
+    const size_t capacity = sizeof line->text - LOG_TAIL_BYTES - line->length;
 
-    if (length > room)
-        length = room;
+    if (length > capacity)
+        length = capacity;
     memcpy(line->text + line->length, text, length);
     line->length += length;
 }

@@ -29,7 +29,7 @@ memory_exhausted(void)
 static void *
 must(void *got, size_t bytes)
 {
-    if (got && !fault_starves())
+    if (got && !fault_fails_allocation())
         return got;
     give_up(bytes);
 }

@@ -22,8 +22,9 @@ void *memory_resize(void *, size_t bytes); /* not zeroed */
  */
 void *memory_large(size_t bytes);
 /*
- * Call during a transfer in large buffers, with the bytes so far. After 32 MiB, the process keeps up
- * to 16 MiB of freed memory in each heap, and the next buffers cost no page faults.
+ * Let the allocator cache freed memory. Call during a transfer in large buffers, with the bytes so
+ * far. After 32 MiB, the process keeps up to 16 MiB of freed memory in each heap, and the next
+ * buffers cost no page faults.
  */
 void memory_keep_freed(uint64_t passed_bytes);
 void *memory_copy(const void *, size_t bytes); /* adds a NUL */

@@ -55,7 +55,7 @@ mtime_timespec(uint64_t mtime_ns)
     return (struct timespec){ seconds, (long) (mtime_ns - (uint64_t) seconds * MTIME_SECOND) };
 }
 
-/* A time outside the range becomes the nearest limit. */
+/* Convert a time. A time outside the range becomes the nearest limit. */
 static inline uint64_t
 mtime_of(const struct timespec *time)
 {

@@ -1,16 +1,16 @@
 /*
  * path_locks - lock queues at the nodes of the path tree.
  *
- * A lock on /a/b has shared places at "/" and "/a", and an exclusive place at "/a/b". In a queue,
- * a shared place waits for earlier exclusive places, and an exclusive place waits for all earlier
- * places. So the granted places are always the first ones of a queue, and only the first waiting
- * place can be next. Two locks conflict exactly if they share a queue in which one of them has an
- * exclusive place. A lock takes all its places in one step, so all queues have the same order, and
- * a deadlock is impossible.
+ * A lock on /a/b has shared tickets at "/" and "/a", and an exclusive ticket at "/a/b". In a queue,
+ * a shared ticket waits for earlier exclusive tickets, and an exclusive ticket waits for all
+ * earlier tickets. So the granted tickets are always the first ones of a queue, and only the first
+ * waiting ticket can be next. Two locks conflict exactly if they share a queue in which one of them
+ * has an exclusive ticket. A lock takes all its tickets in one step, so all queues have the same
+ * order, and a deadlock is impossible.
  *
  * The key of a node is its parent and its name, so a lock costs the length of its path, however
- * many locks exist. A node lives while it has places. A lock with a place at a node also has a
- * place at the parent, so parents outlive their children.
+ * many locks exist. A node lives while it has tickets. A lock with a ticket at a node also has a
+ * ticket at the parent, so parents outlive their children.
  */
 
 #include "base/path_locks.h"
@@ -29,25 +29,25 @@
 #include <utlist.h>
 
 struct node {
-    struct path_lock_place *queue;   /* in the order of the requests */
-    struct path_lock_place *waiting; /* the first waiting place, or NULL */
+    struct path_lock_ticket *queue;   /* in the order of the requests */
+    struct path_lock_ticket *waiting; /* the first waiting ticket, or NULL */
     UT_hash_handle hh;
     char key[]; /* the address of the parent, then the name */
 };
 
-struct path_lock_place {
+struct path_lock_ticket {
     struct path_lock *lock;
     struct node *node;
-    struct path_lock_place *prev, *next; /* in the queue of the node */
+    struct path_lock_ticket *prev, *next; /* in the queue of the node */
     bool is_exclusive;
-    /* Only for the first place of a lock: granted, but granted() has not been called yet. */
+    /* Only for the first ticket of a lock: granted, but granted() has not been called yet. */
     bool is_ready;
-    struct path_lock_place *ready_prev, *ready_next;
+    struct path_lock_ticket *ready_prev, *ready_next;
 };
 
 struct path_locks {
     struct node *nodes;
-    struct path_lock_place *ready;
+    struct path_lock_ticket *ready;
     bool is_telling;
 };
 
@@ -76,7 +76,7 @@ path_locks_count(const struct path_locks *locks)
 bool
 path_lock_is_granted(const struct path_lock *lock)
 {
-    return lock->places && lock->waiting == 0;
+    return lock->tickets && lock->waiting == 0;
 }
 
 static struct node *
@@ -100,22 +100,22 @@ node_at(struct path_locks *locks, const struct node *parent, struct view name)
 }
 
 static bool
-may_go(const struct path_lock_place *place)
+may_go(const struct path_lock_ticket *ticket)
 {
-    const struct path_lock_place *first = place->node->queue;
+    const struct path_lock_ticket *first = ticket->node->queue;
 
-    return place == first || (!place->is_exclusive && !first->is_exclusive);
+    return ticket == first || (!ticket->is_exclusive && !first->is_exclusive);
 }
 
-/* Grant places from the head of the queue, up to the first place that must still wait. */
+/* Grant tickets from the head of the queue, up to the first ticket that must still wait. */
 static void
 advance(struct path_locks *locks, struct node *node)
 {
     while (node->waiting && may_go(node->waiting)) {
-        struct path_lock_place *place = node->waiting, *first = place->lock->places;
+        struct path_lock_ticket *ticket = node->waiting, *first = ticket->lock->tickets;
 
-        node->waiting = place->next;
-        if (--place->lock->waiting > 0)
+        node->waiting = ticket->next;
+        if (--ticket->lock->waiting > 0)
             continue;
         first->is_ready = true;
         DL_APPEND2(locks->ready, first, ready_prev, ready_next);
@@ -133,7 +133,7 @@ run_granted(struct path_locks *locks)
         return;
     locks->is_telling = true;
     while (locks->ready) {
-        struct path_lock_place *first = locks->ready;
+        struct path_lock_ticket *first = locks->ready;
         struct path_lock *lock = first->lock;
 
         DL_DELETE2(locks->ready, first, ready_prev, ready_next);
@@ -155,15 +155,15 @@ count_parts(struct view path)
     return count;
 }
 
-static struct path_lock_place *
+static struct path_lock_ticket *
 add_place(struct path_locks *locks, struct path_lock *lock, const struct node *parent,
     struct view name)
 {
-    struct path_lock_place *place = &lock->places[lock->place_count++];
+    struct path_lock_ticket *ticket = &lock->tickets[lock->ticket_count++];
 
-    place->lock = lock;
-    place->node = node_at(locks, parent, name);
-    return place;
+    ticket->lock = lock;
+    ticket->node = node_at(locks, parent, name);
+    return ticket;
 }
 
 /* The number of equal leading parts. */
@@ -178,17 +178,17 @@ count_common(struct view a, struct view b)
     return count;
 }
 
-/* Add places for a path. The first `known` parts have places already, up to places[known]. */
+/* Add tickets for a path. The first `known` parts have tickets already, up to tickets[known]. */
 static void
 add_path(struct path_locks *locks, struct path_lock *lock, struct view path, size_t known)
 {
-    struct path_lock_place *place = &lock->places[known];
+    struct path_lock_ticket *ticket = &lock->tickets[known];
     struct view part;
 
     for (size_t i = 0; path_next(&path, &part); i++)
         if (i >= known)
-            place = add_place(locks, lock, place->node, part);
-    place->is_exclusive = true;
+            ticket = add_place(locks, lock, ticket->node, part);
+    ticket->is_exclusive = true;
 }
 
 /* Drop a path that equals the other path or is below it. */
@@ -208,37 +208,37 @@ path_lock_request(struct path_locks *locks, struct path_lock *lock, const char *
     const char *other)
 {
     struct view a = view_of(path), b = other ? view_of(other) : (struct view){ NULL, 0 };
-    size_t room;
+    size_t capacity;
 
-    assert(!lock->places);
+    assert(!lock->tickets);
     merge(&a, &b);
-    room = 1 + count_parts(a) + (b.at ? count_parts(b) : 0);
-    lock->places = memory_new(room * sizeof *lock->places);
-    lock->place_count = 0;
+    capacity = 1 + count_parts(a) + (b.at ? count_parts(b) : 0);
+    lock->tickets = memory_new(capacity * sizeof *lock->tickets);
+    lock->ticket_count = 0;
     add_place(locks, lock, NULL, view_of(""));
     add_path(locks, lock, a, 0);
     if (b.at)
         add_path(locks, lock, b, count_common(a, b));
-    lock->waiting = lock->place_count;
-    for (size_t i = 0; i < lock->place_count; i++) {
-        struct node *node = lock->places[i].node;
+    lock->waiting = lock->ticket_count;
+    for (size_t i = 0; i < lock->ticket_count; i++) {
+        struct node *node = lock->tickets[i].node;
 
-        DL_APPEND(node->queue, &lock->places[i]);
+        DL_APPEND(node->queue, &lock->tickets[i]);
         if (!node->waiting)
-            node->waiting = &lock->places[i];
+            node->waiting = &lock->tickets[i];
         advance(locks, node);
     }
     run_granted(locks);
 }
 
 static void
-leave(struct path_locks *locks, struct path_lock_place *place)
+leave(struct path_locks *locks, struct path_lock_ticket *ticket)
 {
-    struct node *node = place->node;
+    struct node *node = ticket->node;
 
-    if (node->waiting == place)
-        node->waiting = place->next;
-    DL_DELETE(node->queue, place);
+    if (node->waiting == ticket)
+        node->waiting = ticket->next;
+    DL_DELETE(node->queue, ticket);
     if (node->queue) {
         advance(locks, node);
         return;
@@ -250,16 +250,16 @@ leave(struct path_locks *locks, struct path_lock_place *place)
 void
 path_lock_release(struct path_locks *locks, struct path_lock *lock)
 {
-    struct path_lock_place *places = lock->places;
+    struct path_lock_ticket *tickets = lock->tickets;
 
-    if (!places)
+    if (!tickets)
         return;
-    if (places->is_ready)
-        DL_DELETE2(locks->ready, places, ready_prev, ready_next);
-    for (size_t i = lock->place_count; i-- > 0;)
-        leave(locks, &places[i]);
-    lock->places = NULL;
-    lock->place_count = lock->waiting = 0;
-    free(places);
+    if (tickets->is_ready)
+        DL_DELETE2(locks->ready, tickets, ready_prev, ready_next);
+    for (size_t i = lock->ticket_count; i-- > 0;)
+        leave(locks, &tickets[i]);
+    lock->tickets = NULL;
+    lock->ticket_count = lock->waiting = 0;
+    free(tickets);
     run_granted(locks);
 }

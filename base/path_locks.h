@@ -24,9 +24,9 @@ struct path_locks;
 
 struct path_lock { /* embed this struct, zeroed; only `granted` is public */
     void (*granted)(struct path_lock *);
-    struct path_lock_place *places; /* in the queues */
-    size_t place_count;
-    size_t waiting; /* places without a grant */
+    struct path_lock_ticket *tickets; /* in the queues */
+    size_t ticket_count;
+    size_t waiting; /* tickets without a grant */
 };
 
 struct path_locks *path_locks_new(void);

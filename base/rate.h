@@ -34,7 +34,7 @@ rate_charge(struct rate *self, uint64_t bytes, uint64_t now_ms)
     self->paid_ms += 1000 * (double) bytes / (double) self->bytes_per_s;
 }
 
-/* A new rate forgets the debt of the old rate. */
+/* Change the rate, and forget the debt of the old rate. */
 static inline void
 rate_set(struct rate *self, uint64_t bytes_per_s)
 {

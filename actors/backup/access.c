@@ -263,7 +263,7 @@ change(struct backup *self, struct access *access, const struct message_access *
     outcome = kind->open(&backend, &args, report);
     if (outcome != DONE)
         return outcome;
-    outcome = backend_do(kind, backend, &change, content.at, report);
+    outcome = backend_change(kind, backend, &change, content.at, report);
     if (outcome == DONE)
         outcome = backend_flush(kind, backend, report);
     kind->close(&backend);
@@ -390,6 +390,6 @@ accesses_work(struct backup *self)
     }
     if (fibers_resume(&self->readers))
         host_wake_at(self->host, 0);
-    if (self->phase == CLOSED && !self->accesses && backup_has(self, IS_NEAR))
+    if (self->phase == CLOSED && !self->accesses && backup_has(self, HAS_NO_NETWORK))
         self->args.kind->close(&self->backend);
 }

@@ -59,7 +59,7 @@ needs_lookup(const struct job *job)
 {
     const struct message_item *row = &job->item.row;
 
-    if (backup_has(job->backup, IS_NEAR) || row_is_comparison(&job->facts) ||
+    if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
         job->old.row.state != ITEM_APPLIED)
         return true;
     if (row->kind != PUT || row->excluded)
@@ -254,7 +254,7 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
         (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
     struct change change = content_change(job, here->occupant.entry.size);
 
-    if (backup_has(job->backup, IS_NEAR) &&
+    if (backup_has(job->backup, HAS_NO_NETWORK) &&
         (may_be_unflushed || (relabels && here->attributes.are_unsupported)))
         return content_rewrite(job, job->item.path, &here->occupant.copy, report);
     job->item.copy = here->occupant.copy;
@@ -395,7 +395,7 @@ apply_directory(struct job *job, struct inspection *here, struct report *report)
 
     if (job->item.row.excluded ||
         (here->occupant.kind == A_DIRECTORY && here->occupant.entry.mode == job->item.row.mode &&
-            backup_has(job->backup, RENAMES_WHOLE)))
+            backup_has(job->backup, RENAMES_ATOMICALLY)))
         return DONE;
     outcome = give_up_file(job, here, report);
     if (outcome == DONE)

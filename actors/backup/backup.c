@@ -90,7 +90,7 @@ close_handle(struct backup *self)
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
     verified_copies_fini(&self->versions.verified);
-    if (backup_has(self, IS_NEAR)) /* the next disk may be another disk */
+    if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
     self->args.kind->close(&self->backend);
 }
@@ -125,7 +125,7 @@ end_session(struct backup *self)
 static void
 end_session_cleanly(struct backup *self)
 {
-    if (self->phase == FOLLOWING && backup_has(self, IS_NEAR))
+    if (self->phase == FOLLOWING && backup_has(self, HAS_NO_NETWORK))
         rounds_finish(NULL, self, NULL, &(struct report){ CAUSE_NONE, "" });
     end_session(self);
 }
@@ -157,7 +157,7 @@ backup_redo_intake(struct backup *self)
     struct entry log;
 
     if (self->args.kind->directory &&
-        backend_look(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE)
+        backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE)
         open_writer(self, &backend, &ignored);
     self->args.kind->close(&backend);
 }
@@ -392,14 +392,14 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     const struct backup_args *args = backup_args;
     struct backup *self = arg;
 
-    if (!(args->kind->traits & KEEPS_OVER_RESTART) &&
+    if (!(args->kind->traits & IS_PERSISTENT) &&
         args->kind->open(&self->memory_handle, &args->backend, report) != DONE)
         return REFUSED;
     self->host = host;
     self->args = *args;
     self->args.indexes = view_dup(view_of(args->indexes));
-    backend_args_keep(&self->args.backend, &args->backend);
-    self->args.backend.keeps_flushed = true;
+    backend_args_copy(&self->args.backend, &args->backend);
+    self->args.backend.never_tears = true;
     self->number = clock_wall_ns() >> 2;
     self->jobs.locks = path_locks_new();
     self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
@@ -419,7 +419,7 @@ backup_close(void *arg)
     claim_free(&self->claim);
     path_locks_free(&self->jobs.locks);
     self->args.kind->close(&self->memory_handle);
-    backend_args_drop(&self->args.backend);
+    backend_args_fini(&self->args.backend);
     free((char *) (uintptr_t) self->args.indexes);
 }
 

@@ -23,7 +23,7 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
 #include "actors/backup/manifest.h"
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 #include "backends/place/prefixes.h"
 #include "backends/place/verification.h"
 #include "backends/place/verified_read.h"
@@ -224,14 +224,14 @@ backup_has(const struct backup *self, enum backend_trait trait)
 static inline bool
 backup_is_volatile(const struct backup *self)
 {
-    return !backup_has(self, KEEPS_OVER_RESTART);
+    return !backup_has(self, IS_PERSISTENT);
 }
 
 /* Rounds rely on a disk that does nothing else during its flush. */
 static inline struct pool *
 backup_pool(const struct backup *self)
 {
-    return backup_has(self, IS_NEAR) ? NULL : host_pool(self->host);
+    return backup_has(self, HAS_NO_NETWORK) ? NULL : host_pool(self->host);
 }
 
 /* backup.c */
@@ -303,7 +303,9 @@ struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as
 /* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
     struct copy *found, struct report *);
-/* A newer file is set aside among the files of clients. Its item has this prefix before its path. */
+/*
+ * A newer file is set aside among the files of clients. Its item has this prefix before its path.
+ */
 #define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
 enum outcome content_set_aside(struct job *, const struct verification *, bool is_newer,
     struct report *);
@@ -357,7 +359,9 @@ void whole_give_up(struct backup *); /* a prior goes too early */
 
 /* prior.c */
 void prior_keep_row(struct backup *, const struct item *old, uint64_t until);
-/* Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file. */
+/*
+ * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
+ */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
 uint64_t priors_release(struct backup *); /* returns the next due time */
 

@@ -58,8 +58,8 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
 {
     struct past_record record;
 
-    if (path_overlaps(path, view_of(KEPT_DIRECTORY))) {
-        expected->kind = view_is(path, KEPT_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_FILE;
+    if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
+        expected->kind = view_is(path, REDIRECTED_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_FILE;
         expected->content = item->copy.stored;
     } else if (path_overlaps(path, view_of(VERSIONS))) {
         expected->kind =
@@ -138,7 +138,8 @@ on_scan(void *arg, struct envelope *envelope)
         return;
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scans_manifest = m->depth == SCAN_CONTENT ||
-        (m->depth > SCAN_EXTRAS && (backup_has(self, IS_NEAR) || self->manifest.read_until_ms > 0));
+        (m->depth > SCAN_EXTRAS &&
+            (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
     self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
         self->claim->read_ms = 0; /* the check of the marker is due */

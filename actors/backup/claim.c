@@ -1,5 +1,5 @@
 /*
- * claim - checks that the place belongs to this backup (backends/place/judge.h).
+ * claim - checks that the place belongs to this backup (backends/place/ownership.h).
  *
  * Every opening repeats the check. A foreign place is neither read nor written. The marker of an
  * open place is read once a minute, and soon after a change. The marker then gets the highest
@@ -194,19 +194,20 @@ check_and_claim(struct backup *self, struct report *report)
     struct claim *claim = self->claim;
     struct foreign_search search = { .claim = claim };
     struct place place;
-    enum outcome outcome = place_look(self->args.kind, &self->args.backend, &place, report);
-    enum verdict verdict;
+    enum outcome outcome = place_inspect(self->args.kind, &self->args.backend, &place, report);
+    enum ownership verdict;
 
     if (outcome == DONE && !place.marker.id[0] && !place.is_empty)
         outcome = find_others(self, &search, report);
     if (outcome != DONE)
         return outcome;
-    verdict = judge_backup(&claim->places, claim->index, self->args.backend.place, &place,
+    verdict = ownership_of_backup(&claim->places, claim->index, self->args.backend.place, &place,
         search.has_others, report);
-    claim->is_promoted = verdict == IS_PROMOTED;
-    claim->is_absent = verdict == IS_AWAY && !place.marker.id[0];
-    claim->is_foreign = verdict == IS_AWAY || claim->is_promoted;
-    outcome = claim->is_foreign || verdict == IS_AHEAD ? RETRY : take_place(self, &place, report);
+    claim->is_promoted = verdict == PLACE_PROMOTED;
+    claim->is_absent = verdict == PLACE_UNUSABLE && !place.marker.id[0];
+    claim->is_foreign = verdict == PLACE_UNUSABLE || claim->is_promoted;
+    outcome =
+        claim->is_foreign || verdict == PLACE_AHEAD ? RETRY : take_place(self, &place, report);
     if (outcome != DONE)
         return outcome;
     claim->marker = place.marker;
@@ -219,7 +220,7 @@ check_and_claim(struct backup *self, struct report *report)
 static bool
 is_same(const struct marker *one, const struct marker *other)
 {
-    const struct life *last = marker_last_life(one), *other_last = marker_last_life(other);
+    const struct server_run *last = marker_last_run(one), *other_last = marker_last_run(other);
 
     return strcmp(one->id, other->id) == 0 && one->promoted_s == other->promoted_s &&
         !last == !other_last && (!last || last->id == other_last->id);
@@ -329,7 +330,7 @@ has_news(const struct claim *self)
 uint64_t
 claim_due_ms(const struct backup *self)
 {
-    const uint64_t marking_ms = backup_has(self, IS_NEAR) ? MARKING_LOCAL_MS : MARKING_MS;
+    const uint64_t marking_ms = backup_has(self, HAS_NO_NETWORK) ? MARKING_LOCAL_MS : MARKING_MS;
 
     if (backup_is_volatile(self))
         return UINT64_MAX;
@@ -344,11 +345,11 @@ claim_due_ms(const struct backup *self)
 static bool
 is_our_marker(const struct claim *self, const struct marker *found)
 {
-    const struct life *last = marker_last_life(found);
+    const struct server_run *last = marker_last_run(found);
 
     return strcmp(self->marker.id, found->id) == 0 && found->seq >= self->marker.seq &&
         found->promoted_s <= self->marker.promoted_s &&
-        (!last || marker_find_life(&self->marker, last->id));
+        (!last || marker_find_run(&self->marker, last->id));
 }
 
 static void

@@ -364,7 +364,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     assert(copy_has(&other->copy, row->hash) && job->source == other->path); /* rule 3 */
     if (outcome != DONE)
         return outcome;
-    if (is_equal || !backup_has(job->backup, IS_NEAR))
+    if (is_equal || !backup_has(job->backup, HAS_NO_NETWORK))
         return link_from(job, other, &found.entry, is_equal, report);
     return content_rewrite(job, other->path, &other->copy, report);
 }

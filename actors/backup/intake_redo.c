@@ -187,7 +187,7 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
 
     memcpy(self->path, m->path.at, m->path.length);
     self->path[m->path.length] = '\0';
-    outcome = backend_do(self->kind, self->backend, &change, record->content.at, report);
+    outcome = backend_change(self->kind, self->backend, &change, record->content.at, report);
     add_item(self, record, outcome == DONE);
     return outcome == DONE || is_harmless(m->kind, outcome, report->cause) ? DONE : RETRY;
 }
@@ -204,7 +204,7 @@ redo_all(struct redoing *self, const char *name, struct report *report)
             outcome = redo_one(self, record, report);
     }
     if (outcome == DONE && self->records)
-        outcome = backend_do(self->kind, self->backend,
+        outcome = backend_change(self->kind, self->backend,
             &(struct change){ .kind = PUT,
                 .path = MANIFEST_REDONE,
                 .seq = 1,

@@ -83,7 +83,7 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
         .old = &job->old,
         .head = &self->manifest.head,
         .is_volatile = backup_is_volatile(self),
-        .is_bucket = !backup_has(self, IS_NEAR) };
+        .is_bucket = !backup_has(self, HAS_NO_NETWORK) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;
     body_init(&job->body);
@@ -350,13 +350,13 @@ jobs_announce(struct backup *self)
 void
 jobs_release(struct backup *self)
 {
-    char id_path[KEPT_PATH_BYTES];
+    char id_path[REDIRECTED_PATH_BYTES];
 
     while (self->jobs.announced) {
         struct job *job = self->jobs.announced;
 
         if (job->task.content_id)
-            kept_path(id_path, job->task.content_id);
+            redirected_path(id_path, job->task.content_id);
         job_move(job, JOB_LOCKING);
         path_lock_request(self->jobs.locks, &job->lock, job->item.path,
             job->task.content_id ? id_path : NULL);
@@ -420,7 +420,7 @@ job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct repo
 static bool
 has_enough_pulls(const struct backup *self)
 {
-    return self->args.small_pulls > 0 && backup_has(self, IS_NEAR) &&
+    return self->args.small_pulls > 0 && backup_has(self, HAS_NO_NETWORK) &&
         pulls_count(self) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
 }
 

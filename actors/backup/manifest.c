@@ -613,7 +613,10 @@ replay_all(struct manifest *self, struct blocking place, struct segment *segment
         if (segment->is_valid)
             replay(self, segment);
         self->head.number = numbers[i];
-        /* The listing of a bucket may lag behind its objects, above all after a crash of the service. */
+        /*
+         * The listing of a bucket may lag behind its objects, above all after a crash of the
+         * service.
+         */
         while (outcome == DONE && i + 1 < count && self->head.number + 1 < numbers[i + 1]) {
             outcome = read_segment(place, self->head.number + 1, segment, report);
             if (!continues(self, segment))
@@ -682,7 +685,7 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     enum outcome outcome = catalog_open_index(&self->index, directory, report);
     bool fits = false;
 
-    self->has_segments = place.kind->traits & KEEPS_OVER_RESTART;
+    self->has_segments = place.kind->traits & IS_PERSISTENT;
     if (outcome != DONE || !self->has_segments)
         return outcome;
     self->saved = catalog_checkpoint_seq(self->index);

@@ -4,12 +4,12 @@
  *     the row       the item /.knarr-prior/rows/UNTIL-POSITION    in the segment with the new row
  *     the content   the file /.knarr-prior/HASH, and its item     durable before the path changes
  *
- * Some versions need no file. After a new mode or a rename, the content is still in the place. After
- * an append, the version is the head of the longer file. A bucket keeps no overwritten file, because
- * each write would cost two more requests.
+ * Some versions need no file. After a new mode or a rename, the content is still in the place.
+ * After an append, the version is the head of the longer file. A bucket keeps no overwritten file,
+ * because each write would cost two more requests.
  *
- * A full place frees its priors, and gives its whole point up. Content that a renamed or failed file
- * may need stays even then.
+ * A full place frees its priors, and gives its whole point up. Content that a renamed or failed
+ * file may need stays even then.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -72,7 +72,7 @@ prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
 static enum outcome
 find_link(struct job *job, const char *path, struct item *known, struct report *report)
 {
-    if (!backup_has(job->backup, IS_NEAR) && job->item.row.kind == REMOVE &&
+    if (!backup_has(job->backup, HAS_NO_NETWORK) && job->item.row.kind == REMOVE &&
         job->old.row.state == ITEM_APPLIED && !manifest_get(&job->backup->manifest, path, known))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the prior is new");
     return blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
@@ -97,7 +97,7 @@ link_content(struct job *job, struct item *prior, struct report *report)
     item_fini(&known);
     if (!is_absent(outcome, report))
         return outcome;
-    outcome = !backup_has(job->backup, IS_NEAR)
+    outcome = !backup_has(job->backup, HAS_NO_NETWORK)
         ? DONE
         : job_change(job,
               (struct change){ .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE },
@@ -141,7 +141,7 @@ keep_content(struct job *job, bool is_moved, struct report *report)
     note_prior(self, prior.row.until);
     if (is_moved)
         return job_await_flush(job, true, report);
-    return backup_has(self, IS_NEAR) ? job_await_round(job, report) : DONE;
+    return backup_has(self, HAS_NO_NETWORK) ? job_await_round(job, report) : DONE;
 }
 
 static bool

@@ -404,8 +404,8 @@ rounds_note_offer(struct backup *self, const struct message_offer *offer, bool a
     const uint64_t now_ms = clock_ms();
     const uint64_t pause_ms =
         MAX(PAUSE_FACTOR * rounds->flush_ms, self->tune.flush_delay_ms / PAUSE_FACTOR);
-    const bool is_alone =
-        offer->inlined && backup_has(self, IS_NEAR) && now_ms - rounds->offered_ms > pause_ms;
+    const bool is_alone = offer->inlined && backup_has(self, HAS_NO_NETWORK) &&
+        now_ms - rounds->offered_ms > pause_ms;
 
     rounds->offered_ms = now_ms;
     rounds_want(self, at_once || offer->awaited || is_alone);

@@ -142,16 +142,16 @@ static enum outcome
 sweep(struct job *job, struct report *report)
 {
     struct names names = { .has_more = true };
-    char *end, path[KEPT_PATH_BYTES];
+    char *end, path[REDIRECTED_PATH_BYTES];
     enum outcome outcome = DONE;
 
     while (outcome == DONE && names.has_more) {
         outcome = blocking_list(job_place(job),
-            &(struct listing){ .path = KEPT_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
+            &(struct listing){ .path = REDIRECTED_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
         for (size_t i = 0; i < names.count && outcome == DONE; i++) {
             const uint64_t content_id = strtoull(names.at[i].name, &end, 16);
 
-            kept_path(path, content_id);
+            redirected_path(path, content_id);
             if (!*end && is_garbage(job, content_id))
                 outcome = remove_file(job, path, report);
         }
@@ -192,7 +192,7 @@ static enum outcome
 prune(struct job *job, struct report *report)
 {
     const struct view wanted = job->item.row.path;
-    const bool is_redirected = path_is_under(wanted, view_of(KEPT_DIRECTORY));
+    const bool is_redirected = path_is_under(wanted, view_of(REDIRECTED_DIRECTORY));
     struct lookup here = { .path = job->item.path };
     enum outcome outcome;
 
@@ -216,9 +216,9 @@ prune(struct job *job, struct report *report)
 enum outcome
 task_run(struct job *job, struct report *report)
 {
-    char id_path[KEPT_PATH_BYTES];
+    char id_path[REDIRECTED_PATH_BYTES];
 
-    kept_path(id_path, job->task.content_id);
+    redirected_path(id_path, job->task.content_id);
     switch (job->task.kind) {
     case TASK_KEEP: return keep(job, id_path, report);
     case TASK_VERIFY:

@@ -91,10 +91,10 @@ versions_read(struct backup *self, struct fiber *fiber, struct reading *reading,
     const struct blocking place = backup_place(self, fiber);
     const char *path = past_plain(view_of(reading->path)).at;
     struct fingerprint wanted;
-    struct lookup found = { .path = reading->path, .kept = &wanted };
+    struct lookup found = { .path = reading->path, .old_version = &wanted };
     enum outcome outcome;
 
-    if (path == reading->path || reading->shows_damage || !backup_has(self, IS_NEAR) ||
+    if (path == reading->path || reading->shows_damage || !backup_has(self, HAS_NO_NETWORK) ||
         is_encrypting(&self->args.backend.encrypted))
         return blocking_read(place, reading, report);
     wanted = present_copy(self, path);
@@ -180,7 +180,7 @@ versions_advise(const struct backup *self, struct report *report)
 
     if (full.cause != CAUSE_NO_SPACE || self->args.backend.keep_days == 0)
         return;
-    if (self->args.relay || !backup_has(self, IS_NEAR))
+    if (self->args.relay || !backup_has(self, HAS_NO_NETWORK))
         report_set(report, RETRY, full.cause, "%.380s. To free the oldest versions: %s", full.text,
             self->args.relay ? FREE_AT_WORKER : FREE_IN_BUCKET);
     else

@@ -39,7 +39,7 @@ struct election {
     const struct conf_cluster *conf;
     struct etcd *etcd;
     struct stance own;
-    uint64_t renewed_ms; /* clock_awake_ms() before the last renewal */
+    uint64_t renewed_ms; /* clock_boot_ms() before the last renewal */
     bool is_published;   /* with this lease */
     bool is_elected, has_resigned;
     uint64_t round_ms, led_ms,
@@ -81,7 +81,7 @@ pack_lease(const struct election *self)
 static enum outcome
 renew(struct election *self, struct report *report)
 {
-    const uint64_t now_ms = clock_awake_ms();
+    const uint64_t now_ms = clock_boot_ms();
     json_t *answer;
 
     if (self->own.lease != 0 && now_ms < self->renewed_ms + RENEW_MS)

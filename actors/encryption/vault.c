@@ -135,7 +135,7 @@ ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data
     if (body)
         OPENSSL_cleanse(body, strlen(body));
     if (call.answer.at)
-        OPENSSL_cleanse(call.answer.at, call.answer.room);
+        OPENSSL_cleanse(call.answer.at, call.answer.capacity);
     http_call_fini(&call);
     free(body);
     free(url);

@@ -4,7 +4,7 @@
  * Lives in the markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
  * only the highest change tells.  Each checkpoint writes that number to
  * /.knarr-place-seq and to the catalog. A lower number in the file stops the start
- * (backends/place/judge.c).
+ * (backends/place/ownership.c).
  *
  * The primary's number is durable in the journal before the file gets the number, and durable in
  * the file before the catalog gets the number.  So no crash looks like a rollback.  A number above
@@ -52,7 +52,7 @@ rollback_note_primary(struct journal *self)
 enum outcome
 rollback_commit(struct journal *self, struct report *report)
 {
-    if (!self->rollback.is_written || !(self->primary.kind->traits & IS_NEAR))
+    if (!self->rollback.is_written || !(self->primary.kind->traits & HAS_NO_NETWORK))
         return DONE;
     return catalog_set_number(self->catalog, PRIMARY_SEQ, self->rollback.seq, report);
 }

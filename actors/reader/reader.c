@@ -418,7 +418,7 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
 
     self->host = host;
     self->sources = (struct sources){ host, args->catalog, args->kind,
-        .proved.is_near = args->kind->traits & IS_NEAR };
+        .proved.is_near = args->kind->traits & HAS_NO_NETWORK };
     backend.is_reader = true;
     backend.pool = host_pool(host);
     outcome = args->kind->open(&self->sources.primary, &backend, report);

@@ -1,7 +1,7 @@
 /*
  * history - which sources belong together, and which rows count.
  *
- * The lives in a marker are the history of a source (backends/place/marker.h). Two histories fork
+ * The runs in a marker are the history of a source (backends/place/marker.h). Two histories fork
  * if each has changes that the other lacks: two servers have run, a snapshot has taken new writes,
  * or a backup has missed a restore. Only seqs of one line are comparable.
  *
@@ -23,7 +23,7 @@ enum { EPOCH_SHIFT = 32 };
 static uint64_t
 top_of(const struct source *source)
 {
-    const struct life *last = marker_last_life(&source->marker);
+    const struct server_run *last = marker_last_run(&source->marker);
 
     if (last && last->until > 0)
         return last->until - 1;
@@ -31,11 +31,11 @@ top_of(const struct source *source)
 }
 
 static uint64_t
-end_of(const struct source *source, const struct life *life)
+end_of(const struct source *source, const struct server_run *server_run)
 {
-    if (life == marker_last_life(&source->marker))
+    if (server_run == marker_last_run(&source->marker))
         return top_of(source);
-    return life->until > 0 ? life->until - 1 : life[1].since;
+    return server_run->until > 0 ? server_run->until - 1 : server_run[1].since;
 }
 
 /* A place without a marker counts as a part of any workspace. */
@@ -50,13 +50,14 @@ are_related(const struct source *one, const struct source *other)
 static uint64_t
 shared_seq(const struct source *one, const struct source *other)
 {
-    if (one->marker.life_count == 0 || other->marker.life_count == 0)
+    if (one->marker.run_count == 0 || other->marker.run_count == 0)
         return MIN(top_of(one), top_of(other));
-    for (size_t i = other->marker.life_count; i-- > 0;) {
-        const struct life *life = marker_find_life(&one->marker, other->marker.lives[i].id);
+    for (size_t i = other->marker.run_count; i-- > 0;) {
+        const struct server_run *server_run =
+            marker_find_run(&one->marker, other->marker.runs[i].id);
 
-        if (life)
-            return MIN(end_of(one, life), end_of(other, &other->marker.lives[i]));
+        if (server_run)
+            return MIN(end_of(one, server_run), end_of(other, &other->marker.runs[i]));
     }
     return 0;
 }
@@ -69,7 +70,7 @@ includes(const struct source *one, const struct source *other)
 
 /* ---- the line ------------------------------------------------------------------------------ */
 
-/* The catalog knows only its last life. A marker has the earlier lives. */
+/* The catalog knows only its last run. A marker has the earlier runs. */
 static void
 trace_catalog(struct run *self)
 {
@@ -82,19 +83,19 @@ trace_catalog(struct run *self)
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct source *source = &self->sources[i];
 
-        if (source->has_rows && !marker_find_life(own, known->life) &&
-            (marker_find_life(&source->marker, known->life) ||
+        if (source->has_rows && !marker_find_run(own, known->run_id) &&
+            (marker_find_run(&source->marker, known->run_id) ||
                 (top_of(source) >= top &&
                     catalog_backup_by_place(self->target->catalog, source->marker.id, &row)))) {
             *own = source->marker;
             top = top_of(source);
         }
     }
-    if (!marker_find_life(own, known->life) && known->life != 0)
-        marker_add_life(own,
-            (struct life){ .id = known->life, .since = MIN(top, known->last_seq) });
-    while (own->life_count > 0 && marker_last_life(own)->id != known->life)
-        own->life_count--;
+    if (!marker_find_run(own, known->run_id) && known->run_id != 0)
+        marker_add_run(own,
+            (struct server_run){ .id = known->run_id, .since = MIN(top, known->last_seq) });
+    while (own->run_count > 0 && marker_last_run(own)->id != known->run_id)
+        own->run_count--;
     own->seq = known->last_seq;
     own->promoted_s = self->target->place.marker.promoted_s;
 }
@@ -291,35 +292,35 @@ history_rank(const struct run *self, unsigned index, uint64_t seq, enum row_role
 
 /* ---- the history of the restored primary --------------------------------------------------- */
 
-/* The life with the highest change stays the last. */
+/* The run with the highest change stays the last. */
 static void
-insert_life(struct marker *own, struct life life)
+insert_server_run(struct marker *own, struct server_run server_run)
 {
-    marker_add_life(own, life);
-    for (struct life *at = &own->lives[own->life_count - 1];
-         at > own->lives && at[-1].until > life.until; at--) {
+    marker_add_run(own, server_run);
+    for (struct server_run *at = &own->runs[own->run_count - 1];
+         at > own->runs && at[-1].until > server_run.until; at--) {
         at[0] = at[-1];
-        at[-1] = life;
+        at[-1] = server_run;
     }
 }
 
 static void
 add_lives(struct marker *own, const struct source *source, uint64_t restored_seq)
 {
-    for (size_t i = 0; i < source->marker.life_count; i++) {
-        struct life life = source->marker.lives[i];
-        const struct life *known = marker_find_life(own, life.id);
+    for (size_t i = 0; i < source->marker.run_count; i++) {
+        struct server_run server_run = source->marker.runs[i];
+        const struct server_run *known = marker_find_run(own, server_run.id);
 
-        life.until = MIN(end_of(source, &source->marker.lives[i]), restored_seq) + 1;
+        server_run.until = MIN(end_of(source, &source->marker.runs[i]), restored_seq) + 1;
         if (known)
-            own->lives[known - own->lives].until = MAX(known->until, life.until);
+            own->runs[known - own->runs].until = MAX(known->until, server_run.until);
         else
-            insert_life(own, life);
+            insert_server_run(own, server_run);
     }
 }
 
 /*
- * Each life ends with the last change that the restore has seen. So the next start compares the
+ * Each run ends with the last change that the restore has seen. So the next start compares the
  * backups that were read. An unseen backup with later changes is ahead, and stays untouched.
  */
 void

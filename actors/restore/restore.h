@@ -10,8 +10,8 @@
  *     markers, manifests ──▶ the base ──▶ plan ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                             whose content some copy has    or nothing
  *
- * The base is the newest complete state: a surviving catalog, or else a whole point. A restore takes
- * the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
+ * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
+ * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
  *
  * A drill is a restore without a target, and reads neither the primary nor the catalog. A restore
  * keeps no record of its progress: the next run finds the right files on the primary.
@@ -20,7 +20,7 @@
 #define ACTORS_RESTORE_RESTORE_H
 
 #include "actors/runtime/actor.h"
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 
 struct conf;
 

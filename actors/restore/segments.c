@@ -1,8 +1,8 @@
 /*
  * segments - opens the manifest of a backup, and reads its segments ahead.
  *
- * A manifest may have thousands of small segments, which manifest_open() reads one by one. Each read
- * would cost a round trip to a bucket, or a flush of a busy disk.
+ * A manifest may have thousands of small segments, which manifest_open() reads one by one. Each
+ * read would cost a round trip to a bucket, or a flush of a busy disk.
  */
 #include "actors/backup/manifest.h"
 #include "actors/restore/restore_internal.h"
@@ -81,7 +81,7 @@ enum outcome
 segments_read(const struct source *source, struct fiber *fiber, const char *index,
     struct manifest *manifest, struct report *report)
 {
-    static const struct backend_kind kind = { .traits = KEEPS_OVER_RESTART,
+    static const struct backend_kind kind = { .traits = IS_PERSISTENT,
         .read = ahead_read,
         .list = ahead_list,
         .directory = ahead_directory };

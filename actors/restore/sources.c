@@ -82,7 +82,7 @@ sources_open(struct run *self, struct view preferred, struct report *report)
             const unsigned traits = place_kind(backup->kind)->traits;
 
             if (!view_is(preferred, backup->name) && backup->receives && !backup->is_standby &&
-                (traits & KEEPS_OVER_RESTART) && is_far == !(traits & IS_NEAR))
+                (traits & IS_PERSISTENT) && is_far == !(traits & HAS_NO_NETWORK))
                 add_backup(self, backup);
         }
     return DONE;
@@ -230,7 +230,7 @@ read_marker(struct run *self, struct source *source, struct fiber *fiber, struct
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
     if (marker->seq > SEQ_MAX ||
-        (marker->life_count > 0 && marker_last_life(marker)->since > SEQ_MAX))
+        (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
@@ -370,9 +370,9 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;
-    walk.tells_closed = true;
+    walk.reports_denied = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
-        if (step == WALK_CLOSED || is_foreign(&walk))
+        if (step == WALK_DENIED || is_foreign(&walk))
             walk_prune(&walk);
         else if (!walk.entry.is_directory)
             has_left_out |= visit(run, source, walk.path);

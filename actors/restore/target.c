@@ -74,7 +74,7 @@ target_begin(struct run *self, uint64_t room_bytes, struct report *report)
             "the files at %.200s belong to another workspace. Correct the path, or move them away",
             args.place);
     outcome = target->kind->open(&primary->place.backend, &args, report);
-    if (outcome == DONE && target->place.is_empty && (target->kind->traits & IS_NEAR) &&
+    if (outcome == DONE && target->place.is_empty && (target->kind->traits & HAS_NO_NETWORK) &&
         target->kind->space(primary->place.backend, &space, report) == DONE &&
         space.free_bytes < room_bytes)
         return report_set(report, REFUSED, CAUSE_NO_SPACE,
@@ -184,10 +184,10 @@ prove_kept(struct wish *wish)
     struct run *run = wish->run;
     struct catalog_redirected known;
     struct catalog_backup backup;
-    char path[KEPT_PATH_BYTES];
+    char path[REDIRECTED_PATH_BYTES];
 
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count && is_released(wish, &known); i++) {
-        kept_path(path, known.content_id);
+        redirected_path(path, known.content_id);
         if (catalog_backup_by_place(run->target->catalog, run->sources[i].marker.id, &backup) &&
             catalog_is_holder(known.holders, backup.id) &&
             fetch_from(wish, &(struct copy_location){ i, path, false }))
@@ -330,8 +330,8 @@ target_put_directory(struct wish *wish)
 }
 
 /*
- * The row stays while some copy may exist, so no prune takes that copy. Any other row is doubted, and
- * stays only for a repeated restore. With --whole, another version must not pass for the file.
+ * The row stays while some copy may exist, so no prune takes that copy. Any other row is doubted,
+ * and stays only for a repeated restore. With --whole, another version must not pass for the file.
  */
 void
 target_put_missing(struct wish *wish)

@@ -49,7 +49,7 @@ add_copy(struct router *self, unsigned backup)
         .serial = conf->serial,
         .name = conf->name,
         .is_own = !conf->receives,
-        .is_cache = !(place_kind(conf->kind)->traits & KEEPS_OVER_RESTART),
+        .is_cache = !(place_kind(conf->kind)->traits & IS_PERSISTENT),
     };
     size_t at = self->copy_count++;
 

@@ -246,7 +246,7 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     if (outcome != DONE)
         return outcome;
     self->fibers = (struct fibers){ .owner = self, .limit = STEPS_MAX };
-    self->is_slow = !(a->primary_kind->traits & IS_NEAR);
+    self->is_slow = !(a->primary_kind->traits & HAS_NO_NETWORK);
     self->keeps_attributes = self->is_slow; /* only some file systems do not */
     self->host = host;
     self->args = a;

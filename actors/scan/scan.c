@@ -89,7 +89,8 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
         &(struct message){ .tag = SCANNED,
             .scanned = { self->order.backup, self->order.session, self->order.ticket,
                 view_of(self->after), self->files, self->bytes, is_over,
-                view_of(self->failure.text), !(self->source.place.kind->traits & IS_NEAR) } },
+                view_of(self->failure.text),
+                !(self->source.place.kind->traits & HAS_NO_NETWORK) } },
         &body);
 }
 
@@ -123,7 +124,7 @@ judge_failure(struct scanner *self, enum outcome outcome, const struct report *r
     if (report->cause == CAUSE_DAMAGED)
         return FINDING_DAMAGED;
     if (outcome == RETRY && report->cause != CAUSE_CONFLICT &&
-        !(self->source.place.kind->traits & IS_NEAR))
+        !(self->source.place.kind->traits & HAS_NO_NETWORK))
         self->failure = *report;
     return FINDING_UNREAD;
 }
@@ -140,7 +141,8 @@ has_time(const struct look *self, uint64_t mtime_ns)
         .has_no_mode = true };
 
     return !entry_difference(&self->entry, &wanted) ||
-        ((self->place.kind->traits & IS_NEAR) && mtime_is_near(self->entry.mtime_ns, mtime_ns));
+        ((self->place.kind->traits & HAS_NO_NETWORK) &&
+            mtime_is_near(self->entry.mtime_ns, mtime_ns));
 }
 
 static enum finding_kind
@@ -178,7 +180,9 @@ has_attributes(const struct expected *expected, const struct attributes *found)
         : view_equal(attributes_view(found), attributes_view(&expected->attributes));
 }
 
-/* A bad sector is an I/O error.  A bucket reports a wrong checksum of a later piece as a conflict. */
+/*
+ * A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict.
+ */
 static enum finding_kind
 judge_content(struct look *self)
 {
@@ -206,7 +210,8 @@ judge_content(struct look *self)
     content_hash_free(&hash);
     free(reading.into);
     if (outcome != DONE &&
-        self->report.cause != (self->place.kind->traits & IS_NEAR ? CAUSE_IO : CAUSE_CONFLICT))
+        self->report.cause !=
+            (self->place.kind->traits & HAS_NO_NETWORK ? CAUSE_IO : CAUSE_CONFLICT))
         return judge_failure(self->scanner, outcome, &self->report);
     return is_right ? NO_DIFFERENCE : FINDING_DAMAGED;
 }
@@ -441,7 +446,7 @@ visit(struct scanner *self, struct blocking place, const char *path, const struc
         (entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path))) ||
         (self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING))
         free(look);
-    else if (place.kind->traits & IS_NEAR)
+    else if (place.kind->traits & HAS_NO_NETWORK)
         look_job(place.fiber, self, look, NULL);
     else
         fiber_start(&self->fibers, look_job, NULL, look);

@@ -26,24 +26,24 @@ enum {
 };
 
 void
-http_init(struct http all[GATEWAYS])
+gateways_init(struct gateway_process all[GATEWAYS])
 {
-    all[HTTP_API] = (struct http){ .listener = -1 };
-    all[HTTP_S3] = (struct http){ .listener = -1, .is_s3 = true };
+    all[GATEWAY_API] = (struct gateway_process){ .listener = -1 };
+    all[GATEWAY_S3] = (struct gateway_process){ .listener = -1, .is_s3 = true };
 }
 
 static void
-log_failure(struct http *self, const char *reason)
+log_failure(struct gateway_process *self, const char *reason)
 {
-    if (!self->is_told)
+    if (!self->is_logged)
         LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
-    self->is_told = true;
+    self->is_logged = true;
 }
 
 /* ---- the socket ---------------------------------------------------------------------------- */
 
 static void
-close_listener(struct http *self)
+close_listener(struct gateway_process *self)
 {
     if (self->listener >= 0)
         close(self->listener);
@@ -54,7 +54,7 @@ close_listener(struct http *self)
 
 /* Listens at the configured address, unless the listener already does. */
 static bool
-listen_as(struct http *self, const struct conf *conf)
+listen_as(struct gateway_process *self, const struct conf *conf)
 {
     const char *host = self->is_s3 ? conf->s3.host : conf->http.host;
     const uint64_t port = self->is_s3 ? conf->s3.port : conf->http.port;
@@ -107,7 +107,7 @@ add_keys(json_t *keys, const struct conf *conf, bool is_s3)
 }
 
 static bool
-loses_key(const struct http *self, const struct conf *conf)
+loses_key(const struct gateway_process *self, const struct conf *conf)
 {
     json_t *keys = add_keys(json_object(), conf, self->is_s3);
     const size_t count = json_object_size(keys);
@@ -119,17 +119,17 @@ loses_key(const struct http *self, const struct conf *conf)
 }
 
 static void
-note_start(struct http *self, const struct conf *conf)
+note_start(struct gateway_process *self, const struct conf *conf)
 {
-    self->living = memory_resize(self->living, (self->living_count + 1) * sizeof *self->living);
-    self->living[self->living_count++] = self->gateway;
+    self->running = memory_resize(self->running, (self->running_count + 1) * sizeof *self->running);
+    self->running[self->running_count++] = self->pid;
     self->keys = add_keys(self->keys ? self->keys : json_object(), conf, self->is_s3);
 }
 
 /* ---- the process --------------------------------------------------------------------------- */
 
 static void
-start(struct http *self, const struct conf *conf)
+start(struct gateway_process *self, const struct conf *conf)
 {
     char *program = program_beside("knarr-gateway"),
          *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
@@ -139,13 +139,12 @@ start(struct http *self, const struct conf *conf)
     const struct inheritance gets = { .environment = excerpt_environment(),
         .socket = self->listener,
         .input = excerpt_write(conf, self->is_s3, curve_gateway_key()) };
-    const int error =
-        gets.input < 0 ? errno : program_spawn(&self->gateway, program, arguments, gets);
+    const int error = gets.input < 0 ? errno : program_spawn(&self->pid, program, arguments, gets);
 
     if (error != 0) {
         char *reason = memory_print("%s: %s", program, strerror(error));
 
-        self->gateway = 0;
+        self->pid = 0;
         log_failure(self, reason);
         free(reason);
     }
@@ -171,23 +170,23 @@ stamp_of(const char *path)
  * look, or -1.
  */
 static int
-follow_users(struct http *self, const struct conf *conf)
+follow_users(struct gateway_process *self, const struct conf *conf)
 {
     uint64_t stamp;
 
     if (self->is_s3 || conf->http.root_key)
         return -1;
     stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
-    if (self->gateway > 0 && stamp != self->users_stamp) {
-        kill(self->gateway, SIGHUP);
-        self->gateway = 0;
+    if (self->pid > 0 && stamp != self->users_stamp) {
+        kill(self->pid, SIGHUP);
+        self->pid = 0;
     }
     self->users_stamp = stamp;
     return USERS_MS;
 }
 
 static int
-keep(struct http *self, const struct conf *conf)
+keep(struct gateway_process *self, const struct conf *conf)
 {
     const uint64_t now_ms = clock_ms();
     int look_ms;
@@ -202,45 +201,45 @@ keep(struct http *self, const struct conf *conf)
         return -1;
     }
     look_ms = follow_users(self, conf);
-    if (self->gateway > 0)
+    if (self->pid > 0)
         return look_ms;
-    if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->again_ms == 0)
-        self->again_ms = now_ms + STANDBY_MS;
-    if (now_ms < self->again_ms)
-        return (int) (self->again_ms - now_ms);
+    if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->restart_ms == 0)
+        self->restart_ms = now_ms + STANDBY_MS;
+    if (now_ms < self->restart_ms)
+        return (int) (self->restart_ms - now_ms);
     self->began_ms = now_ms;
     if (listen_as(self, conf))
         start(self, conf);
-    if (self->gateway > 0) {
+    if (self->pid > 0) {
         note_start(self, conf);
         return look_ms;
     }
-    self->again_ms = now_ms + DELAY_MOST_MS;
+    self->restart_ms = now_ms + DELAY_MOST_MS;
     return DELAY_MOST_MS;
 }
 
 int
-http_keep(struct http all[GATEWAYS], const struct conf *conf)
+gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf)
 {
-    const int api_ms = keep(&all[HTTP_API], conf), s3_ms = keep(&all[HTTP_S3], conf);
+    const int api_ms = keep(&all[GATEWAY_API], conf), s3_ms = keep(&all[GATEWAY_S3], conf);
 
     return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
 }
 
 void
-http_replace(struct http all[GATEWAYS], const struct conf *conf)
+gateways_replace(struct gateway_process all[GATEWAYS], const struct conf *conf)
 {
-    for (struct http *self = all; self < all + GATEWAYS; self++) {
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
         if (loses_key(self, conf)) {
-            while (self->living_count > 0)
-                kill(self->living[--self->living_count], SIGKILL);
+            while (self->running_count > 0)
+                kill(self->running[--self->running_count], SIGKILL);
             json_object_clear(self->keys);
-        } else if (self->gateway > 0) {
-            kill(self->gateway, SIGHUP);
+        } else if (self->pid > 0) {
+            kill(self->pid, SIGHUP);
         }
-        self->gateway = 0;
-        self->again_ms = 0;
-        self->is_told = false;
+        self->pid = 0;
+        self->restart_ms = 0;
+        self->is_logged = false;
     }
 }
 
@@ -248,7 +247,7 @@ http_replace(struct http all[GATEWAYS], const struct conf *conf)
 
 /* 0, unless the gateway had a short life. */
 static uint64_t
-next_delay(const struct http *self)
+next_delay(const struct gateway_process *self)
 {
     if (clock_ms() - self->began_ms >= SOON_MS)
         return 0;
@@ -258,11 +257,11 @@ next_delay(const struct http *self)
 }
 
 static void
-note_end(struct http *self, int status)
+note_end(struct gateway_process *self, int status)
 {
-    self->gateway = 0;
+    self->pid = 0;
     self->delay_ms = next_delay(self);
-    self->again_ms = clock_ms() + self->delay_ms;
+    self->restart_ms = clock_ms() + self->delay_ms;
     if (self->delay_ms < DELAY_MOST_MS)
         LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
             WIFSIGNALED(status) ? "signal" : "status",
@@ -270,41 +269,41 @@ note_end(struct http *self, int status)
 }
 
 void
-http_reap(struct http all[GATEWAYS], pid_t ended, int status)
+gateways_reap(struct gateway_process all[GATEWAYS], pid_t ended, int status)
 {
-    for (struct http *self = all; self < all + GATEWAYS; self++) {
-        for (size_t i = 0; i < self->living_count; i++)
-            if (ended == self->living[i])
-                self->living[i] = self->living[--self->living_count];
-        if (ended == self->gateway)
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
+        for (size_t i = 0; i < self->running_count; i++)
+            if (ended == self->running[i])
+                self->running[i] = self->running[--self->running_count];
+        if (ended == self->pid)
             note_end(self, status);
     }
 }
 
 /* A load balancer can safely repeat a refused connection, but not a broken connection. */
 void
-http_leave(struct http all[GATEWAYS])
+gateways_begin_stop(struct gateway_process all[GATEWAYS])
 {
-    for (struct http *self = all; self < all + GATEWAYS; self++) {
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
         close_listener(self);
-        if (self->gateway > 0)
-            kill(self->gateway, SIGTERM);
+        if (self->pid > 0)
+            kill(self->pid, SIGTERM);
     }
 }
 
 void
-http_stop(struct http all[GATEWAYS], uint64_t by_ms)
+gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
 {
     const struct timespec pause = { 0, LOOK_MS * 1000000 };
 
-    for (struct http *self = all; self < all + GATEWAYS; self++) {
-        while (self->gateway > 0 && waitpid(self->gateway, NULL, WNOHANG) == 0) {
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
+        while (self->pid > 0 && waitpid(self->pid, NULL, WNOHANG) == 0) {
             if (clock_ms() >= by_ms)
-                kill(self->gateway, SIGKILL);
+                kill(self->pid, SIGKILL);
             nanosleep(&pause, NULL);
         }
-        free(self->living);
+        free(self->running);
         json_decref(self->keys);
-        *self = (struct http){ .listener = -1, .is_s3 = self->is_s3 };
+        *self = (struct gateway_process){ .listener = -1, .is_s3 = self->is_s3 };
     }
 }

@@ -15,47 +15,47 @@
 #include <jansson.h>
 #include <sys/types.h>
 
-enum { HTTP_API, HTTP_S3, GATEWAYS };
+enum { GATEWAY_API, GATEWAY_S3, GATEWAYS };
 
-struct http {
+struct gateway_process {
     bool is_s3;
     int listener; /* or -1 */
     char *host;   /* address of the listener */
     uint64_t port;
-    pid_t gateway; /* or 0 */
-    pid_t *living; /* `gateway`, and the gateways that finish their requests */
-    size_t living_count;
+    pid_t pid;      /* or 0 */
+    pid_t *running; /* `pid`, and the gateways that finish their requests */
+    size_t running_count;
     json_t *keys;         /* a set: the keys of ov.conf that these gateways accept */
     uint64_t began_ms;    /* start of the gateway, or of the last attempt to listen */
-    uint64_t again_ms;    /* earliest time of the next start */
+    uint64_t restart_ms;  /* earliest time of the next start */
     uint64_t delay_ms;    /* delay of the next start */
-    bool is_told;         /* the log has the reason for missing HTTP */
-    uint64_t users_stamp; /* of /etc/passwd and /etc/group, before the start of `gateway` */
+    bool is_logged;       /* the log has the reason for missing HTTP */
+    uint64_t users_stamp; /* of /etc/passwd and /etc/group, before the start of `pid` */
 };
 
 /* Every function takes both gateways. */
-void http_init(struct http[GATEWAYS]);
+void gateways_init(struct gateway_process[GATEWAYS]);
 
 /*
- * Starts the gateways if necessary; for the supervisor's loop.  Returns the longest time until the
+ * Start the gateways if necessary; for the supervisor's loop.  Returns the longest time until the
  * next call in ms; -1: no limit.
  */
-int http_keep(struct http[GATEWAYS], const struct conf *);
+int gateways_supervise(struct gateway_process[GATEWAYS], const struct conf *);
 
 /*
  * After a reload: starts new gateways, while the old gateways finish their requests.  If the reload
  * removes or changes a key, the old gateways end at once, because they still accept that key.
  */
-void http_replace(struct http[GATEWAYS], const struct conf *);
+void gateways_replace(struct gateway_process[GATEWAYS], const struct conf *);
 
 /* Call for each child process that has ended. */
-void http_reap(struct http[GATEWAYS], pid_t ended, int status);
+void gateways_reap(struct gateway_process[GATEWAYS], pid_t ended, int status);
 
 /*
- * http_leave() asks the gateways to end.  http_stop() waits for the end, and kills the gateways after
- * `by_ms`.
+ * gateways_begin_stop() asks the gateways to end. gateways_stop() waits for the end, and kills the
+ * gateways after `by_ms`.
  */
-void http_leave(struct http[GATEWAYS]);
-void http_stop(struct http[GATEWAYS], uint64_t by_ms);
+void gateways_begin_stop(struct gateway_process[GATEWAYS]);
+void gateways_stop(struct gateway_process[GATEWAYS], uint64_t by_ms);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/server/places/identity.h"
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/server/places/workers.h"
 #include "actors/verifier/proxy.h"
 #include "base/log.h"
@@ -24,7 +24,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
 
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
-    outcome = timed_look(kind, &args, NULL, patience_ms, &place, report);
+    outcome = timed_place_call(kind, &args, NULL, patience_ms, &place, report);
     if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
         (args.is_primary || place.shape == SHAPE_UNKNOWN))
         outcome = place_read_shape(kind, &args, &place, report);
@@ -60,7 +60,7 @@ check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *
         if (!reaches_workers && place_kind(backend->kind) == &proxy_kind)
             continue;
         outcome = look_for_encryption(conf, backend,
-            i == 0 ? PRIMARY_LOOK_TIMEOUT_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
+            i == 0 ? PRIMARY_TIMEOUT_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
         if (is_encrypted)
             return refuse_new_key(conf, backend, report);
         if (outcome != DONE && i == 0)
@@ -72,16 +72,16 @@ check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *
 static enum outcome
 make_by_command(const struct conf *conf, struct report *report)
 {
-    struct visit visit;
+    struct place_access visit;
     enum outcome outcome;
 
     if (!key_store_is_empty(conf))
         return key_store_of(conf)->make(conf, report); /* names the obstacle */
-    outcome = visit_open(&visit, conf, report);
+    outcome = place_access_open(&visit, conf, report);
     outcome = check_unencrypted(conf, outcome == DONE, report);
     if (outcome == DONE)
         outcome = key_store_of(conf)->make(conf, report);
-    visit_close(&visit);
+    place_access_close(&visit);
     return outcome;
 }
 

@@ -9,7 +9,7 @@
 #include "conf/conf.h"
 
 /*
- * Runs the checks of serve(), and changes nothing. No server may use the workspace.
+ * Run the checks of serve(), and change nothing. No server may use the workspace.
  * REFUSED: a start would end with this report. RETRY: a start would wait for the primary.
  */
 enum outcome preflight_check(const struct conf *, struct report *);

@@ -42,8 +42,8 @@ keep_old(struct server *s, const struct report *refused)
 
     conf_free(&s->conf->next);
     if (!workers_are_expected(s->conf))
-        workers_leave(&s->workers); /* the next reload may name another endpoint */
-    workers_reach(&s->workers, s->conf, false, &untold);
+        workers_close(&s->workers); /* the next reload may name another endpoint */
+    workers_open(&s->workers, s->conf, false, &untold);
     end(s, refused);
 }
 
@@ -72,7 +72,7 @@ begin(struct server *s)
     } else if (server_check_descriptors(next, &report) != DONE ||
         (next->http.is_on && check_tls(&next->http.listener, &report) != DONE) ||
         check_tls(&next->s3.listener, &report) != DONE ||
-        workers_reach(&s->workers, next, false, &report) != DONE ||
+        workers_open(&s->workers, next, false, &report) != DONE ||
         (s->accepted.name[0] && !s->accepted.is_removal &&
             acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
         keep_old(s, &report);
@@ -86,7 +86,7 @@ begin(struct server *s)
 static void
 take_asked(struct server *s)
 {
-    const struct message *m = envelope_message(s->asked[0]);
+    const struct message *m = envelope_message(s->requests[0]);
 
     s->request = m->tag == RELOAD ? m->reload.id : m->accept.id;
     s->keeps_coverage = m->tag == RELOAD && m->reload.keeps_coverage;
@@ -94,16 +94,16 @@ take_asked(struct server *s)
         s->accepted = (struct acceptance){ .is_forced = m->accept.forced, .is_served = true };
         snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->accept.backup));
     }
-    envelope_close(&s->asked[0]);
-    memmove(s->asked, s->asked + 1, --s->asked_count * sizeof(struct envelope *));
+    envelope_close(&s->requests[0]);
+    memmove(s->requests, s->requests + 1, --s->request_count * sizeof(struct envelope *));
 }
 
 void
 reload_work(struct server *s)
 {
-    while (!s->conf->next && (s->wants_reload || s->asked_count > 0)) {
+    while (!s->conf->next && (s->wants_reload || s->request_count > 0)) {
         s->wants_reload = false;
-        if (s->asked_count > 0)
+        if (s->request_count > 0)
             take_asked(s);
         begin(s);
     }
@@ -121,7 +121,7 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
     }
     if (replication_follow(s, report) != DONE)
         return REFUSED;
-    http_replace(s->http, s->conf); /* before the answer */
+    gateways_replace(s->gateways, s->conf); /* before the answer */
     end(s, NULL);
     log_setup((enum log_level) s->conf->log_level, s->conf->log_json);
     return DONE;
@@ -135,8 +135,9 @@ reload_receive(struct server *s, struct envelope **envelope, struct report *repo
     if (m->tag == RECONFIGURED)
         return on_reconfigured(s, &m->reconfigured, report);
     if (m->tag == RELOAD || m->tag == ACCEPT) {
-        s->asked = memory_resize(s->asked, (s->asked_count + 1) * sizeof(struct envelope *));
-        s->asked[s->asked_count++] = *envelope;
+        s->requests =
+            memory_resize(s->requests, (s->request_count + 1) * sizeof(struct envelope *));
+        s->requests[s->request_count++] = *envelope;
         *envelope = NULL;
     }
     return DONE;
@@ -145,8 +146,8 @@ reload_receive(struct server *s, struct envelope **envelope, struct report *repo
 void
 reload_fini(struct server *s)
 {
-    while (s->asked_count > 0)
-        envelope_close(&s->asked[--s->asked_count]);
-    free(s->asked);
+    while (s->request_count > 0)
+        envelope_close(&s->requests[--s->request_count]);
+    free(s->requests);
     reload_report_fini(&s->reload_report);
 }

@@ -11,12 +11,12 @@ add(struct reload_report *reload_report, const struct message_reload_item *reloa
 {
     struct message message = { .tag = RELOAD_ITEM, .reload_item = *reload_item };
 
-    if (reload_report->room - reload_report->used < HEADER_BYTES_MAX) {
-        reload_report->room = reload_report->used + 4 * HEADER_BYTES_MAX;
-        reload_report->at = memory_resize(reload_report->at, reload_report->room);
+    if (reload_report->capacity - reload_report->used < HEADER_BYTES_MAX) {
+        reload_report->capacity = reload_report->used + 4 * HEADER_BYTES_MAX;
+        reload_report->at = memory_resize(reload_report->at, reload_report->capacity);
     }
     reload_report->used += message_pack(&message, reload_report->at + reload_report->used,
-        reload_report->room - reload_report->used);
+        reload_report->capacity - reload_report->used);
     reload_report->count++;
 }
 

@@ -2,8 +2,8 @@
 #define ACTORS_SERVER_RELOAD_REPORT_H
 
 /*
- * reload_report - the differences and mistakes that a reload finds in the configuration, for the log and
- * for the client.
+ * reload_report - the differences and mistakes that a reload finds in the configuration, for the
+ * log and for the client.
  */
 
 #include "actors/runtime/actor.h"
@@ -11,15 +11,15 @@
 
 struct reload_report { /* RELOAD_ITEM messages, one after the other */
     char *at;
-    size_t used, room;
+    size_t used, capacity;
     uint64_t count;
 };
 
-/* The new configuration, if a server with `old` can use it without a restart; else NULL. */
+/* Read the new configuration. NULL unless a server with `old` can use it without a restart. */
 struct conf *reload_report_read(struct reload_report *, const struct conf *old, const char *named);
 
 /*
- * Writes the remarks to the log and, if `request` is not 0, to the router.  `refused`: the reason
+ * Write the items to the log and, if `request` is not 0, to the router.  `refused`: the reason
  * if the new configuration is not used; else NULL.
  */
 void reload_report_send(const struct reload_report *, struct inbox *, uint64_t request,

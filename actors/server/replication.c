@@ -49,7 +49,7 @@ remove_plain_indexes(const struct server *s, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    outcome = backend_do(kind, directory,
+    outcome = backend_change(kind, directory,
         &(struct change){ .kind = REMOVE_TREE, .path = PLAIN_INDEXES, .seq = 1 }, NULL, report);
     kind->close(&directory);
     return outcome;
@@ -92,7 +92,7 @@ describe_backups(const struct server *s, const struct conf *conf, struct journal
         const struct conf_backend *backend = &conf->backups[b];
         const struct known_place *place = &s->places.backups[b];
         const struct backend_kind *kind = backend_kind_of(conf, backend);
-        const bool forgets = !(kind->traits & KEEPS_OVER_RESTART);
+        const bool forgets = !(kind->traits & IS_PERSISTENT);
 
         backups[b] = (struct journal_backup){
             .name = backend->name,
@@ -121,7 +121,7 @@ describe_next(void *context, struct catalog *catalog, uint64_t absent,
         return REFUSED;
     if (s->keeps_coverage && places_check_coverage(s->conf, s->conf->next, catalog, report) != DONE)
         return REFUSED;
-    if (s->accepted.name[0] && !*lost && acceptance_note(&s->accepted, catalog, report) != DONE)
+    if (s->accepted.name[0] && !*lost && acceptance_commit(&s->accepted, catalog, report) != DONE)
         return REFUSED;
     places_read(s->conf->next, catalog, &s->places);
     describe_backups(s, s->conf->next, backups);
@@ -141,7 +141,7 @@ start_journal(struct server *s, struct report *report)
     args->marker = &s->places.primary;
     args->primary_directory = s->workspace.primary >= 0 ? &s->workspace.primary : NULL;
     args->backup_count = (unsigned) s->conf->backup_count;
-    args->takes_over = s->primary_kind->traits & KEEPS_OVER_RESTART;
+    args->takes_over = s->primary_kind->traits & IS_PERSISTENT;
     args->since = s->since;
     args->is_forced = s->node.role.forced;
     args->describe = describe_next;

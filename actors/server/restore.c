@@ -12,7 +12,7 @@
 #include "actors/journal/journal.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/server/serve.h"
 #include "actors/server/server.h"
 #include "base/clock.h"
@@ -26,7 +26,7 @@ enum { STOP_MS = 1000 };
 
 struct rescuing {
     struct restore_target target; /* first: the actor hands back a pointer to it */
-    struct rescue *wish;
+    struct restore_options *wish;
     struct server server;
 };
 
@@ -70,18 +70,17 @@ begin_changes(struct restore_target *target, struct report *report)
 {
     struct rescuing *self = (struct rescuing *) target;
     const struct conf *conf = self->server.conf;
-    const struct rescue *wish = self->wish;
+    const struct restore_options *wish = self->wish;
     char *command = memory_print("knarr restore%s%s%s%s", *wish->backup ? " " : "", wish->backup,
         wish->is_whole ? " --whole" : "", wish->takes_unlisted ? " --unlisted" : "");
-    enum outcome outcome = workspace_note_restoring(&self->server.workspace, command, report);
+    enum outcome outcome = workspace_set_restoring(&self->server.workspace, command, report);
     struct place place = target->place;
 
     free(command);
     self->server.workspace.is_new = false;
     memcpy(target->marker.id, target->known.id, PLACE_ID_BYTES);
     if (outcome == DONE && !place.marker.id[0])
-        outcome = place_look_at(conf, &conf->primary, &target->marker, SCAN_LOOK_TIMEOUT_MS, &place,
-            report);
+        outcome = place_mark_timed(conf, &conf->primary, &target->marker, &place, report);
     if (!target->marker.id[0])
         memcpy(target->marker.id, place.marker.id, PLACE_ID_BYTES);
     return outcome == DONE && !target->catalog ? open_catalog(self, report) : outcome;
@@ -91,7 +90,7 @@ static enum outcome
 know_workspace(struct rescuing *self, struct report *report)
 {
     struct server *s = &self->server;
-    enum outcome outcome = primary_know(s->conf, &s->workspace, &self->target.known, report);
+    enum outcome outcome = primary_load_known(s->conf, &s->workspace, &self->target.known, report);
     char name[32] = "";
 
     if (outcome != DONE && report->cause == CAUSE_DAMAGED) {
@@ -112,12 +111,11 @@ open_target(struct rescuing *self, struct report *report)
     const struct conf_backend *primary = &s->conf->primary;
     enum outcome outcome = server_take_lease(s, true, report);
 
-    if (!place_is_kept(primary))
+    if (!place_is_persistent(primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in memory. Configure a directory or a bucket first");
     if (outcome == DONE)
-        outcome =
-            place_look_at(s->conf, primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &target->place, report);
+        outcome = place_inspect_timed(s->conf, primary, PRIMARY_TIMEOUT_MS, &target->place, report);
     if (outcome == DONE)
         outcome = place_check_shape(&target->place, &target->args, report);
     if (outcome == DONE)
@@ -126,8 +124,8 @@ open_target(struct rescuing *self, struct report *report)
         outcome = know_workspace(self, report);
     if (outcome != DONE)
         return outcome;
-    target->is_described =
-        judge_primary(&target->known, primary->place, &target->place, report) != SET_ASIDE &&
+    target->is_described = ownership_decide_start(&target->known, primary->place, &target->place,
+                               report) != START_SET_ASIDE &&
         target->known.is_known && strcmp(target->known.id, target->place.marker.id) == 0;
     return target->place.marker.name[0] ? REFUSED : DONE; /* the place of a backup */
 }
@@ -142,8 +140,8 @@ commit(struct rescuing *self, struct report *report)
     if (!target->is_complete)
         catalog_forget_passed(target->catalog, catalog_head(target->catalog));
     if (outcome == DONE)
-        outcome = primary_note_restored(self->server.conf, target, report);
-    return outcome == DONE ? workspace_note_restoring(&self->server.workspace, NULL, report)
+        outcome = primary_commit_restore(self->server.conf, target, report);
+    return outcome == DONE ? workspace_set_restoring(&self->server.workspace, NULL, report)
                            : outcome;
 }
 
@@ -173,7 +171,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
     struct place place;
 
     backend_args_of(conf, backup, &args);
-    if (place_look_at(conf, backup, NULL, PRIMARY_LOOK_TIMEOUT_MS, &place, report) != DONE ||
+    if (place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, report) != DONE ||
         place_check_shape(&place, &args, report) != DONE)
         return REFUSED;
     if (!place.marker.name[0])
@@ -181,7 +179,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
             "%.200s has no marker of a backup. Is its disk mounted?", backup->place);
     marker = place.marker;
     marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
-    return place_look_at(conf, backup, &marker, SCAN_LOOK_TIMEOUT_MS, &place, report);
+    return place_mark_timed(conf, backup, &marker, &place, report);
 }
 
 /* A drill needs no workspace, so its disk may be dead. */
@@ -200,7 +198,7 @@ start(struct rescuing *self, struct report *report)
     if (outcome == DONE && args.target)
         outcome = open_target(self, report);
     if (outcome == DONE)
-        outcome = workers_reach(&s->workers, s->conf, false, report);
+        outcome = workers_open(&s->workers, s->conf, false, report);
     if (outcome == DONE && self->wish->promoted)
         outcome = mark_promoted(s->conf, self->wish->promoted, report);
     if (outcome == DONE)
@@ -265,12 +263,12 @@ stop(struct rescuing *self)
     struct server *s = &self->server;
     uint64_t by_ms;
 
-    actors_stop_by(clock_ms() + PRIMARY_LOOK_TIMEOUT_MS);
+    actors_stop_by(clock_ms() + PRIMARY_TIMEOUT_MS);
     actor_stop(&s->restore);
     by_ms = clock_ms() + STOP_MS;
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         self->wish->has_hung |= !actor_stop_by(&s->backups[i], by_ms);
-    workers_leave(&s->workers);
+    workers_close(&s->workers);
     actor_stop(&s->renewer);
     bucket_lease_free(&s->lease);
     catalog_close(&self->target.catalog);
@@ -279,7 +277,7 @@ stop(struct rescuing *self)
 }
 
 enum outcome
-serve_restore(struct conf *conf, struct rescue *wish, struct report *report)
+serve_restore(struct conf *conf, struct restore_options *wish, struct report *report)
 {
     struct rescuing *self = memory_new(sizeof *self);
     enum outcome outcome;

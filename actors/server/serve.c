@@ -123,7 +123,7 @@ reap(struct server *s)
     pid_t ended;
 
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
-        http_reap(s->http, ended, status);
+        gateways_reap(s->gateways, ended, status);
         watchers_reap(s, ended, status);
     }
 }
@@ -191,8 +191,8 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome =
-            server_receive(s, watchers_keep(s, http_keep(s->http, s->conf)), &envelope, report);
+        outcome = server_receive(s, watchers_supervise(s, gateways_supervise(s->gateways, s->conf)),
+            &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope_message(envelope));
         else if (envelope)
@@ -222,14 +222,14 @@ server_check_descriptors(const struct conf *conf, struct report *report)
 
 /* Renews the lease from now on, because the check of the primary's marker may take long. */
 enum outcome
-server_take_lease(struct server *s, bool takes_over, struct report *report)
+server_take_lease(struct server *s, bool is_forced, struct report *report)
 {
     enum outcome outcome;
 
     if (s->renewer)
         return DONE;
-    outcome = takes_over ? bucket_lease_take_over(&s->lease, s->conf, report)
-                         : bucket_lease_take(&s->lease, s->conf, &s->workspace, report);
+    outcome = is_forced ? bucket_lease_force(&s->lease, s->conf, report)
+                        : bucket_lease_take(&s->lease, s->conf, &s->workspace, report);
     if (outcome != DONE || !s->lease)
         return outcome;
     s->renewer = actor_start(&bucket_lease_actor, "lease", s->lease, report);
@@ -278,9 +278,9 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = begin_primary(s, report);
     if (outcome == DONE)
-        outcome = workers_reach(&s->workers, s->conf, false, report);
+        outcome = workers_open(&s->workers, s->conf, false, report);
     if (outcome == DONE)
-        outcome = places_know(s->conf, s->workspace.directory, &s->places, report);
+        outcome = places_load(s->conf, s->workspace.directory, &s->places, report);
     if (outcome == DONE)
         outcome = catalog_open(&s->catalog, s->workspace.directory, report);
     if (outcome == DONE)
@@ -325,8 +325,8 @@ stop(struct server *s)
     bool has_served = s->router != NULL;
 
     watchers_stop(s);
-    http_leave(s->http);
-    http_stop(s->http, clock_ms() + REQUESTS_MS);
+    gateways_begin_stop(s->gateways);
+    gateways_stop(s->gateways, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
     actor_stop_by(&s->restore, 0);
     actor_stop(&s->router);
@@ -366,9 +366,9 @@ server_new(struct conf *conf, const char *named)
     s->conf = conf;
     s->named = named;
     backend_args_of(conf, &conf->primary, &primary);
-    backend_args_keep(&s->primary, &primary);
+    backend_args_copy(&s->primary, &primary);
     s->primary_kind = backend_kind_of(conf, &conf->primary);
-    http_init(s->http);
+    gateways_init(s->gateways);
     s->inbox = inbox_open("supervisor");
     return s;
 }
@@ -378,7 +378,7 @@ server_free(struct server *s)
 {
     inbox_close(&s->inbox);
     close(s->signals);
-    backend_args_drop(&s->primary);
+    backend_args_fini(&s->primary);
     reload_fini(s);
     free(s->late);
     free(s);
@@ -408,7 +408,7 @@ static void
 end_late(struct server *s, enum outcome outcome)
 {
     if (replication_await_late(s, clock_ms() + LATE_MS)) {
-        workers_leave(&s->workers);
+        workers_close(&s->workers);
         return;
     }
     LOG(WARN, "ended_without", "actors=%zu", s->late_count);
@@ -451,7 +451,7 @@ serve(struct conf **conf, const char *named, const char *node, struct report *re
         outcome = run(s, report);
     stop(s);
     if (s->node.has_next_role && !s->is_ending) {
-        workers_leave(&s->workers);
+        workers_close(&s->workers);
         node_change_role(s);
     }
     end_late(s, outcome);

@@ -12,13 +12,14 @@
 #include "conf/conf.h"
 
 /*
- * DONE after a request to stop; else the report has the reason.  `named` is the argument of
- * --config, and `node` of --node; or NULL. SIGHUP reads the configuration again and replaces *conf.
+ * Run the server. DONE after a request to stop; else the report has the reason. `named` is the
+ * argument of --config, and `node` of --node; or NULL. SIGHUP reads the configuration again and
+ * replaces *conf.
  */
 enum outcome serve(struct conf **conf, const char *named, const char *node, struct report *);
 
 /* A restore or a drill, while no server runs. */
-struct rescue {
+struct restore_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
     bool is_whole, takes_unlisted;
@@ -28,7 +29,7 @@ struct rescue {
     bool has_hung; /* a result: a thread is left behind, so end the program with _exit() */
 };
 
-/* Runs a server that has no clients, and whose backups only answer reads. */
-enum outcome serve_restore(struct conf *, struct rescue *, struct report *);
+/* Run a server that has no clients, and whose backups only answer reads. */
+enum outcome serve_restore(struct conf *, struct restore_options *, struct report *);
 
 #endif

@@ -7,7 +7,7 @@
  *     serve.c         the catalog, the reader, replication, encryption, policy, router
  *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
- *     rescue.c        restores and drills
+ *     restore.c       restores and drills
  *     node.c          the role in a cluster
  *
  * Only the supervisor uses this structure, in the program's first thread.
@@ -33,7 +33,7 @@ struct server {
     struct bucket_lease *lease; /* NULL: the primary is not in a bucket */
     struct actor *renewer;      /* renews the lease; or NULL */
 
-    struct http http[GATEWAYS];
+    struct gateway_process gateways[GATEWAYS];
     struct watcher_child *watchers;
 
     struct inbox *inbox;
@@ -64,8 +64,8 @@ struct server {
     size_t late_count;
 
     /* reload.c */
-    struct envelope **asked; /* RELOAD and ACCEPT that wait, the oldest first */
-    size_t asked_count;
+    struct envelope **requests; /* RELOAD and ACCEPT that wait, the oldest first */
+    size_t request_count;
     uint64_t request;                   /* the router's number for the reload in progress, or 0 */
     bool keeps_coverage;                /* as in its RELOAD */
     struct reload_report reload_report; /* of that reload */
@@ -74,12 +74,12 @@ struct server {
 
 /* serve.c */
 /*
- * Waits for one message.  NULL: a timeout, or a signal.  A FATAL message becomes RETRY, with the
+ * Wait for one message.  NULL: a timeout, or a signal.  A FATAL message becomes RETRY, with the
  * reason.
  */
 enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
-/* Of a primary in a bucket. Only an operator's command `takes_over` from another server. */
-enum outcome server_take_lease(struct server *, bool takes_over, struct report *);
+/* Take the lease of a primary in a bucket. `is_forced`: from another server, for an operator. */
+enum outcome server_take_lease(struct server *, bool is_forced, struct report *);
 void server_forbid_dumps(void);
 size_t server_connections_max(const struct conf *);
 /* The file descriptors for all places, without those for clients. */
@@ -88,8 +88,8 @@ uint64_t server_descriptors_needed(const struct conf *);
 enum outcome server_check_descriptors(const struct conf *, struct report *);
 
 /* watchers.c */
-/* Starts and ends watchers as the configuration says. Returns `wait_ms`, or a shorter time. */
-int watchers_keep(struct server *, int wait_ms);
+/* Start and end watchers as the configuration says. Returns `wait_ms`, or a shorter time. */
+int watchers_supervise(struct server *, int wait_ms);
 void watchers_reap(struct server *, pid_t ended, int status);
 void watchers_stop(struct server *);
 
@@ -100,25 +100,25 @@ enum outcome node_start(struct server *, struct report *);
 void node_stop_link(struct server *);
 _Noreturn void node_change_role(struct server *); /* after the stop */
 
-/* rescue.c: passes a DRILL on. The first drill starts the actor. */
+/* restore.c: pass a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, const struct message *);
 
 /* replication.c */
 enum outcome replication_start_backups(struct server *, struct report *); /* in the empty slots */
-/* Returns after the recovery of the journal.  After a failure, the started actors stay. */
+/* Start the actors, and wait for the journal's recovery. After a failure, started actors stay. */
 enum outcome replication_start(struct server *, struct report *);
 /*
- * Stops the actors of backups that `conf->next` does not continue, changes to that configuration,
- * and starts its new actors.  Actors that do not stop in time are left behind.
+ * Stop the actors of backups that `conf->next` does not continue, change to that configuration, and
+ * start its new actors. Actors that do not stop in time are left behind.
  */
 enum outcome replication_follow(struct server *, struct report *);
 /* True if all late actors have ended. */
 bool replication_await_late(struct server *, uint64_t by_ms);
 
 /* reload.c */
-/* Takes a message if it concerns a reload.  Not DONE: the server must end. */
+/* Take a message if it concerns a reload.  Not DONE: the server must end. */
 enum outcome reload_receive(struct server *, struct envelope **, struct report *);
-/* Begins the next wanted reload, unless a reload is in progress. */
+/* Begin the next wanted reload, unless a reload is in progress. */
 void reload_work(struct server *);
 void reload_fini(struct server *);
 

@@ -2,8 +2,8 @@
  * watchers - runs `knarr import --watch` for each folder of the configuration, and `knarrd notify
  * run`, which watches the verdict.
  *
- * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a watcher,
- * because a folder's disk may hang. The kernel kills a watcher that outlives the server.
+ * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a
+ * watcher, because a folder's disk may hang. The kernel kills a watcher that outlives the server.
  */
 
 #include "actors/server/server.h"
@@ -25,7 +25,7 @@ struct watcher_child {
     char *settings; /* `text` of the folder; or the settings of the notifier, with a secret */
     bool is_notifier;
     pid_t pid; /* or 0 */
-    uint64_t again_ms;
+    uint64_t restart_ms;
     bool is_wanted;
 };
 
@@ -36,7 +36,7 @@ spawn(struct watcher_child *child, char *const words[])
     const int error =
         program_spawn(&child->pid, program, words, (struct inheritance){ -1, -1, environ });
 
-    child->again_ms = clock_ms() + AGAIN_MS;
+    child->restart_ms = clock_ms() + AGAIN_MS;
     if (error != 0)
         LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
             log_quote(strerror(error)));
@@ -64,7 +64,7 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
     bytes_free(&words);
 }
 
-/* Ends the watchers that watchers_keep() has not just marked. */
+/* Ends the watchers that watchers_supervise() has not just marked. */
 void
 watchers_stop(struct server *s)
 {
@@ -98,7 +98,7 @@ want(struct server *s, const char *settings)
         LL_PREPEND(s->watchers, child);
     }
     child->is_wanted = true;
-    return child->pid == 0 && clock_ms() >= child->again_ms ? child : NULL;
+    return child->pid == 0 && clock_ms() >= child->restart_ms ? child : NULL;
 }
 
 static void
@@ -121,7 +121,7 @@ keep_notifier(struct server *s)
 }
 
 int
-watchers_keep(struct server *s, int wait_ms)
+watchers_supervise(struct server *s, int wait_ms)
 {
     struct watcher_child *child;
 

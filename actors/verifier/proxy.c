@@ -380,7 +380,7 @@ proxy_close(struct backend **backend)
 
 const struct backend_kind proxy_kind = {
     .name = "remote",
-    .traits = KEEPS_MODE | KEEPS_OVER_RESTART,
+    .traits = STORES_MODES | IS_PERSISTENT,
     .open = proxy_open,
     .close = proxy_close,
     .begin = proxy_begin,

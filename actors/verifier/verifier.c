@@ -144,7 +144,7 @@ read_job(struct fiber *fiber, void *source, void *arg, struct report *report)
 {
     struct source *self = source;
     struct task *task = arg;
-    char kept[KEPT_PATH_BYTES];
+    char kept[REDIRECTED_PATH_BYTES];
     struct reading reading = { .path = task->content_id ? kept : task->path,
         .owner = task->path,
         .offset = task->offset,
@@ -155,7 +155,7 @@ read_job(struct fiber *fiber, void *source, void *arg, struct report *report)
     struct body body;
 
     self->spare = NULL;
-    kept_path(kept, task->content_id);
+    redirected_path(kept, task->content_id);
     outcome = read_any_copy(self, fiber, task, &reading, report);
     body_init(&body);
     if (outcome == DONE)
@@ -259,7 +259,7 @@ source_new(struct verifier *verifier, unsigned b)
     self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
-    self->proved.is_near = place_kind(backup->kind)->traits & IS_NEAR;
+    self->proved.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->proofs = (struct fibers){ .owner = self, .limit = PROOFS_MAX };
     self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };

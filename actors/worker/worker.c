@@ -32,7 +32,7 @@ struct line {
     char *endpoints;               /* with commas, the next first; "": no server */
     unsigned attempts;             /* since the last session */
     struct link link;              /* without a session until the server answers the HAIL */
-    uint64_t heard_ms; /* the connect, or the last message from the server; clock_awake_ms() */
+    uint64_t heard_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t beat_ms, dial_ms;
     uint64_t complain_ms; /* earliest time to log the next refusal */
 };
@@ -91,7 +91,7 @@ patience_ms(const struct line *self)
 static bool
 note_heard(struct line *self)
 {
-    const uint64_t now_ms = clock_awake_ms();
+    const uint64_t now_ms = clock_boot_ms();
 
     if (now_ms >= self->heard_ms + SILENT_MS)
         return false;
@@ -144,7 +144,7 @@ dial(struct line *self)
         zsock_set_curve_serverkey(self->server, self->args->node_key->public);
         zsock_set_reconnect_ivl(self->server, NODE_AGAIN_MS);
     }
-    self->heard_ms = clock_awake_ms();
+    self->heard_ms = clock_boot_ms();
     if (zsock_connect(self->server, "%.*s", (int) first_length(self), self->endpoints) == 0)
         hail(self);
     else
@@ -231,7 +231,7 @@ receive(struct line *self, struct parcel *parcel)
         hang_up(self);
 }
 
-/* ---- the loop --------------------------------------------------------------------------------- */
+/* ---- the loop ------------------------------------------------------------------------------- */
 
 static void
 receive_server(struct line *self)
@@ -279,7 +279,7 @@ pass_answers(struct line *self)
 static void
 keep_alive(struct line *self)
 {
-    const uint64_t now = clock_ms(), silent_ms = clock_awake_ms() - self->heard_ms;
+    const uint64_t now = clock_ms(), silent_ms = clock_boot_ms() - self->heard_ms;
 
     if (self->server && silent_ms >= patience_ms(self)) {
         if (self->link.session)

@@ -172,7 +172,7 @@ void
 encrypted_wipe(struct bytes *plain)
 {
     if (plain->at)
-        OPENSSL_cleanse(plain->at, plain->room);
+        OPENSSL_cleanse(plain->at, plain->capacity);
     bytes_free(plain);
 }
 

@@ -173,7 +173,7 @@ backend_new(const struct backend_args *args)
     self->place = memory_copy(args->place, strlen(args->place));
     self->skips_syncs = args->skips_syncs;
     self->is_primary = args->is_primary;
-    self->keeps_flushed = args->keeps_flushed && !args->skips_syncs;
+    self->never_tears = args->never_tears && !args->skips_syncs;
     self->makes_sums = !is_encrypting(&args->encrypted);
     self->checks_sums = self->makes_sums || args->encrypted.allows_other;
     self->keep_days = args->keep_days;
@@ -250,7 +250,7 @@ local_directory(struct backend *self)
 
 const struct backend_kind backend_local = {
     .name = "local",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | IS_NEAR | EXTENDS,
+    .traits = RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK | EXTENDS,
     .open = local_open,
     .close = local_close,
     .begin = local_begin,

@@ -79,7 +79,7 @@ struct backend {
     int root;
     dev_t device;
     bool skips_syncs, is_primary;
-    bool keeps_flushed;
+    bool never_tears;
     bool has_unnamed;             /* see local_temporary.c */
     bool has_attribute_files;     /* see local_attributes.c */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */

@@ -81,7 +81,7 @@ settle(const struct backend *self, int from_dir, int to_dir, const struct change
 {
     int fd, result;
 
-    if (!self->keeps_flushed)
+    if (!self->never_tears)
         return 0;
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);

@@ -212,8 +212,8 @@ past_lookup(struct backend *self, struct lookup *lookup, struct report *report)
             : local_lookup(self, NULL,
                   &(struct lookup){ .path = found.content, .attributes = lookup->attributes },
                   report);
-    if (lookup->kept && found.next.path)
-        *lookup->kept = found.next.record.stored;
+    if (lookup->old_version && found.next.path)
+        *lookup->old_version = found.next.record.stored;
     lookup->entry = found.entry;
     version_fini(&found);
     return outcome;

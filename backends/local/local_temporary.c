@@ -225,7 +225,7 @@ temporary_settle(const struct backend *self, int fd, int dir, const char *name, 
 {
     struct stat old;
 
-    if (!self->keeps_flushed || (disk->statat(dir, name, &old) != 0 && errno == ENOENT))
+    if (!self->never_tears || (disk->statat(dir, name, &old) != 0 && errno == ENOENT))
         return 0;
     if (has_attributes)
         return disk->sync(fd);

@@ -400,7 +400,7 @@ memory_space(struct backend *self, struct space *space, struct report *report)
 
 const struct backend_kind backend_memory = {
     .name = "memory",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | IS_NEAR,
+    .traits = RENAMES_ATOMICALLY | STORES_MODES | HAS_NO_NETWORK,
     .open = memory_open,
     .close = memory_close,
     .begin = memory_begin,

@@ -331,9 +331,9 @@ content_grow(struct store *store, struct content *content, uint64_t more)
         store->used_bytes -= more;
         return false;
     }
-    if (size > content->room) {
-        content->room = size > 2 * content->room ? size : 2 * content->room;
-        content->bytes = memory_resize(content->bytes, content->room);
+    if (size > content->capacity) {
+        content->capacity = size > 2 * content->capacity ? size : 2 * content->capacity;
+        content->bytes = memory_resize(content->bytes, content->capacity);
     }
     content->size = size;
     return true;

@@ -25,7 +25,7 @@ enum { HEIGHT_MAX = 16, CONTENT_OVERHEAD = 256 /* extra bytes counted per file *
 struct content {
     unsigned references;
     char *bytes;
-    uint64_t size, room;
+    uint64_t size, capacity;
 };
 
 struct node {

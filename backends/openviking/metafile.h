@@ -42,12 +42,13 @@ struct metafile {
 };
 
 /*
- * free() the text.  DONE and *text NULL: the file does not exist.  The cause DAMAGED means that the
- * file itself is invalid; other causes come from the disk or the permissions.
+ * Read the whole file. free() the text. DONE and *text NULL: the file does not exist. The cause
+ * DAMAGED means that the file itself is invalid; other causes come from the disk or the
+ * permissions.
  */
 enum outcome metafile_read(const struct metafile *, size_t bytes_max, char **text, size_t *length,
     struct report *);
-/* Logs that the file is unusable, and renames the file if the cause is DAMAGED. */
+/* Log that the file is unusable, and rename the file if the cause is DAMAGED. */
 void metafile_give_up(const struct metafile *, enum cause, const char *why);
 
 struct metafile_draft {
@@ -59,14 +60,14 @@ struct metafile_draft {
 
 enum outcome metafile_begin(const struct metafile *, struct metafile_draft *, struct report *);
 enum outcome metafile_append(struct metafile_draft *, struct view, struct report *);
-/* Gives the draft the final name.  The file is durable after DONE. */
+/* Give the draft the final name.  The file is durable after DONE. */
 enum outcome metafile_finish(const struct metafile *, struct metafile_draft *, struct report *);
 /* After metafile_begin(), always drop the draft, also after a failure. */
 void metafile_drop(struct metafile_draft *);
 
 enum outcome metafile_remove(const struct metafile *, struct report *);
 
-/* Writes a small file in a single call.  The file is durable after DONE. */
+/* Write a small file in a single call.  The file is durable after DONE. */
 enum outcome metafile_put(const struct metafile *, struct view text, struct report *);
 
 #endif

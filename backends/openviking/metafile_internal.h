@@ -9,7 +9,7 @@ enum { METAFILE_MODE = 0644 };
 
 #define METAFILE_SEQ UINT64_MAX /* for all changes; they never overlap */
 
-/* `before` is a prefix for the name. */
+/* Return the file's path, with `before` in front of the name. The caller frees the path. */
 char *metafile_path(const struct metafile *, const char *before);
 
 enum outcome stored_read(const struct metafile *, size_t bytes_max, char **text, size_t *length,

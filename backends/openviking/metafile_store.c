@@ -64,7 +64,7 @@ stored_read(const struct metafile *self, size_t bytes_max, char **text, size_t *
     char *path = metafile_path(self, "");
     struct entry entry;
     enum outcome outcome =
-        backend_look(self->home->kind, self->home->backend, path, &entry, report);
+        backend_lookup(self->home->kind, self->home->backend, path, &entry, report);
 
     if (outcome == DONE && entry.is_directory)
         outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is not a file");
@@ -87,7 +87,7 @@ change(const struct metafile *self, enum change_kind kind, const char *before,
     struct report *report)
 {
     char *path = metafile_path(self, ""), *to = before ? metafile_path(self, before) : NULL;
-    enum outcome outcome = backend_do(self->home->kind, self->home->backend,
+    enum outcome outcome = backend_change(self->home->kind, self->home->backend,
         &(struct change){ .kind = kind, .path = path, .to = to, .seq = METAFILE_SEQ }, NULL,
         report);
 
@@ -119,7 +119,8 @@ stored_begin(const struct metafile *self, struct upload **draft, struct report *
 {
     const struct metafile_home *home = self->home;
     struct entry entry;
-    enum outcome outcome = backend_look(home->kind, home->backend, self->directory, &entry, report);
+    enum outcome outcome =
+        backend_lookup(home->kind, home->backend, self->directory, &entry, report);
 
     if (outcome == DONE && !entry.is_directory)
         outcome = report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "it is a file");

@@ -15,17 +15,17 @@
 #include <jansson.h>
 
 #define MAP_NAME ".redirect.json"
-/* A second map, with the entries for which a takeover found no content. */
+/* A second map, with the entries for which an import found no content. */
 #define LOST_MAP_NAME INTERNAL_PREFIX "-lost" MAP_NAME
 
 /*
- * The caller owns the result. NULL and a report: the text is not a map. An empty text has no
- * entries. Names that are not valid for a client's file in `directory` are skipped, and so are
- * targets that are not strings.
+ * Parse a map. The caller owns the result. NULL and a report: the text is not a map. An empty text
+ * has no entries. Names that are not valid for a client's file in `directory` are skipped, and so
+ * are targets that are not strings.
  */
 json_t *redirectmap_read(struct view text, const char *directory, struct report *);
 
-/* Takes ownership of the object. The caller frees the text. NULL: the map is empty. */
+/* Print and free the entries. The caller frees the text. NULL: the map is empty. */
 char *redirectmap_print(json_t *entries);
 
 #endif

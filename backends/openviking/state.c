@@ -20,7 +20,7 @@ openviking_has_run(const struct metafile_home *primary, bool *has_run, struct re
     struct entry entry;
 
     for (const char *const *path = openviking_state_paths; *path && outcome == REFUSED; path++)
-        outcome = backend_look(primary->kind, primary->backend, *path, &entry, report);
+        outcome = backend_lookup(primary->kind, primary->backend, *path, &entry, report);
     *has_run = outcome == DONE;
     return outcome == RETRY ? RETRY : DONE;
 }

@@ -9,7 +9,7 @@
  *     later          /_system/.multiwrite.json          written at a start
  *                    /ACCOUNT/_system/partitions
  *
- * knarr neither reads nor writes these files.  A takeover removes them, and OpenViking then begins
+ * knarr neither reads nor writes these files.  An import removes them, and OpenViking then begins
  * as with new backups.  So a file in /_system shows that OpenViking has run after knarr.
  */
 
@@ -18,7 +18,7 @@
 /* The paths in /_system, in the order of their removal; ends with NULL. */
 extern const char *const openviking_state_paths[];
 
-/* RETRY: the primary does not answer. */
+/* Look for the paths above. RETRY: the primary does not answer. */
 enum outcome openviking_has_run(const struct metafile_home *primary, bool *has_run,
     struct report *);
 

@@ -18,7 +18,7 @@
 #define ASIDE_INFIX ".aside-"
 enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a private directory */
 
-/* The caller frees these names. */
+/* Return the second name for a file. The caller frees the name. */
 char *aside_name(const char *path, uint64_t version);
 char *aside_name_of(const struct verification *wrong);
 char *aside_name_of_newer(const struct verification *newer);

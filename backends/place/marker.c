@@ -13,9 +13,9 @@
 enum { LINE_BYTES = 512 };
 
 static void
-take_text(char *into, size_t room, const char *from)
+take_text(char *into, size_t capacity, const char *from)
 {
-    const size_t length = strnlen(from, room - 1);
+    const size_t length = strnlen(from, capacity - 1);
 
     memcpy(into, from, length);
     into[length] = '\0';
@@ -34,12 +34,12 @@ static void
 take_life(struct marker *marker, const char *value)
 {
     char *rest;
-    struct life life = { .id = strtoull(value, &rest, 16) };
+    struct server_run run = { .id = strtoull(value, &rest, 16) };
 
-    life.since = strtoull(rest, &rest, 10);
-    life.until = strtoull(rest, NULL, 10);
-    if (life.id > 0)
-        marker_add_life(marker, life);
+    run.since = strtoull(rest, &rest, 10);
+    run.until = strtoull(rest, NULL, 10);
+    if (run.id > 0)
+        marker_add_run(marker, run);
 }
 
 static void
@@ -83,7 +83,7 @@ marker_parse(struct marker *marker, struct view text)
     }
 }
 
-/* The longest marker has 512 lives of at most 64 bytes each. */
+/* The longest marker has 512 runs of at most 64 bytes each. */
 size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {
@@ -95,13 +95,13 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "promoted %" PRIu64 "\n", marker->promoted_s);
-    for (const struct life *life = marker->lives; life < marker->lives + marker->life_count;
-         life++) {
+    for (const struct server_run *run = marker->runs; run < marker->runs + marker->run_count;
+         run++) {
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
-            "life %016" PRIx64 " %" PRIu64, life->id, life->since);
-        if (life->until > 0)
+            "life %016" PRIx64 " %" PRIu64, run->id, run->since);
+        if (run->until > 0)
             length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, " %" PRIu64,
-                life->until);
+                run->until);
         text[length++] = '\n';
     }
     return (size_t) length;
@@ -130,7 +130,7 @@ marker_write(const struct backend_kind *kind, struct backend *backend, const str
         .size = marker_print(marker, text),
         .mode = 0600 };
 
-    return backend_do(kind, backend, &change, text, report);
+    return backend_change(kind, backend, &change, text, report);
 }
 
 enum outcome
@@ -149,37 +149,37 @@ marker_make_id(char id[PLACE_ID_BYTES], struct report *report)
 }
 
 void
-marker_add_life(struct marker *marker, struct life life)
+marker_add_run(struct marker *marker, struct server_run run)
 {
-    if (marker->life_count == LIVES_MAX)
-        memmove(marker->lives, marker->lives + 1, --marker->life_count * sizeof life);
-    marker->lives[marker->life_count++] = life;
+    if (marker->run_count == MARKER_RUNS_MAX)
+        memmove(marker->runs, marker->runs + 1, --marker->run_count * sizeof run);
+    marker->runs[marker->run_count++] = run;
 }
 
-const struct life *
-marker_find_life(const struct marker *marker, uint64_t id)
+const struct server_run *
+marker_find_run(const struct marker *marker, uint64_t id)
 {
-    for (size_t i = marker->life_count; i-- > 0;)
-        if (marker->lives[i].id == id)
-            return &marker->lives[i];
+    for (size_t i = marker->run_count; i-- > 0;)
+        if (marker->runs[i].id == id)
+            return &marker->runs[i];
     return NULL;
 }
 
-const struct life *
-marker_last_life(const struct marker *marker)
+const struct server_run *
+marker_last_run(const struct marker *marker)
 {
-    return marker->life_count > 0 ? &marker->lives[marker->life_count - 1] : NULL;
+    return marker->run_count > 0 ? &marker->runs[marker->run_count - 1] : NULL;
 }
 
 bool
 marker_includes(const struct marker *marker, const struct marker *other)
 {
-    const struct life *last = marker_last_life(other);
-    const struct life *known = last ? marker_find_life(marker, last->id) : NULL;
+    const struct server_run *last = marker_last_run(other);
+    const struct server_run *known = last ? marker_find_run(marker, last->id) : NULL;
 
     if (!known)
         return !last;
     if (known->until > 0)
         return other->seq < known->until;
-    return known == marker_last_life(marker) || other->seq <= known[1].since;
+    return known == marker_last_run(marker) || other->seq <= known[1].since;
 }

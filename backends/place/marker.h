@@ -13,11 +13,11 @@
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712               the same, after a restore
  *
- * A life is a random number for one run of the server, with the last change before that run. The
- * life is added to the primary's marker before the first change of the run. After this marker is
+ * A `life` line records one run of the server: a random id, and the last change before that run.
+ * The run is added to the primary's marker before the first change of the run. After this marker is
  * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
- * markers shows which place is ahead. A restore cuts each life off at the first change that did
- * not come back. So a backup that the restore could not read is ahead if it has later changes.
+ * markers shows which place is ahead. A restore cuts each run off at the first change that did not
+ * come back. So a backup that the restore could not read is ahead if it has later changes.
  *
  * A place in memory has only the id. A reader ignores unknown lines.
  */
@@ -31,10 +31,10 @@ enum {
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,
     MARKER_TEXT_BYTES = 34816,
-    LIVES_MAX = 512,
+    MARKER_RUNS_MAX = 512,
 };
 
-struct life {
+struct server_run {
     uint64_t id;
     uint64_t since; /* the last change before this run */
     uint64_t until; /* the first change that a restore did not bring back; 0: no restore */
@@ -48,28 +48,28 @@ struct marker {
     uint64_t promoted_s;             /* a server with a lower number is replaced */
     uint64_t used_s;                 /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES]; /* HOST:PATH of the workspace */
-    size_t life_count;
-    struct life lives[LIVES_MAX];
+    size_t run_count;
+    struct server_run runs[MARKER_RUNS_MAX];
 };
 
-/* Accepts any bytes and ignores invalid parts. */
+/* Parse any bytes, and ignore invalid parts. */
 void marker_parse(struct marker *, struct view text);
 /* Returns the length of the text. */
 size_t marker_print(const struct marker *, char text[MARKER_TEXT_BYTES]);
 
-/* The backend kind must be synchronous. Without a marker: DONE, and the id is empty. */
+/* Read the marker, without a fiber. If the place has no marker: DONE, and the id is empty. */
 enum outcome marker_read(const struct backend_kind *, struct backend *, struct marker *,
     struct report *);
-/* The marker is durable after the next flush. */
+/* Write the marker. The marker is durable after the next flush. */
 enum outcome marker_write(const struct backend_kind *, struct backend *, const struct marker *,
     struct report *);
 
 enum outcome marker_make_id(char id[PLACE_ID_BYTES], struct report *);
-/* If the list is full, the oldest life is dropped. */
-void marker_add_life(struct marker *, struct life);
+/* Append a run. A full list drops its oldest run. */
+void marker_add_run(struct marker *, struct server_run);
 /* NULL: the id is not in the list. */
-const struct life *marker_find_life(const struct marker *, uint64_t id);
-const struct life *marker_last_life(const struct marker *); /* or NULL */
+const struct server_run *marker_find_run(const struct marker *, uint64_t id);
+const struct server_run *marker_last_run(const struct marker *); /* or NULL */
 /* True if the history in the first marker has every change that the other place may have. */
 bool marker_includes(const struct marker *, const struct marker *other);
 

@@ -24,15 +24,15 @@ put(const struct backend_kind *kind, struct backend *backend, const char *path, 
         .size = bytes.length,
         .mode = 0600 };
 
-    return backend_do(kind, backend, &change, bytes.at, report);
+    return backend_change(kind, backend, &change, bytes.at, report);
 }
 
 /* DONE with *got bytes. A missing file gives 0 bytes. */
 static enum outcome
 get(const struct backend_kind *kind, struct backend *backend, const char *path, char *into,
-    size_t room, size_t *got, struct report *report)
+    size_t capacity, size_t *got, struct report *report)
 {
-    struct reading reading = { .path = path, .into = into, .length = room };
+    struct reading reading = { .path = path, .into = into, .length = capacity };
     enum outcome outcome = backend_read(kind, backend, &reading, report);
 
     *got = outcome == DONE ? reading.got : 0;
@@ -40,9 +40,9 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
 }
 
 void
-kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id)
+redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id)
 {
-    snprintf(path, KEPT_PATH_BYTES, KEPT_DIRECTORY "/%016" PRIx64, content_id);
+    snprintf(path, REDIRECTED_PATH_BYTES, REDIRECTED_DIRECTORY "/%016" PRIx64, content_id);
 }
 
 /* ---- the guard ----------------------------------------------------------------------- */
@@ -92,7 +92,7 @@ has_guard(const struct backend_kind *kind, struct backend *backend)
     struct report report;
     struct entry entry;
 
-    return backend_look(kind, backend, PLACE_GUARD, &entry, &report) == DONE ||
+    return backend_lookup(kind, backend, PLACE_GUARD, &entry, &report) == DONE ||
         report.cause != CAUSE_NOT_FOUND;
 }
 
@@ -171,14 +171,14 @@ open_reader(const struct backend_kind *kind, struct backend **backend,
 }
 
 enum outcome
-place_look(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
+place_inspect(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
     struct report *report)
 {
     struct backend *backend;
     enum outcome outcome;
 
     *place = (struct place){ .is_empty = true };
-    if (!(kind->traits & KEEPS_OVER_RESTART))
+    if (!(kind->traits & IS_PERSISTENT))
         return DONE;
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
@@ -239,7 +239,7 @@ new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *
 static enum outcome
 remove_guard(const struct backend_kind *kind, struct backend *backend, struct report *report)
 {
-    return backend_do(kind, backend,
+    return backend_change(kind, backend,
         &(struct change){ .kind = REMOVE, .path = PLACE_GUARD, .seq = 1 }, NULL, report);
 }
 
@@ -353,11 +353,11 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     enum outcome outcome;
 
     *place = (struct place){ .is_empty = true };
-    if (!(kind->traits & KEEPS_OVER_RESTART))
+    if (!(kind->traits & IS_PERSISTENT))
         return DONE;
     /* With any durability setting, a power cut must leave either the old or the new marker. */
     careful.skips_syncs = false;
-    careful.keeps_flushed = true;
+    careful.never_tears = true;
     outcome = kind->open(&backend, &careful, report);
     if (outcome != DONE)
         return outcome;

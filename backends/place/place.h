@@ -15,17 +15,14 @@
 
 #define PLACE_GUARD "/backend_meta.json"
 #define PLACE_PROBE "/" INTERNAL_PREFIX "-doctor" /* begins the names of test files */
-#define KEPT_DIRECTORY "/" INTERNAL_PREFIX "-kept"
+#define REDIRECTED_DIRECTORY "/" INTERNAL_PREFIX "-kept"
 #define PLACE_SEQ PLACE_MARKER "-seq"
 #define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
 
-/*
- * The path of kept content, which is on a backup instead of the primary. The path does not depend
- * on the file's name.
- */
-enum { KEPT_PATH_BYTES = 40 };
+/* The path of redirected content on a backup. The path does not depend on the file's name. */
+enum { REDIRECTED_PATH_BYTES = 40 };
 #define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
-void kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id);
+void redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id);
 
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
 enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_ENCRYPTED, SHAPE_MIXED };
@@ -41,12 +38,12 @@ struct place {
 };
 
 /* Inspect a place without changing it. */
-enum outcome place_look(const struct backend_kind *, const struct backend_args *, struct place *,
+enum outcome place_inspect(const struct backend_kind *, const struct backend_args *, struct place *,
     struct report *);
-/* Needs only one request, also for a remote place. */
+/* Open the place, and read only the marker. That takes one request, also for a remote place. */
 enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
     struct marker *, struct report *);
-/* RETRY if another handle has locked the directory of a backup. The lock ends with the handle. */
+/* Lock the directory of a backup until the handle closes. RETRY: another handle has the lock. */
 enum outcome place_lock(const struct backend_kind *, struct backend *, const struct backend_args *,
     struct report *);
 /* As key_holder.open, with the keys or with their holder. */

@@ -18,13 +18,13 @@ struct prefixes {
     size_t count;
 };
 
-/* `hash` has seen all bytes of the file with this size and time. */
+/* Cache `hash`, which has seen all bytes of the file with this size and time. */
 void prefixes_put(struct prefixes *, const char *path, uint64_t size, uint64_t mtime_ns,
     const struct content_hash *hash);
 /* Copy the hash of the file to `into`. False: unknown. */
 bool prefixes_get(const struct prefixes *, const char *path, const struct entry *,
     struct content_hash *into);
-/* NULL: forget all paths, and free all memory. */
+/* Forget a path. NULL: forget all paths, and free all memory. */
 void prefixes_forget(struct prefixes *, const char *path);
 
 #endif

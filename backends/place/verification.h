@@ -5,8 +5,9 @@
  * verification - shows that a copy is a version of a file.
  *
  * A copy with the recorded hash is right, whatever its name, time, mode or place. verify_copy() is
- * the only judge of that: for reads, for mending, for comparisons, and before the primary releases
- * a redirected file. The hash covers the plain content, so a copy is right with any encryption.
+ * the only function that decides this: for reads, for repairs, for comparisons, and before the
+ * primary releases a redirected file. The hash covers the plain content, so a copy is right with
+ * any encryption.
  */
 
 #include "backends/backend.h"
@@ -21,18 +22,18 @@ struct verification {
     struct content_hash *hash;
 };
 
-void verification_fini(struct verification *); /* a new proof of the same path may follow */
+void verification_fini(struct verification *); /* a new verification of the same path may follow */
 
 /* Use the bytes of a finished reading, as far as they continue the hashed bytes. */
 void verification_add(struct verification *, const struct reading *);
 
 /*
  * Read the rest of the copy, and compare its size and hash. If the wanted hash is unknown, every
- * readable copy passes, and proof->hash has its hash.
+ * readable copy passes, and `hash` has its hash.
  *
  *     DONE                the copy is right
  *     REFUSED, DAMAGED    the copy has other bytes, or the place cannot read the bytes
- *     anything else       no verdict: the file is absent, closed or replaced, or the place is down
+ *     anything else       no result: the file is absent, forbidden or replaced, or the place is down
  *
  * The job pauses in a large file, so its owner must call fibers_resume().
  */

@@ -9,7 +9,7 @@
 #include <utlist.h>
 
 enum {
-    SMALL_BYTES = 64 << 10, /* every read of such a file has a proof of its own */
+    SMALL_BYTES = 64 << 10, /* every read of such a file has a verification of its own */
     COPIES_KEPT = 256,
     REST_MS = 300000,
 };
@@ -27,7 +27,7 @@ struct verified_copy {
     struct verification proof;
     uint64_t used_ms;
     uint8_t hash[CONTENT_HASH_BYTES];        /* wanted */
-    enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last proof */
+    enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last verification */
     char path[];
 };
 
@@ -67,7 +67,7 @@ find_copy(struct verified_copies *self, const char *path)
     return copy;
 }
 
-/* A second download shares the proof of a download in progress. */
+/* A second download shares the verification of a download in progress. */
 static void
 renew(struct verified_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
 {

@@ -29,9 +29,9 @@ push(struct walk *self, size_t path_bytes)
 {
     struct walk_level *level;
 
-    if (self->level_count == self->level_room) {
-        self->level_room = self->level_room ? 2 * self->level_room : 8;
-        self->levels = memory_resize(self->levels, self->level_room * sizeof *self->levels);
+    if (self->level_count == self->level_capacity) {
+        self->level_capacity = self->level_capacity ? 2 * self->level_capacity : 8;
+        self->levels = memory_resize(self->levels, self->level_capacity * sizeof *self->levels);
     }
     level = &self->levels[self->level_count++];
     *level = (struct walk_level){
@@ -86,7 +86,9 @@ has_vanished(const struct report *report)
     return cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH;
 }
 
-/* Read the next page of the deepest level. False: the directory may not be listed, and is skipped. */
+/*
+ * Read the next page of the deepest level. False: the directory may not be listed, and is skipped.
+ */
 static bool
 list(struct walk *self)
 {
@@ -103,7 +105,7 @@ list(struct walk *self)
         &(struct listing){ .path = self->path, .limit = level->limit }, &level->page,
         &self->report);
     level->page.has_more &= level->page.count > 0;
-    if (outcome != DONE && self->tells_closed && self->report.cause == CAUSE_PERMISSION_DENIED)
+    if (outcome != DONE && self->reports_denied && self->report.cause == CAUSE_PERMISSION_DENIED)
         return false;
     if (outcome != DONE && (self->level_count == 1 || !has_vanished(&self->report)))
         self->outcome = outcome;
@@ -145,7 +147,7 @@ walk_next(struct walk *self)
         if (!level->page.has_more)
             pop(self);
         else if (!list(self))
-            return WALK_CLOSED;
+            return WALK_DENIED;
     }
     return self->outcome == DONE ? WALK_OVER : WALK_FAILED;
 }

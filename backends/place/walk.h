@@ -11,7 +11,7 @@
  * as lost+found.
  *
  * A directory that vanishes during the walk counts as empty; only the start must exist. A directory
- * without permission to list is a failure, or WALK_CLOSED with `tells_closed`.
+ * without permission to list is a failure, or WALK_DENIED with `reports_denied`.
  *
  * A walk needs memory for the names of each directory on its path.
  */
@@ -20,7 +20,7 @@
 
 enum walk_step {
     WALK_ENTRY,  /* walk->path and walk->entry are the next entry */
-    WALK_CLOSED, /* skipped: walk->path may not be listed; see walk->report */
+    WALK_DENIED, /* skipped: walk->path may not be listed; see walk->report */
     WALK_OVER,
     WALK_FAILED, /* see walk->outcome and walk->report */
 };
@@ -29,7 +29,7 @@ struct walk_level;
 
 struct walk {
     /* Set by the owner between init and the first next. */
-    bool tells_closed, shows_internal;
+    bool reports_denied, shows_internal;
     struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
 
     /* Valid after WALK_ENTRY, until the next call. */
@@ -43,7 +43,7 @@ struct walk {
     const struct backend_kind *kind;
     struct backend *backend;
     struct walk_level *levels;
-    size_t level_count, level_room;
+    size_t level_count, level_capacity;
     bool descends; /* the next step enters the last returned entry */
 };
 

@@ -129,7 +129,7 @@ s3_space(struct backend *self, struct space *space, struct report *report)
 
 const struct backend_kind backend_s3 = {
     .name = "s3",
-    .traits = KEEPS_MODE | KEEPS_OVER_RESTART,
+    .traits = STORES_MODES | IS_PERSISTENT,
     .open = s3_open,
     .close = s3_close,
     .begin = s3_begin,

@@ -79,7 +79,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
             ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
     }
     ask_header_own(task->job.place, ask);
-    if (task->job.place->bucket->tells_type)
+    if (task->job.place->bucket->guesses_type)
         ask_header(ask, "content-type", "%s", name_type(task->key));
 }
 

@@ -87,7 +87,9 @@ send_part(struct draft *draft)
         fiber_start(&draft->parts, part_job, NULL, NULL);
 }
 
-/* The parts in memory for one upload. All uploads share UPLOADS_BYTES, but each may hold one part. */
+/*
+ * The parts in memory for one upload. All uploads share UPLOADS_BYTES, but each may hold one part.
+ */
 static size_t
 share_of_memory(const struct backend *self)
 {
@@ -105,7 +107,7 @@ make_room(struct draft *draft)
     const uint64_t size = size_of(draft->task.change), part_bytes = draft->multipart.part_bytes;
     const size_t room = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
 
-    draft->buffer = (struct bytes){ draft->spare.at, 0, draft->spare.room };
+    draft->buffer = (struct bytes){ draft->spare.at, 0, draft->spare.capacity };
     draft->spare = (struct bytes){ NULL, 0, 0 };
     if (draft->buffer.at)
         return;

@@ -72,7 +72,7 @@ bucket_equal(const struct bucket *a, const struct bucket *b)
         is_same(a->keys_profile, b->keys_profile) && is_same(a->ca_file, b->ca_file) &&
         is_same(a->escaped, b->escaped) && is_same_list(a->headers, b->headers) &&
         a->marker == b->marker && a->is_path_style == b->is_path_style &&
-        a->deletes_singly == b->deletes_singly && a->tells_type == b->tells_type &&
+        a->deletes_singly == b->deletes_singly && a->guesses_type == b->guesses_type &&
         a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
         a->connections == b->connections && a->connect_ms == b->connect_ms &&
         a->stall_ms == b->stall_ms && a->loses_metadata == b->loses_metadata;

@@ -28,7 +28,7 @@ struct bucket {
     char **headers;     /* for each uploaded object: name, value, ..., NULL */
     bool is_path_style; /* server/bucket/key instead of bucket.server/key */
     bool deletes_singly;
-    bool tells_type;      /* Content-Type follows from the file name */
+    bool guesses_type;    /* Content-Type follows from the file name */
     bool loses_metadata;  /* an object without metadata may still be ours */
     uint64_t part_bytes;  /* larger files use multipart uploads with parts of this size */
     uint64_t copy_bytes;  /* larger objects are copied in parts */
@@ -36,7 +36,7 @@ struct bucket {
     uint64_t connect_ms;  /* time limit for a connection */
     uint64_t stall_ms;    /* time limit for a request without progress */
     /* budget for repeated requests, shared by all holders; see s3_ask.c */
-    atomic_uint patience_spent;
+    atomic_uint retry_budget_spent;
     atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
     atomic_uint holders;
 };

@@ -17,14 +17,15 @@ struct credentials {
     char *access_key, *secret_key, *session_token;
 };
 
-/* False, and all fields NULL, unless the profile has both keys. */
+/* Read a profile. False, and all fields NULL, unless the profile has both keys. */
 bool credentials_read(const char *file, const char *profile, struct credentials *);
 void credentials_forget(struct credentials *);
 void secret_free(char *); /* overwrites the memory first */
 
 /*
- * A variable that is not set stays in the configuration as $NAME, and anybody can guess that text.
- * Clients read the configuration without the variables, so only the user of a secret checks.
+ * Return true if the secret is the name of a variable. A variable that is not set stays in the
+ * configuration as $NAME, and anybody can guess that text. Clients read the configuration without
+ * the variables, so only the user of a secret checks.
  */
 bool secret_is_unset(const char *secret_or_null);
 

@@ -22,7 +22,7 @@ enum {
     SIGV4_LINK_SECONDS_MAX = 7 * 24 * 3600,
 };
 
-/* `time_s` counts from the epoch. "" if the year has more than four digits. */
+/* Print a time, given in seconds since 1970. "" if the year has more than four digits. */
 void sigv4_time(uint64_t time_s, char text[SIGV4_TIME_BYTES]);
 
 void sigv4_hash(struct view bytes, char hash[SIGV4_HEX_BYTES]); /* SHA-256 */

@@ -31,7 +31,7 @@ decryptor_free(struct decryptor **freed)
     EVP_CIPHER_CTX_free(decryptor->cipher);
     file_key_erase(&decryptor->key);
     if (decryptor->held.at)
-        OPENSSL_cleanse(decryptor->held.at, decryptor->held.room);
+        OPENSSL_cleanse(decryptor->held.at, decryptor->held.capacity);
     bytes_free(&decryptor->held);
     free(decryptor->path);
     free(decryptor);

@@ -56,7 +56,7 @@ static int
 fault_openat(int dir, const char *path, int flags, mode_t mode)
 {
     const bool creates = (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE;
-    const struct fault fault = fault_meet(creates ? FAULT_CREATE : FAULT_OPEN, dir, path);
+    const struct fault fault = fault_for_call(creates ? FAULT_CREATE : FAULT_OPEN, dir, path);
     int fd;
 
     if (is_stopped(&fault))
@@ -71,7 +71,7 @@ fault_openat(int dir, const char *path, int flags, mode_t mode)
 static int
 fault_close(int fd)
 {
-    struct fault fault = fault_meet(FAULT_CLOSE, fd, NULL);
+    struct fault fault = fault_for_call(FAULT_CLOSE, fd, NULL);
 
     fault.is_after = 1;
     return ended(&fault, below->close(fd));
@@ -80,7 +80,7 @@ fault_close(int fd)
 static ssize_t
 fault_pread(int fd, void *into, size_t bytes, off_t offset)
 {
-    const struct fault fault = fault_meet(FAULT_READ, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_READ, fd, NULL);
 
     if (is_stopped(&fault))
         return -1;
@@ -90,7 +90,7 @@ fault_pread(int fd, void *into, size_t bytes, off_t offset)
 static ssize_t
 fault_pwrite(int fd, const void *from, size_t bytes, off_t offset)
 {
-    const struct fault fault = fault_meet(FAULT_WRITE, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_WRITE, fd, NULL);
 
     if (is_stopped(&fault))
         return -1;
@@ -101,7 +101,7 @@ fault_pwrite(int fd, const void *from, size_t bytes, off_t offset)
 static ssize_t
 fault_pwritev(int fd, const struct iovec *from, int count, off_t offset)
 {
-    const struct fault fault = fault_meet(FAULT_WRITE, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_WRITE, fd, NULL);
 
     if (is_stopped(&fault))
         return -1;
@@ -115,7 +115,7 @@ fault_pwritev(int fd, const struct iovec *from, int count, off_t offset)
 static ssize_t
 fault_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
 {
-    const struct fault fault = fault_meet(FAULT_COPY, to, NULL);
+    const struct fault fault = fault_for_call(FAULT_COPY, to, NULL);
 
     if (is_stopped(&fault))
         return -1;
@@ -126,7 +126,7 @@ fault_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
 static int
 fault_truncate(int fd, off_t bytes)
 {
-    const struct fault fault = fault_meet(FAULT_TRUNCATE, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_TRUNCATE, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->truncate(fd, bytes));
 }
@@ -134,7 +134,7 @@ fault_truncate(int fd, off_t bytes)
 static int
 fault_allocate(int fd, off_t offset, off_t bytes)
 {
-    const struct fault fault = fault_meet(FAULT_ALLOCATE, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_ALLOCATE, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->allocate(fd, offset, bytes));
 }
@@ -142,7 +142,7 @@ fault_allocate(int fd, off_t offset, off_t bytes)
 static int
 fault_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    const struct fault fault = fault_meet(FAULT_WRITEOUT, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_WRITEOUT, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->writeout(fd, offset, bytes, how));
 }
@@ -150,7 +150,7 @@ fault_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 static int
 fault_datasync(int fd)
 {
-    const struct fault fault = fault_meet(FAULT_DATASYNC, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_DATASYNC, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, is_skipped(&fault) ? 0 : below->datasync(fd));
 }
@@ -158,7 +158,7 @@ fault_datasync(int fd)
 static int
 fault_sync(int fd)
 {
-    const struct fault fault = fault_meet(FAULT_SYNC, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_SYNC, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, is_skipped(&fault) ? 0 : below->sync(fd));
 }
@@ -166,7 +166,7 @@ fault_sync(int fd)
 static int
 fault_syncfs(int fd)
 {
-    const struct fault fault = fault_meet(FAULT_SYNCFS, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_SYNCFS, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, is_skipped(&fault) ? 0 : below->syncfs(fd));
 }
@@ -174,7 +174,7 @@ fault_syncfs(int fd)
 static int
 fault_stat(int fd, struct stat *found)
 {
-    const struct fault fault = fault_meet(FAULT_STAT, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_STAT, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->stat(fd, found));
 }
@@ -182,7 +182,7 @@ fault_stat(int fd, struct stat *found)
 static int
 fault_statat(int dir, const char *name, struct stat *found)
 {
-    const struct fault fault = fault_meet(FAULT_STAT, dir, name);
+    const struct fault fault = fault_for_call(FAULT_STAT, dir, name);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->statat(dir, name, found));
 }
@@ -190,7 +190,7 @@ fault_statat(int dir, const char *name, struct stat *found)
 static int
 fault_mkdirat(int dir, const char *name, mode_t mode)
 {
-    const struct fault fault = fault_meet(FAULT_MKDIR, dir, name);
+    const struct fault fault = fault_for_call(FAULT_MKDIR, dir, name);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->mkdirat(dir, name, mode));
 }
@@ -199,7 +199,7 @@ fault_mkdirat(int dir, const char *name, mode_t mode)
 static int
 fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
 {
-    const struct fault fault = fault_meet(FAULT_RENAME, to_dir, to);
+    const struct fault fault = fault_for_call(FAULT_RENAME, to_dir, to);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->renameat(from_dir, from, to_dir, to));
 }
@@ -208,7 +208,7 @@ fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
 static int
 fault_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
-    const struct fault fault = fault_meet(*from ? FAULT_LINK : FAULT_RENAME, to_dir, to);
+    const struct fault fault = fault_for_call(*from ? FAULT_LINK : FAULT_RENAME, to_dir, to);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->linkat(from_dir, from, to_dir, to));
 }
@@ -222,7 +222,7 @@ fault_has_unnamed(int dir)
 static int
 fault_unlinkat(int dir, const char *name, int flags)
 {
-    const struct fault fault = fault_meet(FAULT_UNLINK, dir, name);
+    const struct fault fault = fault_for_call(FAULT_UNLINK, dir, name);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->unlinkat(dir, name, flags));
 }
@@ -230,7 +230,7 @@ fault_unlinkat(int dir, const char *name, int flags)
 static int
 fault_chmod(int fd, mode_t mode)
 {
-    const struct fault fault = fault_meet(FAULT_CHMOD, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_CHMOD, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->chmod(fd, mode));
 }
@@ -238,23 +238,23 @@ fault_chmod(int fd, mode_t mode)
 static int
 fault_utimens(int fd, const struct timespec times[2])
 {
-    const struct fault fault = fault_meet(FAULT_UTIMENS, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_UTIMENS, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->utimens(fd, times));
 }
 
 static ssize_t
-fault_getxattr(int fd, const char *name, void *into, size_t room)
+fault_getxattr(int fd, const char *name, void *into, size_t capacity)
 {
-    const struct fault fault = fault_meet(FAULT_GETXATTR, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_GETXATTR, fd, NULL);
 
-    return is_stopped(&fault) ? -1 : ended_bytes(&fault, below->getxattr(fd, name, into, room));
+    return is_stopped(&fault) ? -1 : ended_bytes(&fault, below->getxattr(fd, name, into, capacity));
 }
 
 static int
 fault_setxattr(int fd, const char *name, const void *from, size_t bytes)
 {
-    const struct fault fault = fault_meet(FAULT_SETXATTR, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_SETXATTR, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->setxattr(fd, name, from, bytes));
 }
@@ -262,7 +262,7 @@ fault_setxattr(int fd, const char *name, const void *from, size_t bytes)
 static int
 fault_space(int fd, struct statvfs *found)
 {
-    const struct fault fault = fault_meet(FAULT_SPACE, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_SPACE, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->space(fd, found));
 }
@@ -270,7 +270,7 @@ fault_space(int fd, struct statvfs *found)
 static int
 fault_lock(int fd, int how)
 {
-    const struct fault fault = fault_meet(FAULT_LOCK, fd, NULL);
+    const struct fault fault = fault_for_call(FAULT_LOCK, fd, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->lock(fd, how));
 }
@@ -278,7 +278,7 @@ fault_lock(int fd, int how)
 static int
 fault_list(int dir, void **stream, const char **name, unsigned char *type)
 {
-    const struct fault fault = fault_meet(FAULT_LIST, dir, NULL);
+    const struct fault fault = fault_for_call(FAULT_LIST, dir, NULL);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->list(dir, stream, name, type));
 }

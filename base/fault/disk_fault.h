@@ -2,8 +2,8 @@
 #define BASE_FAULT_DISK_FAULT_H
 
 /*
- * disk_fault - a table of disk calls that counts calls and injects faults; base/fault/fault.h has the
- * rules. Only in test builds.
+ * disk_fault - a table of disk calls that counts calls and injects faults; base/fault/fault.h has
+ * the rules. Only in test builds.
  */
 
 #include "base/fault/fault.h"
@@ -41,7 +41,7 @@ void disk_fault_remove(void);
  * Count a call and return the fault for the call. A kill before the call happens here. `fd` is the
  * file, or the directory of `name`.
  */
-struct fault fault_meet(enum fault_kind, int fd, const char *name);
+struct fault fault_for_call(enum fault_kind, int fd, const char *name);
 void fault_kill(void) __attribute__((noreturn));
 
 #endif

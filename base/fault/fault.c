@@ -314,7 +314,7 @@ fault_kill(void)
 }
 
 struct fault
-fault_meet(enum fault_kind kind, int fd, const char *name)
+fault_for_call(enum fault_kind kind, int fd, const char *name)
 {
     struct fault fault;
 
@@ -355,9 +355,9 @@ fault_reach(const char *name)
 }
 
 bool
-fault_starves(void)
+fault_fails_allocation(void)
 {
-    return is_installed && fault_meet(FAULT_MALLOC, -1, NULL).act == FAULT_FAIL;
+    return is_installed && fault_for_call(FAULT_MALLOC, -1, NULL).act == FAULT_FAIL;
 }
 
 /* The caller has the lock. */

@@ -42,7 +42,7 @@
 
 #ifdef KNARR_FAULT_POINTS
 
-/* Reads the environment; without the two variables, nothing happens. */
+/* Read the environment; without the two variables, nothing happens. */
 void fault_install(void);
 
 /*
@@ -54,8 +54,8 @@ uint64_t fault_count(const char *name); /* the current value of a line above */
 
 void fault_reach(const char *name);
 #define fault_point(name) fault_reach("point:" name)
-/* Counts an allocation. True: the allocation must fail. */
-bool fault_starves(void);
+/* Count an allocation. True: the allocation must fail. */
+bool fault_fails_allocation(void);
 
 #else
 
@@ -65,7 +65,7 @@ fault_install(void)
 }
 #define fault_point(name) ((void) 0)
 static inline bool
-fault_starves(void)
+fault_fails_allocation(void)
 {
     return false;
 }

@@ -304,7 +304,7 @@ static const char *const finding_phrases[HEALTH_CODES] = {
 };
 
 static void
-assess_location(const struct location_facts *location, struct health *health)
+assess_location(const struct place_facts *location, struct health *health)
 {
     const char *name = location->name;
 
@@ -346,8 +346,8 @@ health_assess(const struct health_facts *facts)
     assess_server(facts, &health);
     assess_primary(facts, &health);
     assess_backups(facts, &health);
-    for (size_t i = 0; i < facts->location_count; i++)
-        assess_location(&facts->locations[i], &health);
+    for (size_t i = 0; i < facts->place_count; i++)
+        assess_location(&facts->places[i], &health);
     for (size_t i = 0; i < facts->folder_count; i++)
         assess_folder(&facts->folders[i], &health);
     return health;

@@ -7,9 +7,9 @@
  * OK means: the primary takes writes; every backup, folder, node and member of etcd is well; and a
  * backup has every file, within the allowed lag or away_days.
  *
- * The function is pure. The journal collects the facts of a running server (actors/journal/health/).
- * A start, doctor and a client without a server pass only a few facts. A fact that is
- * zero or NULL causes no item.
+ * The function is pure. The journal collects the facts of a running server
+ * (actors/journal/health/). A start, doctor and a client without a server pass only a few facts. A
+ * fact that is zero or NULL causes no item.
  */
 
 #include "base/health/health.h"
@@ -61,7 +61,7 @@ struct backup_facts {
 };
 
 /* The results of scans and reads at the primary or at a backup. */
-struct location_facts {
+struct place_facts {
     const char *name;
     uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
     bool is_scan_overdue;
@@ -97,8 +97,8 @@ struct health_facts {
      * a backup because of a pause or a rename. */
     uint64_t max_lag_ms;
 
-    const struct location_facts *locations;
-    size_t location_count;
+    const struct place_facts *places;
+    size_t place_count;
     const struct folder_facts *folders;
     size_t folder_count;
 

@@ -25,13 +25,13 @@ enum health_code {
 
 /* The kind of an item's subject. */
 enum health_scope {
-    SCOPE_SERVER,   /* no subject */
-    SCOPE_BACKUPS,  /* no subject: all backups together */
-    SCOPE_CLUSTER,  /* a node, the URL of a member of etcd, or no subject */
-    SCOPE_PRIMARY,  /* "primary" */
-    SCOPE_BACKUP,   /* the name of a backup */
-    SCOPE_LOCATION, /* either of the last two */
-    SCOPE_FOLDER,   /* the URI of a watched folder */
+    SCOPE_SERVER,  /* no subject */
+    SCOPE_BACKUPS, /* no subject: all backups together */
+    SCOPE_CLUSTER, /* a node, the URL of a member of etcd, or no subject */
+    SCOPE_PRIMARY, /* "primary" */
+    SCOPE_BACKUP,  /* the name of a backup */
+    SCOPE_PLACE,   /* either of the last two */
+    SCOPE_FOLDER,  /* the URI of a watched folder */
 };
 
 /* A row of codes.def. */
@@ -69,7 +69,7 @@ void health_add(struct health *, const struct health_item *); /* copies the text
 void health_fini(struct health *);
 
 /*
- * Copies the list for a user who may not see the names of other users' files. The copy has the
+ * Copy the list for a user who may not see the names of other users' files. The copy has the
  * meanings instead of the sentences, and no folder's URI. The caller calls health_fini().
  */
 struct health health_redact(const struct health *);

@@ -80,8 +80,8 @@ add_escaped(struct bytes *part, struct view name)
 bool
 object_add_part(struct bytes *part, struct view name)
 {
-    if (view_begins(name, OBJECT_ASIDE))
-        name = view_after(name, strlen(OBJECT_ASIDE));
+    if (view_begins(name, OBJECT_SHADOWED))
+        name = view_after(name, strlen(OBJECT_SHADOWED));
     if (name.length == 0)
         return false;
     if (name.at[0] == '%')

@@ -12,14 +12,14 @@
  *     empty, as in "dir/" and "a//b"            %
  *     ".", "..", internal names, "%..."         %%HH for the first byte, then the rest
  *     any other part                            the part itself
- *     the last part of "a", if "a/b" exists     %= and then the name: the file is *aside*
+ *     the last part of "a", if "a/b" exists     %= and then the name: the file is *shadowed*
  */
 
 #include "base/bytes.h"
 
 #define BUCKETS_SCOPE "buckets"
 #define UPLOADS_BUCKET ".uploads" /* the parts of unfinished uploads; no bucket has this name */
-#define OBJECT_ASIDE "%="
+#define OBJECT_SHADOWED "%="
 
 enum { OBJECT_KEY_BYTES_MAX = 1024 };
 
@@ -29,7 +29,7 @@ const char *bucket_name_flaw(struct view name);
 /* Append the name for a part of a key. */
 void object_add_name(struct bytes *, struct view part);
 
-/* Append the part of a key for a name, also for a file aside. False: no key has this name. */
+/* Append the part of a key for a name, also for a shadowed file. False: no key has this name. */
 bool object_add_part(struct bytes *, struct view name);
 
 /* True if the name begins with '%' and belongs to a key. */

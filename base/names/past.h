@@ -26,7 +26,7 @@
 #define PAST_NEWEST ((uint64_t) INT64_MAX)
 #define NS_PER_DAY (86400 * UINT64_C(1000000000))
 
-/* The caller frees the result. `at_ns` is greater than 0. */
+/* Return the path of the past for a time greater than 0. The caller frees the result. */
 char *past_path(uint64_t at_ns, const char *path);
 
 /* The time in a path of the past; 0 for any other path. */

@@ -8,7 +8,7 @@ is_unreserved(unsigned char c)
 }
 
 void
-percent_encode(struct bytes *into, struct view text, const char *kept)
+percent_encode(struct bytes *into, struct view text, const char *unescaped)
 {
     static const char digits[] = "0123456789ABCDEF";
     char *end = bytes_more(into, 3 * text.length + 1);
@@ -16,7 +16,7 @@ percent_encode(struct bytes *into, struct view text, const char *kept)
     for (size_t i = 0; i < text.length; i++) {
         const unsigned char c = (unsigned char) text.at[i];
 
-        if (is_unreserved(c) || (c && strchr(kept, c))) {
+        if (is_unreserved(c) || (c && strchr(unescaped, c))) {
             *end++ = (char) c;
         } else {
             *end++ = '%';

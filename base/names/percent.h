@@ -7,7 +7,10 @@
 
 #include "base/bytes.h"
 
-/* Append the text, with %HH for all bytes except letters, digits, "-._~" and the signs in `kept`. */
-void percent_encode(struct bytes *, struct view text, const char *kept);
+/*
+ * Append the text, with %HH for all bytes except letters, digits, "-._~" and the signs in
+ * `unescaped`.
+ */
+void percent_encode(struct bytes *, struct view text, const char *unescaped);
 
 #endif

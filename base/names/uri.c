@@ -187,9 +187,9 @@ shorten(struct view part, char into[NAME_BYTES_MAX + 1])
 static enum outcome
 add_name(struct building *self, struct view part, struct report *report)
 {
-    char room[NAME_BYTES_MAX + 1];
+    char capacity[NAME_BYTES_MAX + 1];
 
-    part = shorten(part, room);
+    part = shorten(part, capacity);
     if (self->length + 1 + part.length > PATH_BYTES_MAX)
         return invalid(self->uri, "longer than 4000 bytes", report);
     self->path[self->length++] = '/';

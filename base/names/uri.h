@@ -10,9 +10,9 @@
  *
  * The first part is a scope: resources, user, agent or session. "~" means user/{user}, and
  * "viking://" is the root directory of the account. A slash at the end is ignored. Variables such
- * as {calendar:today} (base/names/calendar.h) may be anywhere and become dates. A part longer than 255
- * bytes is shortened: at most 246 bytes of whole UTF-8 characters, "_", and the first 8 hexadecimal
- * digits of the SHA-256 of the part. Source: OpenViking v0.4.16, behaviour.
+ * as {calendar:today} (base/names/calendar.h) may be anywhere and become dates. A part longer than
+ * 255 bytes is shortened: at most 246 bytes of whole UTF-8 characters, "_", and the first 8
+ * hexadecimal digits of the SHA-256 of the part. Source: OpenViking v0.4.16, behaviour.
  *
  * Six escapes stand for signs that a name may have and a URI may not:
  *
@@ -34,8 +34,8 @@
 enum { URI_BYTES_MAX = PATH_BYTES_MAX + 8 };
 
 /*
- * REFUSED with INVALID_PATH (malformed URI) or PERMISSION_DENIED (path traversal, internal name).
- * The path is legal and ends with a NUL.
+ * Convert a URI. REFUSED with INVALID_PATH (malformed URI) or PERMISSION_DENIED (path traversal,
+ * internal name). The path is legal and ends with a NUL.
  */
 enum outcome uri_to_path(struct view uri, struct view account, struct view user,
     char path[PATH_BYTES_MAX + 1], struct report *);
@@ -59,7 +59,10 @@ bool path_is_scope(struct view path);
 /* True if a directory at the top of a place is an account because it has this entry. */
 bool name_shows_account(struct view name, bool is_directory);
 
-/* False for paths without a URI: "/", internal names, unknown scopes. Uses ESCAPE_TO_READ. */
+/*
+ * Convert a path. False for paths without a URI: "/", internal names, unknown scopes. Uses
+ * ESCAPE_TO_READ.
+ */
 bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
 
 enum uri_escaping {
@@ -72,7 +75,7 @@ enum uri_escaping {
 char *uri_escape(struct view names, enum uri_escaping);
 char *uri_unescape(struct view);
 
-/* Writes the URI of a path, or the path itself if the path has no URI. */
+/* Write the URI of a path, or the path itself if the path has no URI. */
 const char *path_to_uri_or_path(const char *path, char uri[URI_BYTES_MAX + 1]);
 
 #endif

@@ -144,8 +144,8 @@ sums_drop(int fd)
 
 /*
  * A read of a part of a range first scans the whole range. If the sum is right, the hashes of the
- * blocks are right, too. The process remembers these hashes, and later reads compare each block with
- * its hash. So a range is scanned once, and later damage is still found.
+ * blocks are right, too. The process remembers these hashes, and later reads compare each block
+ * with its hash. So a range is scanned once, and later damage is still found.
  */
 struct scan {
     uint64_t key;
@@ -295,7 +295,7 @@ read_part(struct part *part)
     memory = recall(part, hashes);
     if (memory == WAS_RIGHT)
         return compare_blocks(part, hashes);
-    if (memory == WAS_WRONG || part->source->is_hasty)
+    if (memory == WAS_WRONG || part->source->is_bounded)
         return fail(memory == WAS_WRONG ? EBADMSG : EAGAIN);
     error = scan_range(part, hashes) == 0 ? 0 : errno;
     if (error == 0 || error == EBADMSG)
@@ -433,8 +433,8 @@ summing_add_file(struct summing *self, int fd, uint64_t length)
 }
 
 /*
- * The hash of the incomplete last block is subtracted, as the block is on the disk now. If the block
- * is damaged, the error thus stays in the sum.
+ * The hash of the incomplete last block is subtracted, as the block is on the disk now. If the
+ * block is damaged, the error thus stays in the sum.
  *
  * A record of more than `head` bytes is from before a crash, and the append is being repeated. The
  * bytes after the head may be torn, so the range with the end of the head gets no sum.

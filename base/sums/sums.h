@@ -47,8 +47,9 @@ struct sums {
 /* Get the record of the file, whose state is `found`. False: the file has no valid record. */
 bool sums_load(struct sums *, int fd, const struct stat *found);
 /*
- * Call after the last change of the file's content and time. A failure leaves the file without a
- * valid record, and is no error. Returns 0, or -1 with errno if the file has lost its mode.
+ * Write the record. Call after the last change of the file's content and time. A failure leaves the
+ * file without a valid record, and is no error. Returns 0, or -1 with errno if the file has lost
+ * its mode.
  */
 int sums_store(const struct sums *, int fd);
 /* Remove the record. Returns 1, 0 if the file has no record, or -1 with errno. */
@@ -59,7 +60,7 @@ int sums_drop(int fd);
 struct sums_source {
     int fd;
     ssize_t (*read)(int fd, void *into, size_t bytes, off_t offset); /* like disk_read_all */
-    bool is_hasty; /* fail with EAGAIN instead of reading a large range for a small part */
+    bool is_bounded; /* fail with EAGAIN instead of reading a large range for a small part */
 };
 
 /*
@@ -84,7 +85,7 @@ void summing_init_after(struct summing *, int fd, const struct stat *found, uint
 void summing_add(struct summing *, const void *bytes, size_t length);
 /* Add the first `length` bytes of a file. After a read error, there is no record. */
 void summing_add_file(struct summing *, int fd, uint64_t length);
-/* Completes `sums`, which stays valid. May be repeated. */
+/* Complete `sums`, which stays valid. May be repeated. */
 void summing_fini(struct summing *);
 
 #endif

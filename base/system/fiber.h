@@ -10,8 +10,9 @@
  *     fiber_start ──▶ job ... fiber_wait        fiber_wake ──▶ job ... return ──▶ ended()
  *                                 └─▶ returns to the caller
  *
- * The job runs only inside fiber_start(), fiber_wake() and fibers_cancel(), so the job needs no lock
- * for the state of its owner. That state may change during a wait. Keep no mutex and no errno across a wait. pool.h has timers and helper threads for jobs.
+ * The job runs only inside fiber_start(), fiber_wake() and fibers_cancel(), so the job needs no
+ * lock for the state of its owner. That state may change during a wait. Keep no mutex and no errno
+ * across a wait. pool.h has timers and helper threads for jobs.
  */
 
 #include "base/outcome.h"
@@ -35,7 +36,7 @@ struct fibers {
 typedef enum outcome fiber_job(struct fiber *, void *owner, void *arg, struct report *);
 typedef void fiber_ended(void *owner, void *arg, enum outcome, const struct report *);
 
-/* The job runs exactly once. `ended` follows on the caller's stack, and may be NULL. */
+/* Start a job, which runs exactly once. `ended` follows on the caller's stack, and may be NULL. */
 void fiber_start(struct fibers *, fiber_job *, fiber_ended *, void *arg);
 
 /* Wait until *is_over is true at a fiber_wake(). False: the job is cancelled, and must return. */

@@ -13,9 +13,9 @@ static struct mutex guard = { PTHREAD_MUTEX_INITIALIZER };
 static struct report refusal = { CAUSE_NOT_LEADER, "this server is starting" };
 
 void
-lease_hold_until(uint64_t awake_ms)
+lease_hold_until(uint64_t boot_ms)
 {
-    until_ms = awake_ms;
+    until_ms = boot_ms;
 }
 
 void
@@ -29,9 +29,9 @@ lease_explain(const char *reason)
 enum outcome
 lease_check(struct report *report)
 {
-    for (uint64_t end_ms = until_ms; end_ms != UINT64_MAX && clock_awake_ms() >= end_ms;
+    for (uint64_t end_ms = until_ms; end_ms != UINT64_MAX && clock_boot_ms() >= end_ms;
          end_ms = until_ms) {
-        if (end_ms == 0 || clock_awake_ms() >= end_ms + GRACE_MS) {
+        if (end_ms == 0 || clock_boot_ms() >= end_ms + GRACE_MS) {
             mutex_lock(&guard);
             *report = refusal;
             mutex_unlock(&guard);

@@ -10,10 +10,13 @@
 
 #include <stdint.h>
 
-void lease_hold_until(uint64_t awake_ms); /* as clock_awake_ms(); 0: no renewal will come */
-void lease_explain(const char *reason);   /* for the report of lease_check() */
+void lease_hold_until(uint64_t boot_ms); /* as clock_boot_ms(); 0: no renewal will come */
+void lease_explain(const char *reason);  /* for the report of lease_check() */
 
-/* RETRY with the cause NOT_LEADER. Just after the end, the call waits up to 2 s for a renewal. */
+/*
+ * Check that the lease is valid. Otherwise: RETRY with the cause NOT_LEADER. Just after the end,
+ * the call waits up to 2 s for a renewal.
+ */
 enum outcome lease_check(struct report *);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum { LISTENER_URL_BYTES = 128 };
 
-/* Port 0 means any free port. Returns the socket, or -1 with a report. */
+/* Listen at a port; 0 means any free port. Returns the socket, or -1 with a report. */
 int listener_open(const char *host, unsigned port, struct report *);
 
 /* Connect; returns the socket, or -1. */

@@ -2,7 +2,8 @@
 #define BASE_SYSTEM_LOG_BUDGET_H
 
 /*
- * log_budget - limits the lines that strangers can cause, so that a flood cannot fill the disk.
+ * log_budget - limits the lines that unauthenticated clients can cause, so that a flood cannot fill
+ * the disk.
  *
  * In each minute, the first addresses get a few lines each. So one loud address hides no other.
  */

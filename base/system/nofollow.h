@@ -12,17 +12,17 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-/* Also works without openat2(), as in a sandbox or on an old kernel. "" is the directory. */
+/* Open a path; "" is the directory. Also works in a sandbox or kernel without openat2(). */
 int nofollow_open(int directory, const char *path, int flags);
 
-/* Opens a regular file for reading. Never waits for the writer of a pipe. */
+/* Open a regular file for reading. Never waits for the writer of a pipe. */
 int nofollow_open_file(int directory, const char *path);
 
 /* Like lstat(). A link in place of a parent is ENOTDIR. */
 bool nofollow_stat(int directory, const char *path, struct stat *);
 
 /*
- * Opens the top of a tree with O_PATH, from any path. Follows only the links that belong to root or
+ * Open the top of a tree with O_PATH, from any path. Follows only the links that belong to root or
  * to this process's user. Another user's link is ELOOP.
  */
 int nofollow_open_top(const char *path);

@@ -49,7 +49,7 @@ struct waiter {
     bool is_over;
 };
 
-/* Check the awaited state in a loop. False: the job is cancelled. */
+/* Wait for pool_wake() or the time; check the state in a loop. False: the job is cancelled. */
 bool pool_wait(struct waiter *, uint64_t until_ms);
 void pool_wake(struct waiter *); /* no effect unless the waiter waits */
 

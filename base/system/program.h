@@ -19,7 +19,7 @@ struct inheritance {
     char **environment;
 };
 
-/* Returns 0 or an errno. */
+/* Start a child process. Returns 0 or an errno. */
 int program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance);
 
 #endif

@@ -13,7 +13,7 @@
 
 #define NO_DEADLINE UINT64_MAX
 
-/* The new thread receives no signals. NULL: the system refuses another thread. */
+/* Start a thread that receives no signals. NULL: the system refuses another thread. */
 struct thread *thread_start(void (*run)(void *), void *arg);
 void thread_join(struct thread **);
 

@@ -99,7 +99,7 @@ begin_segment(struct wal *wal, struct report *report)
     char bytes[WAL_PAGE_BYTES];
     const struct wal_page page = {
         .version = WAL_VERSION,
-        .flags = wal->args.is_careless ? WAL_IS_CARELESS : 0,
+        .flags = wal->args.skips_syncs ? WAL_IS_CARELESS : 0,
         .epoch = wal->args.epoch,
         .salt = new_salt(wal),
         .segment = wal->number,
@@ -142,7 +142,7 @@ break_down(struct wal *wal, struct report *report)
 static enum outcome
 end_segment(struct wal *wal, struct report *report)
 {
-    if (wal->args.is_careless && disk->datasync(wal->fd) < 0) {
+    if (wal->args.skips_syncs && disk->datasync(wal->fd) < 0) {
         wal_abandon(wal, errno, "sync", report);
         return break_down(wal, report);
     }
@@ -160,13 +160,13 @@ end_segment(struct wal *wal, struct report *report)
 static size_t
 count_fitting(const struct wal *wal, size_t from)
 {
-    const uint64_t room = wal->args.segment_bytes - wal->offset;
+    const uint64_t capacity = wal->args.segment_bytes - wal->offset;
     uint64_t bytes = 0;
     size_t count = 0;
 
     while (from + count < wal->pending_count) {
         bytes += wal_record_bytes(wal->pending[from + count].length);
-        if (wal_group_bytes(bytes) > room)
+        if (wal_group_bytes(bytes) > capacity)
             break;
         count++;
     }
@@ -192,7 +192,7 @@ place_all(struct wal *wal, struct report *report)
             outcome = end_segment(wal, report);
             continue;
         }
-        outcome = wal_write_group(wal, wal->placed, count, !wal->args.is_careless, report);
+        outcome = wal_write_group(wal, wal->placed, count, !wal->args.skips_syncs, report);
         if (outcome == DONE)
             wal->placed += count;
     }

@@ -11,8 +11,8 @@
  * end (a torn tail). Damage before whole records of later commits is never a torn tail: wal_open
  * reports DAMAGED.
  *
- * The top of base/wal/wal.c describes the layout, the rules for valid records, and the recovery after a
- * crash at each step.
+ * The top of base/wal/wal.c describes the layout, the rules for valid records, and the recovery
+ * after a crash at each step.
  */
 
 #include "base/outcome.h"
@@ -28,8 +28,8 @@ struct wal_args {
     int directory;          /* open; owned by the caller; contains only segments */
     uint64_t segment_bytes; /* of new segments, which are zeroed and synced before use */
     uint32_t epoch;         /* increases with every start; part of each record */
-    bool is_careless;       /* durability "process": a commit does not sync */
-    bool is_forgetful;      /* remove files instead of reusing them: old contents must disappear */
+    bool skips_syncs;       /* durability "process": a commit does not sync */
+    bool never_recycles;    /* remove files instead of reusing them: old contents must disappear */
 };
 
 struct wal_record {

@@ -26,12 +26,12 @@ enum {
 static const char zeros[8];
 
 static void *
-grown(void *at, size_t *room, size_t wanted, size_t each_bytes)
+grown(void *at, size_t *capacity, size_t wanted, size_t each_bytes)
 {
-    if (wanted <= *room)
+    if (wanted <= *capacity)
         return at;
-    *room = wanted + wanted / 2 + 16;
-    return memory_resize(at, *room * each_bytes);
+    *capacity = wanted + wanted / 2 + 16;
+    return memory_resize(at, *capacity * each_bytes);
 }
 
 static void

@@ -49,7 +49,7 @@ struct wal_file {
 
 struct wal_files {
     struct wal_file *at;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 /* A record that waits for the commit. Its first bytes are in the arena. */

@@ -44,7 +44,7 @@ struct seen {
 struct opening {
     struct wal *wal;
     struct seen *seen; /* sorted by number */
-    size_t count, room;
+    size_t count, capacity;
     struct seen *last; /* of the chain; NULL: no segment has ever begun */
     wal_each *each;
     void *context;
@@ -97,9 +97,9 @@ look_at(struct opening *opening, uint64_t number, struct report *report)
     if (fd < 0)
         return report_errno(report, errno, "cannot open journal segment %016" PRIx64 ".wal",
             number);
-    if (opening->count == opening->room) {
-        opening->room = opening->room ? 2 * opening->room : 16;
-        opening->seen = memory_resize(opening->seen, opening->room * sizeof *seen);
+    if (opening->count == opening->capacity) {
+        opening->capacity = opening->capacity ? 2 * opening->capacity : 16;
+        opening->seen = memory_resize(opening->seen, opening->capacity * sizeof *seen);
     }
     seen = &opening->seen[opening->count++];
     memset(seen, 0, sizeof *seen);
@@ -371,7 +371,7 @@ sort_out_rest(struct opening *opening, struct report *report)
     wal->number = opening->last ? opening->last->file.number + 1 : 1;
     for (size_t i = 0; i < opening->count && outcome == DONE; i++) {
         const struct seen *const seen = &opening->seen[i];
-        const bool is_spare = !wal->args.is_forgetful && seen->file.number >= wal->number &&
+        const bool is_spare = !wal->args.never_recycles && seen->file.number >= wal->number &&
             seen->file.bytes == wal->args.segment_bytes && wal->spares.count < WAL_SPARES_MAX;
 
         if (seen->is_in_chain)

@@ -30,9 +30,9 @@ static const char *const preparing_name = "spare.new";
 void
 wal_files_add(struct wal_files *files, struct wal_file file)
 {
-    if (files->count == files->room) {
-        files->room = files->room ? 2 * files->room : 16;
-        files->at = memory_resize(files->at, files->room * sizeof *files->at);
+    if (files->count == files->capacity) {
+        files->capacity = files->capacity ? 2 * files->capacity : 16;
+        files->at = memory_resize(files->at, files->capacity * sizeof *files->at);
     }
     files->at[files->count++] = file;
 }
@@ -101,7 +101,7 @@ wal_file_recycle(struct wal *wal, struct wal_file file, struct report *report)
     enum outcome outcome;
 
     if (wal->spares.count >= WAL_SPARES_MAX || file.bytes != wal->args.segment_bytes ||
-        wal->args.is_forgetful)
+        wal->args.never_recycles)
         return wal_file_remove(wal, file.number, report);
     wal_name(name, file.number);
     outcome = rename_durably(wal, name, number, report);

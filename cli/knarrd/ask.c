@@ -41,7 +41,7 @@ keep_line(void *text, const char *line)
 static json_t *
 ask(const struct conf *conf, const char *option)
 {
-    struct child child = { .patience_ms = ANSWER_MS };
+    struct child child = { .timeout_ms = ANSWER_MS };
     struct bytes text = { NULL, 0, 0 };
     json_t *answer;
 

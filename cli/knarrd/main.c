@@ -117,16 +117,16 @@ do_accept(struct run *run)
     enum outcome outcome = workspace_open(&workspace, run->conf, &run->report);
 
     if (outcome == DONE && is_primary)
-        outcome = bucket_lease_take_over(&lease, run->conf, &run->report);
+        outcome = bucket_lease_force(&lease, run->conf, &run->report);
     if (outcome == DONE && is_primary)
         outcome = primary_accept(run->conf, &workspace, &run->report);
     if (outcome == DONE && !is_primary)
-        outcome = workers_visit(&workers, run->conf, false, &run->report);
+        outcome = workers_open_and_wait(&workers, run->conf, false, &run->report);
     if (outcome == DONE && !is_primary)
         outcome = identity_accept(run->conf, workspace.directory, name, run->options->is_forced,
             &run->report);
     bucket_lease_free(&lease);
-    workers_leave(&workers);
+    workers_close(&workers);
     workspace_close(&workspace);
     if (outcome == DONE)
         printf("Accepted '%s'. Start the server now.\n", name);
@@ -187,7 +187,7 @@ static int
 rescue(struct run *run, const char *workspace)
 {
     struct restored restored = { workspace, .wants_json = run->options->wants_json };
-    struct rescue wish = { .backup = run->arguments[0] ? run->arguments[0] : "",
+    struct restore_options wish = { .backup = run->arguments[0] ? run->arguments[0] : "",
         .is_drill = !workspace,
         .reads_all = run->options->reads_all,
         .is_whole = run->options->is_whole,

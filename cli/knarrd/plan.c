@@ -124,7 +124,7 @@ plan_preview_make(struct plan_preview *self, const struct conf *was, const struc
     *self = (struct plan_preview){ 0 };
     conf_compare(was, is, &self->settings);
     match(self, was, is);
-    if (!(kind->traits & KEEPS_OVER_RESTART))
+    if (!(kind->traits & IS_PERSISTENT))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "only its server knows what a primary in memory has");
     if (strcmp(was->primary.kind, "local") == 0 && access(was->primary.place, F_OK) != 0)

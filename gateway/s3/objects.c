@@ -38,7 +38,7 @@ add_names(struct bytes *names, const struct root *root, struct view rest, bool i
         const size_t before = names->length + 1;
 
         is_last = !slash;
-        bytes_add_text(names, is_last && is_aside ? "/" OBJECT_ASIDE : "/");
+        bytes_add_text(names, is_last && is_aside ? "/" OBJECT_SHADOWED : "/");
         if (root->is_mapped)
             bytes_add(names, part);
         else
@@ -97,7 +97,7 @@ lock(struct call *call, struct key_lock *held, struct view key)
         memory_print("%s/%s/%.*s", call->access->account, call->bucket.name, VIEW(key)));
 }
 
-/* ---- finding ---------------------------------------------------------------------------------- */
+/* ---- finding -------------------------------------------------------------------------------- */
 
 /* A file from another client has no MD5.  The "-" tells S3 clients that the ETag is opaque. */
 void
@@ -196,7 +196,7 @@ object_need(struct call *call, const struct root *root, const char *key, struct 
     return object_find(call, root, key, self) && (self->exists || refuse_missing(call));
 }
 
-/* ---- conditions ------------------------------------------------------------------------------- */
+/* ---- conditions ----------------------------------------------------------------------------- */
 
 bool
 etag_matches(const char *list, const char *etag)
@@ -277,7 +277,7 @@ object_judge(const struct call *call, const char *prefix, const struct object *s
     return 200;
 }
 
-/* ---- storing ---------------------------------------------------------------------------------- */
+/* ---- storing -------------------------------------------------------------------------------- */
 
 static void
 rewind_body(struct source *self)
@@ -502,7 +502,7 @@ object_key_fits(struct call *call)
     return !call->refusal.error;
 }
 
-/* ---- removing --------------------------------------------------------------------------------- */
+/* ---- removing ------------------------------------------------------------------------------- */
 
 /* A failure leaves an empty directory, and listings pass over such a directory. */
 static void

@@ -9,8 +9,9 @@
  * So these entries are held back, sorted by their keys, until a name with a greater key arrives.
  * The walk needs memory for the escaped names and for a page of each level, not for the bucket.
  *
- * Without a delimiter, a page from the server also has the trees of its directories.  So a small
- * directory needs no request.  If the page ends inside a directory, that directory asks for the rest.
+ * Without a delimiter, a page from the server also has the trees of its directories. So a small
+ * directory needs no request. If the page ends inside a directory, that directory asks for the
+ * rest.
  */
 
 #include "base/names/object.h"
@@ -55,7 +56,7 @@ struct directory {
     bool is_empty, is_at_end;
 };
 
-/* ---- items ------------------------------------------------------------------------------------ */
+/* ---- items ---------------------------------------------------------------------------------- */
 
 static void directory_free(struct directory **);
 
@@ -140,7 +141,7 @@ item_init(struct item *item, const struct directory *self, const struct knarr_en
         bytes_add(&key, name);
     else
         has_key = object_add_part(&key, name) &&
-            !(entry->is_directory && view_begins(name, OBJECT_ASIDE));
+            !(entry->is_directory && view_begins(name, OBJECT_SHADOWED));
     bytes_add_text(&key, entry->is_directory ? "/" : "");
     if (!has_key || key.length > OBJECT_KEY_BYTES_MAX ||
         !utf8_is_valid(view_of(bytes_text(&key)))) {
@@ -157,7 +158,7 @@ item_init(struct item *item, const struct directory *self, const struct knarr_en
     return true;
 }
 
-/* ---- names from the server -------------------------------------------------------------------- */
+/* ---- names from the server ------------------------------------------------------------------ */
 
 static void
 end_filling(struct directory *self, bool is_complete)
@@ -241,7 +242,7 @@ peek(struct directory *self)
     return self->page.first < self->page.count ? &self->page.at[self->page.first] : NULL;
 }
 
-/* ---- a start in the middle of a directory ----------------------------------------------------- */
+/* ---- a start in the middle of a directory --------------------------------------------------- */
 
 static void
 hold_escapes(struct directory *self)
@@ -315,7 +316,7 @@ first_name(const struct directory *self)
     return (struct view){ rest, length };
 }
 
-/* ---- the walk --------------------------------------------------------------------------------- */
+/* ---- the walk ------------------------------------------------------------------------------- */
 
 /* False if no more keys below the directory can belong on the page. */
 static bool

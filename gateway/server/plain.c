@@ -163,7 +163,7 @@ ssize_t
 plain_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
 {
     const struct sums_source source = { fd, request->knarr ? disk_read_all : read_cached,
-        .is_hasty = !request->knarr };
+        .is_bounded = !request->knarr };
 
     return sums_read(&request->plain.sums, &source, into, bytes, offset);
 }

@@ -14,7 +14,7 @@ count_line(void *count, const char *line)
 static enum child_end
 run_child(bool (*work)(void *))
 {
-    struct child child = { .patience_ms = 60000 };
+    struct child child = { .timeout_ms = 60000 };
     int lines = 0;
 
     puts("the parent has used its output");
@@ -46,7 +46,7 @@ print_and_crash(void *unused)
 static void
 buffered_output_arrives_with_the_answer(void)
 {
-    check(run_child(print_buffered) == CHILD_SAID_YES);
+    check(run_child(print_buffered) == CHILD_SUCCEEDED);
 }
 
 static void

@@ -23,13 +23,13 @@ what_is_printed_is_read_again(void)
     struct marker found;
     char text[MARKER_TEXT_BYTES];
 
-    for (uint64_t i = 1; i <= LIVES_MAX + 3; i++)
-        marker_add_life(&marker,
-            (struct life){ UINT64_MAX - i, UINT64_MAX - 2000 + i, UINT64_MAX - 1000 + i });
+    for (uint64_t i = 1; i <= MARKER_RUNS_MAX + 3; i++)
+        marker_add_run(&marker,
+            (struct server_run){ UINT64_MAX - i, UINT64_MAX - 2000 + i, UINT64_MAX - 1000 + i });
     marker_parse(&found, (struct view){ text, marker_print(&marker, text) });
     check(memcmp(&found, &marker, sizeof found) == 0);
-    check(found.life_count == LIVES_MAX && !marker_find_life(&found, UINT64_MAX - 3));
-    check(marker_find_life(&found, UINT64_MAX - 4) == found.lives);
+    check(found.run_count == MARKER_RUNS_MAX && !marker_find_run(&found, UINT64_MAX - 3));
+    check(marker_find_run(&found, UINT64_MAX - 4) == found.runs);
 }
 
 static void
@@ -38,7 +38,7 @@ a_marker_may_have_only_an_id(void)
     struct marker found;
 
     marker_parse(&found, view_of(ID));
-    check(strcmp(found.id, ID) == 0 && !found.workspace[0] && !marker_last_life(&found));
+    check(strcmp(found.id, ID) == 0 && !found.workspace[0] && !marker_last_run(&found));
 }
 
 static void
@@ -52,7 +52,7 @@ any_bytes_are_read(void)
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         marker_parse(&found, view_of(texts[i]));
-        check(found.life_count == 0);
+        check(found.run_count == 0);
     }
     for (int byte = 0; byte < 256; byte++) {
         memset(large, byte, MARKER_TEXT_BYTES);

@@ -132,7 +132,7 @@ a_mount_point_does_not_get_the_marker_of_its_disk(void)
     check(place_mark(kind, &args, &judged.marker, &place, &report) != DONE);
     check(mkdir(mount_point, 0700) == 0);
     check(place_mark(kind, &args, &judged.marker, &place, &report) == RETRY);
-    check(place_look(kind, &args, &place, &report) == DONE && !place.marker.id[0]);
+    check(place_inspect(kind, &args, &place, &report) == DONE && !place.marker.id[0]);
     clean_up();
 }
 

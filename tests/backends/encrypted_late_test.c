@@ -59,7 +59,7 @@ begin(size_t piece)
 
     memory = backend_kind_find("memory");
     late = *memory;
-    late.traits &= ~(unsigned) IS_NEAR;
+    late.traits &= ~(unsigned) HAS_NO_NETWORK;
     late.read = late_read;
     args.pool = pool = pool_new();
     kind = encrypted_kind(&late);
@@ -70,7 +70,7 @@ begin(size_t piece)
     keys_free(&args.encrypted.keys);
     for (size_t i = 0; i < sizeof content; i++)
         content[i] = (char) (i % 251);
-    check(backend_do(kind, backend, &put, content, &report) == DONE);
+    check(backend_change(kind, backend, &put, content, &report) == DONE);
     memset(copy, 0, sizeof copy);
     ended = waiting_count = bytes_read = 0;
     for (size_t i = 0; i < PIECES; i++) {

@@ -293,7 +293,7 @@ a_file_moves_and_is_linked_within_its_account(void)
     check(move(&scene, "/a/d", "/a/e") == DONE && is_file(&scene, "/a/e/h", "one"));
     check(link_file(&scene, "/a/e/h", "/a/g") == DONE && is_file(&scene, "/a/g", "one"));
     check(put(&scene, "/a/e/h", "three") == DONE && is_file(&scene, "/a/g", "one"));
-    check(set_mode(&scene, "/a/g", 0600) == DONE && scene.kind->traits & KEEPS_MODE);
+    check(set_mode(&scene, "/a/g", 0600) == DONE && scene.kind->traits & STORES_MODES);
     check(names_are(&scene, "/a", "e|g|"));
     scene_end(&scene);
 }

@@ -300,7 +300,7 @@ static void
 what_was_flushed_is_replaced_by_what_is_on_the_disk(void)
 {
     struct scene scene;
-    struct backend_args here = { .name = "c", .keeps_flushed = true };
+    struct backend_args here = { .name = "c", .never_tears = true };
 
     scene_begin(&scene, &subject);
     here.place = scene.place;

@@ -2,8 +2,8 @@
  * Test every state of a place after a power cut, for all workloads of two changes and some
  * workloads of three. The power is cut before each sync and after each change, with every subset of
  * the unsynced changes on the disk. Then a start replays the journal like
- * actors/journal/recovery/recovery.c, and the place must look as without the cut. The recovery is also cut
- * once.
+ * actors/journal/recovery/recovery.c, and the place must look as without the cut. The recovery is
+ * also cut once.
  *
  * KNARR_TEST_STEPS=3 runs all workloads of three changes.
  */
@@ -78,7 +78,7 @@ open_place(struct scene *opened)
 {
     const struct backend_args args = { .name = "place",
         .place = "/place",
-        .keeps_flushed = is_backup };
+        .never_tears = is_backup };
 
     *opened = (struct scene){ .kind = backend_kind_find("local"), .seq = 1 };
     check(opened->kind->open(&opened->backend, &args, &opened->report) == DONE);

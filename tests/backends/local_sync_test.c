@@ -110,7 +110,7 @@ a_durable_put_replaces_a_file_only_after_its_sync(void)
 
     begin("call=sync when=1 do=EIO");
     check(put(&scene, "/d/f", "old") == DONE && run(&stage) == 0);
-    check(backend_look(scene.kind, scene.backend, "/d/f", &entry, &report) == DONE &&
+    check(backend_lookup(scene.kind, scene.backend, "/d/f", &entry, &report) == DONE &&
         entry.size == 3);
     end();
 }

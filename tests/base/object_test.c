@@ -135,7 +135,7 @@ every_part_and_every_name_comes_back(void)
         for (unsigned rest = number; rest > 0; rest = (rest - 1) / PIECES)
             strcat(text, pieces[(rest - 1) % PIECES]);
         check_part(view_of(text), "");
-        check_part(view_of(text), OBJECT_ASIDE);
+        check_part(view_of(text), OBJECT_SHADOWED);
         if (*text && *text != '.')
             check_name(text);
     }

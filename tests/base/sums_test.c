@@ -106,9 +106,9 @@ load(struct sums *sums)
 
 /* 0 for the right bytes, -1 for other bytes, or errno. */
 static int
-try_read(size_t offset, size_t length, bool is_hasty)
+try_read(size_t offset, size_t length, bool is_bounded)
 {
-    const struct sums_source source = { fd, read_counted, is_hasty };
+    const struct sums_source source = { fd, read_counted, is_bounded };
     struct sums sums;
     ssize_t result;
 

@@ -426,7 +426,7 @@ a_careless_log_with_a_hole_ends_there(void)
 {
     log_setup((enum log_level)(LEVEL_ERROR + 1), 0);
     log_dir_make(&dir, TINY);
-    dir.is_careless = true;
+    dir.skips_syncs = true;
     check(log_dir_open(&dir, &wal) == DONE);
     for (uint64_t seq = 1; seq <= 9; seq++)
         commit(seq, seq);

@@ -104,7 +104,7 @@ static void
 cut_power(void)
 {
     power_restart_machine();
-    for (uint64_t seq = 1; seq < next_seq && dir.is_careless; seq++)
+    for (uint64_t seq = 1; seq < next_seq && dir.skips_syncs; seq++)
         if (fates[seq] == THERE)
             fates[seq] = IN_DOUBT;
 }
@@ -194,15 +194,15 @@ nor_do_they_when_syncs_fail_too(void)
 static void
 a_careless_log_opens_after_any_power_cut(void)
 {
-    dir.is_careless = true;
+    dir.skips_syncs = true;
     disk = &disk_power;
     live_through_seeds(0);
-    dir.is_careless = false;
+    dir.skips_syncs = false;
 }
 
 /* Run in a child process, because the first broken guarantee ends the process. */
 static bool
-is_missed(const char *site, bool is_careless)
+is_missed(const char *site, bool skips_syncs)
 {
     const pid_t child = fork();
     char rule[64];
@@ -212,7 +212,7 @@ is_missed(const char *site, bool is_careless)
     if (child == 0) {
         check(freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr));
         snprintf(rule, sizeof rule, "site=%s do=skip", site);
-        dir.is_careless = is_careless;
+        dir.skips_syncs = skips_syncs;
         disk = &disk_power;
         fault_plan(rule);
         live_through_seeds(0);
@@ -225,7 +225,7 @@ is_missed(const char *site, bool is_careless)
 /* The sync in wal_prepare_more is not listed: it only spreads the wait of prepare_finish. */
 static const struct {
     const char *function;
-    bool is_careless;
+    bool skips_syncs;
     const char *why;
 } sites[] = {
     { "wal_write_group", false, "a group is acknowledged" },
@@ -242,7 +242,7 @@ static void
 each_sync_is_missed_when_it_is_left_out(void)
 {
     for (size_t i = 0; i < sizeof sites / sizeof *sites; i++)
-        if (!is_missed(sites[i].function, sites[i].is_careless)) {
+        if (!is_missed(sites[i].function, sites[i].skips_syncs)) {
             fprintf(stderr, "not missed: %s, %s\n", sites[i].function, sites[i].why);
             check(false);
         }

@@ -408,7 +408,7 @@ static void
 a_careless_log_does_not_sync(void)
 {
     log_dir_make(&dir, SMALL);
-    dir.is_careless = true;
+    dir.skips_syncs = true;
     check(log_dir_open(&dir, &wal) == DONE);
     put(1, length_of(1));
     fault_plan("");

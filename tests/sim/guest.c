@@ -19,7 +19,7 @@ make_directory(const struct metafile *file, struct report *report)
         .mode = 0755 };
 
     if (home->root < 0)
-        return backend_do(home->kind, home->backend, &make, NULL, report);
+        return backend_change(home->kind, home->backend, &make, NULL, report);
     if (disk->mkdirat(home->root, make.path + 1, make.mode) != 0 && errno != EEXIST)
         return report_errno(report, errno, "cannot make %s", make.path);
     return DONE;

@@ -7,7 +7,7 @@
 #include "actors/journal/journal_internal.h"
 
 #include "actors/policy/rules.h"
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 #include "base/clock.h"
 
 #include <inttypes.h>
@@ -85,7 +85,7 @@ feed_down_by(struct journal *self, unsigned b)
         feed_log_state(self, b);
     }
     if (feed_is_promoted(self, b))
-        judge_replaced(self->backups[b].name, &feed->down);
+        ownership_refuse_replaced(self->backups[b].name, &feed->down);
     return feed->down.text[0] ? feed->down.text : NULL;
 }
 

@@ -3,12 +3,12 @@
  *
  * A whole point needs every file of one moment (actors/backup/whole.c). If clients replace files
  * faster than a backup fetches them, no moment is ever complete. So when the last whole point gets
- * old, the journal pins the rows that are offered so far. Before a change takes such a file from its
- * path, the file gets a second name among the stages. The reader looks there (supply.h).
+ * old, the journal pins the rows that are offered so far. Before a change takes such a file from
+ * its path, the file gets a second name among the stages. The reader looks there (supply.h).
  *
- * A backup has one pinned moment at a time. So pins hold at most one old version of each pending file.
- * A pin is no promise: pins end with the session, and when the disk is full. A primary in a bucket
- * has no second names, so its pins only hold content that has come with the rows.
+ * A backup has one pinned moment at a time. So pins hold at most one old version of each pending
+ * file. A pin is no promise: pins end with the session, and when the disk is full. A primary in a
+ * bucket has no second names, so its pins only hold content that has come with the rows.
  */
 #include "actors/journal/journal_internal.h"
 
@@ -132,7 +132,7 @@ pins_keep(struct journal *self, struct step *step)
     for (unsigned b = 0; b < self->backup_count && !self->redo; b++) {
         if (is_present(self, b))
             self->feeds[b].standing.whole_ns = clock_wall_ns();
-        if (self->feeds[b].session.pinned == 0 || !(self->primary.kind->traits & IS_NEAR))
+        if (self->feeds[b].session.pinned == 0 || !(self->primary.kind->traits & HAS_NO_NETWORK))
             continue;
         pin_tree(self, (struct pinning){ step, b }, step->path);
         pin_tree(self, (struct pinning){ step, b }, step->to);

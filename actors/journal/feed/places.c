@@ -17,7 +17,7 @@
 #include "actors/journal/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "conf/policy.h"

@@ -6,7 +6,7 @@
  */
 #include "actors/journal/journal_internal.h"
 
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -274,7 +274,7 @@ feeds_check_promoted(struct journal *self, struct report *report)
 {
     for (unsigned b = 0; b < self->backup_count; b++)
         if (feed_is_promoted(self, b))
-            return judge_replaced(self->backups[b].name, report);
+            return ownership_refuse_replaced(self->backups[b].name, report);
     return DONE;
 }
 

@@ -119,9 +119,9 @@ finding_owner(struct journal *self, unsigned place, const char *path,
 {
     struct owner owner = { .keeper = place_id(self, place), .path = strcpy(found, path) };
 
-    if (!path_is_under(view_of(path), view_of(KEPT_DIRECTORY)))
+    if (!path_is_under(view_of(path), view_of(REDIRECTED_DIRECTORY)))
         return true;
-    owner.content_id = strtoull(path + sizeof KEPT_DIRECTORY, NULL, 16);
+    owner.content_id = strtoull(path + sizeof REDIRECTED_DIRECTORY, NULL, 16);
     catalog_redirected_files(self->catalog, false, owner.content_id - 1, 1, note_owner, &owner);
     return strcmp(found, path) != 0;
 }
@@ -192,10 +192,10 @@ findings_count_faults(struct journal *self, unsigned place)
     return faults;
 }
 
-struct location_facts
+struct place_facts
 findings_facts(struct journal *self, unsigned place)
 {
-    struct location_facts facts = { place_name(self, place),
+    struct place_facts facts = { place_name(self, place),
         .is_scan_overdue = scan_is_overdue(self, place) };
 
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)

@@ -81,7 +81,7 @@ bool finding_is_wrong_copy(enum finding_kind);
 void findings_follow(struct journal *, const struct op *); /* the primary has applied the change */
 bool findings_spoil_copy(struct journal *, unsigned backup);
 uint64_t findings_count_faults(struct journal *, unsigned place); /* findings that are problems */
-struct location_facts findings_facts(struct journal *, unsigned place);
+struct place_facts findings_facts(struct journal *, unsigned place);
 void on_list_findings(void *, struct envelope *);
 
 /* scans.c */

@@ -8,7 +8,7 @@
  *     takeover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
  *
- * The catalog has the progress of a scheduled scan, so that scan goes on after a restart.  Downloads
+ * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Downloads
  * cost money, so the scheduled scan of a bucket reads only the headers.
  */
 #include "actors/encryption/file_header.h"
@@ -40,7 +40,7 @@ const char *
 scan_skipped_by(const struct journal *self, unsigned place)
 {
     if (place > 0 ? self->backups[place - 1].is_fresh
-                  : !(self->primary.kind->traits & KEEPS_OVER_RESTART))
+                  : !(self->primary.kind->traits & IS_PERSISTENT))
         return "a backup in memory";
     return place == 0 || self->backups[place - 1].receives ? NULL
                                                            : "a backup that receives no writes";
@@ -318,7 +318,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     if (kind == FINDING_KINDS)
         return;
     catalog_row_get(self->catalog, path, &row);
-    if (path_is_under(m->path, view_of(KEPT_DIRECTORY)) && place > 0) {
+    if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0) {
         finding_note_copy(self, place - 1, path, kind);
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
         finding_note(self, place, path, kind == FINDING_HELD ? FINDING_ASIDE : kind, m->size);

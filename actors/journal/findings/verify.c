@@ -119,9 +119,9 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
 static char *
 describe_findings(struct journal *self, unsigned place)
 {
-    const struct location_facts location = findings_facts(self, place);
+    const struct place_facts location = findings_facts(self, place);
     struct health health =
-        health_assess(&(struct health_facts){ .locations = &location, .location_count = 1 });
+        health_assess(&(struct health_facts){ .places = &location, .place_count = 1 });
     char *text = health_problems_text(&health);
 
     health_fini(&health);

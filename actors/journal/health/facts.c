@@ -26,7 +26,7 @@ struct collection {
     struct health_facts facts;
     struct backup_facts backups[BACKUPS_MAX];
     struct report reasons[BACKUPS_MAX], absences[BACKUPS_MAX];
-    struct location_facts locations[1 + BACKUPS_MAX];
+    struct place_facts places[1 + BACKUPS_MAX];
     struct folder_facts *folders;
     struct unreachable unreachable;
     const char *silent_etcd[ETCD_WATCHED_MAX];
@@ -95,10 +95,10 @@ collect_files(struct journal *self, struct collection *all)
         facts->excluded = all->excluded;
     if (coverage_find_left_out(self, all->left_out, &b))
         all->backups[b].left_out = all->left_out;
-    facts->locations = all->locations;
-    facts->location_count = 1 + self->backup_count;
-    for (unsigned place = 0; place < facts->location_count; place++)
-        all->locations[place] = findings_facts(self, place);
+    facts->places = all->places;
+    facts->place_count = 1 + self->backup_count;
+    for (unsigned place = 0; place < facts->place_count; place++)
+        all->places[place] = findings_facts(self, place);
     facts->folders = all->folders = folders_facts(self, &facts->folder_count);
 }
 

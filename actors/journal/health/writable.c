@@ -2,8 +2,9 @@
  * writable - does the primary take writes?
  *
  * The file system tells of a full, read-only or detached disk. Other faults show only in a failed
- * write. But a single failure proves nothing: the file may have been too large, or the fault may be over. So after
- * a failure, each verdict first tries a small test write, until a test write succeeds.
+ * write. But a single failure proves nothing: the file may have been too large, or the fault may be
+ * over. So after a failure, each verdict first tries a small test write, until a test write
+ * succeeds.
  */
 
 #include "actors/journal/journal_internal.h"
@@ -50,7 +51,7 @@ step_probe(struct journal *self, struct step *step)
     char path[PATH_BYTES_MAX + 1] = STAGE_DIRECTORY;
     struct change change = { .kind = PUT, .path = path, .size = sizeof content, .mode = 0600 };
 
-    if (self->primary.kind->traits & IS_NEAR) {
+    if (self->primary.kind->traits & HAS_NO_NETWORK) {
         step->place.fiber = NULL;
         find_directory(step, strcpy(path, self->health.failure.path));
     }

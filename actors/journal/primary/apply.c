@@ -104,8 +104,8 @@ examine_tree(struct journal *self, struct step *step)
     if (outcome != DONE || !primary_is_atomic(self))
         return outcome;
     walk_init(&walk, step->place.kind, step->place.backend, step->path);
-    walk.tells_closed = true;
-    for (enum walk_step found = walk_next(&walk); outcome == DONE && found <= WALK_CLOSED;
+    walk.reports_denied = true;
+    for (enum walk_step found = walk_next(&walk); outcome == DONE && found <= WALK_DENIED;
          found = walk_next(&walk))
         if (found == WALK_ENTRY && !walk.entry.is_directory && !has_row(self, walk.path))
             outcome = refuse_unknown(step, walk.path);

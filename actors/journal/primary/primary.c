@@ -18,7 +18,7 @@ primary_number(struct journal *self)
 bool
 primary_is_atomic(const struct journal *self)
 {
-    return self->primary.kind->traits & RENAMES_WHOLE;
+    return self->primary.kind->traits & RENAMES_ATOMICALLY;
 }
 
 /* ---- the order of steps --------------------------------------------------------------------- */
@@ -26,7 +26,7 @@ primary_is_atomic(const struct journal *self)
 static bool
 is_immediate(const struct step *step)
 {
-    return step->op && (step->journal->primary.kind->traits & IS_NEAR);
+    return step->op && (step->journal->primary.kind->traits & HAS_NO_NETWORK);
 }
 
 static struct step **
@@ -230,7 +230,7 @@ primary_open(struct journal *self, struct report *report)
     primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };
     primary->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
-    if (primary->kind->traits & KEEPS_OVER_RESTART)
+    if (primary->kind->traits & IS_PERSISTENT)
         primary_start(self, (struct step){ .run = step_list_asides, .path = ASIDE_DIRECTORY });
     return DONE;
 }

@@ -48,7 +48,7 @@ set_aside(struct journal *self, struct step *step, const struct verification *wr
     enum outcome outcome;
     char *name;
 
-    if (!(self->primary.kind->traits & KEEPS_OVER_RESTART))
+    if (!(self->primary.kind->traits & IS_PERSISTENT))
         return DONE;
     name = aside_name_of(wrong);
     outcome = aside_link(step->place, "primary", primary_number(self), wrong, name, &step->report);

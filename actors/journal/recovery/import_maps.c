@@ -17,8 +17,8 @@
  * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
  * The exceptions are files that have appeared on the primary.
  *
- * OpenViking ignores `local_dir`, and keeps such a backup in WORKSPACE/_backups/NAME.  If the newest
- * content is there, the file is copied to the primary.  That directory is only read.
+ * OpenViking ignores `local_dir`, and keeps such a backup in WORKSPACE/_backups/NAME. If the newest
+ * content is there, the file is copied to the primary. That directory is only read.
  *
  * A map has no sizes, times or attributes. These values come from the first target that answers.
  */
@@ -117,7 +117,7 @@ open_backup(const struct journal_backup *backup, struct backend **backend)
     args.is_reader = true;
     return kind->open(backend, &args, &report) == DONE &&
         (!backup->is_marked ||
-            backend_look(kind, *backend, PLACE_MARKER, &marker, &report) == DONE);
+            backend_lookup(kind, *backend, PLACE_MARKER, &marker, &report) == DONE);
 }
 
 /* If the catalog lists the path as pending, the backup's file does not count. */
@@ -149,7 +149,10 @@ look_at_former(struct maps *self, unsigned b, const char *path)
     return look(self->journal->backups[b].kind, self->formers[b], path);
 }
 
-/* Find the latest version: a target may have missed the last write. RETRY: not found, and a target is unreachable. */
+/*
+ * Find the latest version: a target may have missed the last write. RETRY: not found, and a target
+ * is unreachable.
+ */
 static struct looking
 look_at_targets(struct maps *self, const json_t *targets, const char *path,
     struct looking (*look_at)(struct maps *, unsigned b, const char *path))
@@ -258,8 +261,8 @@ set_aside(struct maps *self, const char *path, const struct looking *here)
     if (here->outcome != DONE)
         return true;
     link.to = name = aside_name(path, here->entry.version);
-    is_kept = backend_do(kind, primary, &directory, NULL, &untold) == DONE &&
-        backend_do(kind, primary, &link, NULL, &untold) == DONE &&
+    is_kept = backend_change(kind, primary, &directory, NULL, &untold) == DONE &&
+        backend_change(kind, primary, &link, NULL, &untold) == DONE &&
         backend_flush(kind, primary, &untold) == DONE;
     if (is_kept)
         finding_note(self->journal, 0, name, FINDING_ASIDE, here->entry.size);

@@ -52,7 +52,7 @@ fits_row(struct walk *walk, const struct catalog_row *row)
     if (walk->entry.is_directory || row->kind == MKDIR)
         return walk->entry.is_directory && row->kind == MKDIR;
     if (walk->entry.is_dated_late &&
-        backend_look(walk->kind, walk->backend, walk->path, &exact, &untold) == DONE)
+        backend_lookup(walk->kind, walk->backend, walk->path, &exact, &untold) == DONE)
         walk->entry = exact;
     if (walk->entry.mtime_ns == row->mtime_ns) /* a shorter file is then damaged, not older */
         return fingerprint_covers(&recorded, walk->entry.size, walk->entry.mtime_ns);
@@ -119,14 +119,14 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
     uint64_t paths = 0, closed = 0, told_ms = clock_ms();
     enum walk_step step;
 
-    for (step = walk_next(walk); step == WALK_ENTRY || step == WALK_CLOSED;
+    for (step = walk_next(walk); step == WALK_ENTRY || step == WALK_DENIED;
          step = walk_next(walk)) {
         if (step == WALK_ENTRY && openviking_is_leftover(walk->path))
             walk_prune(walk); /* takeover.c removes the path */
         else if (step == WALK_ENTRY)
             note_entry(self, walk, scan);
         paths += step == WALK_ENTRY;
-        closed += step == WALK_CLOSED;
+        closed += step == WALK_DENIED;
         if (clock_ms() - told_ms >= PROGRESS_MS) {
             told_ms = clock_ms();
             LOG(INFO, "scanning", "paths=%" PRIu64 " at=%s", paths, log_quote(walk->path));
@@ -154,7 +154,7 @@ scan_primary(struct journal *self, struct report *report)
     if (scan == SCAN_NONE)
         return DONE;
     walk_init(&walk, self->primary.kind, self->primary.backend, "/");
-    walk.tells_closed = true;
+    walk.reports_denied = true;
     outcome = walk_primary(self, &walk, scan, report);
     walk_fini(&walk);
     catalog_redirected_files(self->catalog, false, 0, INT64_MAX, note_redirected, self);

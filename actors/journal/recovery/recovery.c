@@ -173,7 +173,7 @@ note_all_again(struct journal *self)
 static enum outcome
 look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
 {
-    return backend_look(self->primary.kind, self->primary.backend, path, entry, report);
+    return backend_lookup(self->primary.kind, self->primary.backend, path, entry, report);
 }
 
 /* A missing file is no error if a later record may have removed the file. */

@@ -140,8 +140,8 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
             .directory = self->directory_fd,
             .segment_bytes = self->conf->settings.journal_segment_bytes,
             .epoch = (uint32_t) epoch,
-            .is_careless = self->conf->durability == DURABILITY_PROCESS,
-            .is_forgetful = must_forget(self),
+            .skips_syncs = self->conf->durability == DURABILITY_PROCESS,
+            .never_recycles = must_forget(self),
         },
         recovery_read, self, &found, report);
 
@@ -203,7 +203,7 @@ has_lost_all(const struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (!self->backups[b].is_fresh)
             return false;
-    return !(self->primary.kind->traits & KEEPS_OVER_RESTART);
+    return !(self->primary.kind->traits & IS_PERSISTENT);
 }
 
 /* With durability "process", a power cut may leave changes on the primary that the log has lost. */

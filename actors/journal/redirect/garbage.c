@@ -21,9 +21,9 @@
 void
 garbage_clean(struct journal *self, unsigned backup, uint64_t content_id)
 {
-    char path[KEPT_PATH_BYTES];
+    char path[REDIRECTED_PATH_BYTES];
 
-    kept_path(path, content_id);
+    redirected_path(path, content_id);
     offload_task_order(self, CLEANING, backup, TASK_REMOVE, &(struct catalog_row){ .path = path },
         content_id);
 }
@@ -162,7 +162,7 @@ static void
 sweep(struct journal *self, unsigned backup)
 {
     enum { IDS_MAX = 100000 };
-    const struct catalog_row limits = { .path = KEPT_DIRECTORY,
+    const struct catalog_row limits = { .path = REDIRECTED_DIRECTORY,
         .seq = self->next_seq - 1,
         .mtime_ns = content_id_now() };
     struct wanted wanted = { .journal = self, .backup = backup, .ids = memory_new(1) };

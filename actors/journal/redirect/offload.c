@@ -364,10 +364,10 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
 static void
 note_mended(struct journal *self, const char *path, uint64_t content_id)
 {
-    char kept[KEPT_PATH_BYTES];
+    char kept[REDIRECTED_PATH_BYTES];
     struct catalog_row row;
 
-    kept_path(kept, content_id);
+    redirected_path(kept, content_id);
 
     if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
         rows_renew(self, row);

@@ -74,13 +74,13 @@ write_lease(struct bucket_lease *self, struct report *report)
         .mode = 0600,
         .is_conditional = true };
 
-    return backend_do(self->kind, self->backend, &change, text, report);
+    return backend_change(self->kind, self->backend, &change, text, report);
 }
 
 static enum outcome
 remove_lease(struct bucket_lease *self, struct report *report)
 {
-    return backend_do(self->kind, self->backend,
+    return backend_change(self->kind, self->backend,
         &(struct change){ .kind = REMOVE, .path = LEASE, .seq = 1 }, NULL, report);
 }
 
@@ -139,21 +139,21 @@ watch_other(struct bucket_lease *self, const char *text, struct report *report)
     return DONE;
 }
 
-/* A container may return with another host name, but its catalog knows the last life. */
+/* A container may return with another host name, but its catalog knows the last run. */
 static enum outcome
 check_last_user(struct bucket_lease *self, const struct conf *conf, struct workspace *workspace,
     struct report *report)
 {
-    struct known_primary known = { .life = 0 };
+    struct known_primary known = { .run_id = 0 };
     struct marker marker;
     const enum outcome outcome = marker_read(self->kind, self->backend, &marker, report);
-    const struct life *last = marker_last_life(&marker);
+    const struct server_run *last = marker_last_run(&marker);
 
     if (outcome != DONE || !last || strcmp(marker.used_by, self->user) == 0)
         return outcome;
-    if (workspace && primary_know(conf, workspace, &known, report) != DONE)
+    if (workspace && primary_load_known(conf, workspace, &known, report) != DONE)
         return REFUSED;
-    if (last->until == 0 && (last->id == known.life || last->id == known.next_life))
+    if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
     return report_to_user(self, marker.used_by, REFUSED,
         ". To take over, make sure that the other server has ended, and run: knarr accept primary",
@@ -179,7 +179,7 @@ enum outcome
 bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct workspace *workspace,
     struct report *report)
 {
-    const uint64_t began_ms = clock_awake_ms();
+    const uint64_t began_ms = clock_boot_ms();
     char text[TEXT_BYTES];
     struct bucket_lease *self;
     enum outcome outcome = DONE;
@@ -205,7 +205,7 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct w
 }
 
 enum outcome
-bucket_lease_take_over(struct bucket_lease **lease, const struct conf *conf, struct report *report)
+bucket_lease_force(struct bucket_lease **lease, const struct conf *conf, struct report *report)
 {
     enum outcome outcome = bucket_lease_take(lease, conf, NULL, report);
 
@@ -221,7 +221,7 @@ give_up(struct bucket_lease *self)
 {
     struct report untold;
 
-    if (self->is_held && clock_awake_ms() < self->valid_until_ms)
+    if (self->is_held && clock_boot_ms() < self->valid_until_ms)
         remove_lease(self, &untold);
     self->is_held = false;
 }
@@ -246,14 +246,14 @@ bucket_lease_free(struct bucket_lease **lease)
 static enum outcome
 renew_once(struct bucket_lease *self, struct report *report)
 {
-    const uint64_t began_ms = clock_awake_ms();
+    const uint64_t began_ms = clock_boot_ms();
     char text[TEXT_BYTES];
 
     if (read_lease(self, text, report) != DONE)
         return RETRY;
     if (text[0] && !begins(text, self->run))
         return report_to_user(self, text, REFUSED, "", report);
-    if (!text[0] && clock_awake_ms() >= self->valid_until_ms) {
+    if (!text[0] && clock_boot_ms() >= self->valid_until_ms) {
         const enum outcome outcome = check_last_user(self, NULL, NULL, report);
 
         if (outcome != DONE)

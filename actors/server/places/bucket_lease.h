@@ -21,9 +21,9 @@
  * fails.  Some services ignore the condition; there, the next read finds the other server.
  *
  * The lease is valid for 12 s from the start of a renewal. After that, the server sends no request
- * to the primary, and changes no other bucket (base/system/lease.h). But a request may already be in
- * the network. So a start follows only its own last run, as the primary's marker tells. Any other
- * server needs an operator, who knows that the old machine is off.
+ * to the primary, and changes no other bucket (base/system/lease.h). But a request may already be
+ * in the network. So a start follows only its own last run, as the primary's marker tells. Any
+ * other server needs an operator, who knows that the old machine is off.
  */
 
 #include "actors/runtime/actor.h"
@@ -33,16 +33,16 @@ struct bucket_lease;
 struct workspace;
 
 /*
- * DONE also if the primary is not in a bucket.  RETRY: call again after some seconds, with the same
- * lease.  REFUSED: another server uses the primary.
+ * Take the lease. DONE also if the primary is not in a bucket. RETRY: call again after some
+ * seconds, with the same lease. REFUSED: another server uses the primary.
  */
 enum outcome bucket_lease_take(struct bucket_lease **, const struct conf *, struct workspace *,
     struct report *);
-/* REFUSED: another server has used the primary last. Changes nothing. */
+/* Check the primary's marker, and change nothing. REFUSED: another server was the last user. */
 enum outcome bucket_lease_check(const struct conf *, struct workspace *, struct report *);
-/* For an operator's command: follows any server, and waits for the end of its lease. */
-enum outcome bucket_lease_take_over(struct bucket_lease **, const struct conf *, struct report *);
-/* Removes the lease, so another server can start at once. */
+/* Take the lease from any server, after the end of its lease. For an operator's command. */
+enum outcome bucket_lease_force(struct bucket_lease **, const struct conf *, struct report *);
+/* Remove the lease, so another server can start at once. */
 void bucket_lease_free(struct bucket_lease **);
 
 /* Renews the lease in `args`, and ends the program if another server has the lease. */

@@ -41,7 +41,7 @@ child_main(int output, bool (*work)(void *), void *context)
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     keep_only(output);
     setvbuf(stdout, buffer, _IOLBF, sizeof buffer);
-    printf("%c\n", work(context) ? CHILD_SAID_YES : CHILD_SAID_NO);
+    printf("%c\n", work(context) ? CHILD_SUCCEEDED : CHILD_FAILED);
     fflush(stdout);
     _exit(EXIT_SUCCESS);
 }
@@ -72,8 +72,8 @@ child_start(struct child *self, bool (*work)(void *), void *context)
         child_main(ends[1], work, context);
     close(ends[1]);
     self->output = ends[0];
-    self->until_ms = clock_ms() + (uint64_t) self->patience_ms;
-    self->heard = NULL;
+    self->until_ms = clock_ms() + (uint64_t) self->timeout_ms;
+    self->received = NULL;
     self->length = 0;
     self->end = CHILD_CRASHED; /* until the answer comes */
 }
@@ -85,9 +85,9 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 static void
 read_lines(struct child *self, void (*on_line)(void *, const char *), void *context)
 {
-    char *line = self->heard, *end;
+    char *line = self->received, *end;
 
-    while ((end = memchr(line, '\n', self->length - (size_t) (line - self->heard)))) {
+    while ((end = memchr(line, '\n', self->length - (size_t) (line - self->received)))) {
         *end = '\0';
         if (*line > 0 && *line < ' ')
             self->end = (enum child_end) * line;
@@ -95,8 +95,8 @@ read_lines(struct child *self, void (*on_line)(void *, const char *), void *cont
             on_line(context, line);
         line = end + 1;
     }
-    self->length -= (size_t) (line - self->heard);
-    memmove(self->heard, line, self->length);
+    self->length -= (size_t) (line - self->received);
+    memmove(self->received, line, self->length);
 }
 
 static void
@@ -104,8 +104,8 @@ stop_hearing(struct child *self)
 {
     close(self->output);
     self->output = -1;
-    free(self->heard);
-    self->heard = NULL;
+    free(self->received);
+    self->received = NULL;
 }
 
 static void
@@ -113,8 +113,8 @@ child_receive(struct child *self, void (*on_line)(void *, const char *), void *c
 {
     ssize_t got;
 
-    self->heard = memory_resize(self->heard, self->length + PIECE_BYTES);
-    got = read(self->output, self->heard + self->length, PIECE_BYTES);
+    self->received = memory_resize(self->received, self->length + PIECE_BYTES);
+    got = read(self->output, self->received + self->length, PIECE_BYTES);
     if (got > 0) {
         self->length += (size_t) got;
         read_lines(self, on_line, context);
@@ -129,7 +129,7 @@ leave(struct child *self)
 {
     kill(self->pid, SIGKILL);
     stop_hearing(self);
-    self->end = CHILD_LEFT;
+    self->end = CHILD_TIMED_OUT;
 }
 
 /* Time until the next child runs out of patience; -1: all children have ended. */

@@ -2,7 +2,7 @@
 #define ACTORS_SERVER_PLACES_CHILD_H
 
 /*
- * child - a look at a place, in a process of its own.
+ * child - inspects a place in a process of its own.
  *
  *     parent ──child_start──▶ child: opens the place, prints lines
  *        ▲                      │
@@ -21,11 +21,11 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-enum child_end { CHILD_CRASHED, CHILD_SAID_YES, CHILD_SAID_NO, CHILD_LEFT };
+enum child_end { CHILD_CRASHED, CHILD_SUCCEEDED, CHILD_FAILED, CHILD_TIMED_OUT };
 
 struct child {
-    const void *about; /* the parent's */
-    int patience_ms;
+    const void *about; /* free for the parent's use */
+    int timeout_ms;
 
     enum child_end end; /* after children_receive */
 
@@ -33,16 +33,16 @@ struct child {
     pid_t pid;
     int output;
     uint64_t until_ms;
-    char *heard;
+    char *received;
     size_t length;
 };
 
-/* Shared memory, filled with zeros, for the results of children.  Never freed. */
+/* Allocate zeroed shared memory for the results of children. The memory is never freed. */
 void *child_share(size_t bytes);
 
-/* `work` prints lines of text to stdout, and returns the answer. */
+/* Run `work` in a new process. `work` prints lines of text to stdout, and returns its success. */
 void child_start(struct child *, bool (*work)(void *context), void *context);
-/* Passes on each line.  Returns when each child has ended or was left behind. */
+/* Pass on each line.  Returns when each child has ended or was left behind. */
 void children_receive(struct child *, size_t count,
     void (*on_line)(void *context, const char *line), void *context);
 

@@ -3,7 +3,7 @@
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "actors/server/places/primary.h"
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
@@ -27,9 +27,9 @@ backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
 }
 
 bool
-place_is_kept(const struct conf_backend *backend)
+place_is_persistent(const struct conf_backend *backend)
 {
-    return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
+    return place_kind(backend->kind)->traits & IS_PERSISTENT;
 }
 
 const struct conf_backend *
@@ -50,13 +50,24 @@ place_open_reader(const struct conf *conf, const struct conf_backend *place,
 }
 
 enum outcome
-place_look_at(const struct conf *conf, const struct conf_backend *backend,
-    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+place_inspect_timed(const struct conf *conf, const struct conf_backend *backend, int timeout_ms,
+    struct place *place, struct report *report)
 {
     struct backend_args args;
 
     backend_args_of(conf, backend, &args);
-    return timed_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
+    return timed_place_call(place_kind(backend->kind), &args, NULL, timeout_ms, place, report);
+}
+
+enum outcome
+place_mark_timed(const struct conf *conf, const struct conf_backend *backend,
+    const struct marker *wanted, struct place *place, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, backend, &args);
+    return timed_place_call(place_kind(backend->kind), &args, wanted, PLACE_SCAN_TIMEOUT_MS, place,
+        report);
 }
 
 static struct encrypted_args
@@ -82,7 +93,7 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
         .bucket = backend->bucket,
         .skips_syncs = conf->durability == DURABILITY_PROCESS,
         .is_primary = backend == &conf->primary,
-        .keeps_flushed = backend != &conf->primary, /* the journal has the primary's new data */
+        .never_tears = backend != &conf->primary, /* the journal has the primary's new data */
         .encrypted = encrypted_args_of(conf, backend),
     };
 }
@@ -103,7 +114,7 @@ places_read(const struct conf *conf, struct catalog *catalog, struct known_place
 }
 
 enum outcome
-places_know(const struct conf *conf, const char *directory, struct known_places *places,
+places_load(const struct conf *conf, const char *directory, struct known_places *places,
     struct report *report)
 {
     struct catalog *catalog;
@@ -111,7 +122,7 @@ places_know(const struct conf *conf, const char *directory, struct known_places 
 
     if (outcome != DONE)
         return outcome;
-    primary_drop_unused_life(catalog, &places->primary);
+    primary_drop_unused_run(catalog, &places->primary);
     places_read(conf, catalog, places);
     catalog_close(&catalog);
     return DONE;
@@ -216,7 +227,7 @@ static bool
 continues(const struct conf_backend *backup, const struct conf *next)
 {
     for (size_t b = 0; b < next->backup_count; b++)
-        if (place_is_kept(&next->backups[b]) &&
+        if (place_is_persistent(&next->backups[b]) &&
             (strcmp(next->backups[b].name, backup->name) == 0 ||
                 strcmp(next->backups[b].place, backup->place) == 0))
             return true;
@@ -236,8 +247,8 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
         struct catalog_backup row;
         struct sole sole;
 
-        if ((continuing >> b & 1) || !place_is_kept(&conf->backups[b]) || strcmp(name, lost) == 0 ||
-            !catalog_backup_find(catalog, name, &row))
+        if ((continuing >> b & 1) || !place_is_persistent(&conf->backups[b]) ||
+            strcmp(name, lost) == 0 || !catalog_backup_find(catalog, name, &row))
             continue;
         sole = find_sole(catalog, row.id, conf, continuing & ~absent);
         if (sole.count > 0)
@@ -381,7 +392,7 @@ has_place(const struct known_places *places, const char *name, const char *id)
 static bool
 is_in_use(const struct acceptance *self, const struct marker *primary, const struct marker *found)
 {
-    const struct life *ours = marker_last_life(primary), *last = marker_last_life(found);
+    const struct server_run *ours = marker_last_run(primary), *last = marker_last_run(found);
 
     return self->is_served && ours && last && ours->id == last->id &&
         found->promoted_s <= primary->promoted_s && strcmp(found->name, self->name) == 0;
@@ -396,7 +407,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     struct marker wanted = places->primary;
     struct place place;
     enum outcome outcome =
-        backend ? place_look_at(conf, backend, NULL, LOOK_TIMEOUT_MS, &place, report) : REFUSED;
+        backend ? place_inspect_timed(conf, backend, PLACE_TIMEOUT_MS, &place, report) : REFUSED;
 
     if (outcome == DONE)
         outcome = check_free(places, backend, &place.marker, report);
@@ -412,7 +423,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     else
         outcome = marker_make_id(wanted.id, report);
     if (outcome == DONE)
-        outcome = place_look_at(conf, backend, &wanted, SCAN_LOOK_TIMEOUT_MS, &place, report);
+        outcome = place_mark_timed(conf, backend, &wanted, &place, report);
     memcpy(self->place_id, wanted.id, sizeof self->place_id);
     return outcome;
 }
@@ -422,7 +433,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
  * again, and compares all files.
  */
 enum outcome
-acceptance_note(const struct acceptance *self, struct catalog *catalog, struct report *report)
+acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct report *report)
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
@@ -452,18 +463,18 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
     struct catalog *catalog = NULL;
     struct place primary;
     enum outcome outcome =
-        place_look_at(conf, &conf->primary, NULL, LOOK_TIMEOUT_MS, &primary, report);
+        place_inspect_timed(conf, &conf->primary, PLACE_TIMEOUT_MS, &primary, report);
 
     snprintf(acceptance.name, sizeof acceptance.name, "%s", name);
     places->primary = primary.marker;
     if (outcome == DONE)
-        outcome = places_know(conf, directory, places, report);
+        outcome = places_load(conf, directory, places, report);
     if (outcome == DONE)
         outcome = acceptance_mark(&acceptance, conf, places, report);
     if (outcome == DONE)
         outcome = catalog_open(&catalog, directory, report);
     if (outcome == DONE)
-        outcome = acceptance_note(&acceptance, catalog, report);
+        outcome = acceptance_commit(&acceptance, catalog, report);
     catalog_close(&catalog);
     free(places);
     return outcome;

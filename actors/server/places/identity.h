@@ -5,11 +5,11 @@
  * identity - the known place of every backup, and the operator's commands for places.
  *
  * The catalog knows a place by the id in its marker.  Only `accept` without a server reads a
- * backup's place here.  The rules for places are in backends/place/judge.h.
+ * backup's place here.  The rules for places are in backends/place/ownership.h.
  */
 
 #include "actors/catalog/catalog.h"
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 #include "conf/conf.h"
 
 /* The kind of a place with files, encrypted if configured, and the arguments for open(). */
@@ -17,51 +17,54 @@ const struct backend_kind *backend_kind_of(const struct conf *, const struct con
 void backend_args_of(const struct conf *, const struct conf_backend *, struct backend_args *);
 
 /* False if the files are only in the memory of the server. */
-bool place_is_kept(const struct conf_backend *);
+bool place_is_persistent(const struct conf_backend *);
 
 /* Place 0 is the primary, and the backups follow. */
 const struct conf_backend *place_at(const struct conf *, size_t number);
-/* NULL, with a report: no backup has the name. */
+/* Find a backup by its name. Returns NULL with a report if no backup has the name. */
 const struct conf_backend *place_find_backup(const struct conf *, const char *name,
     struct report *);
 
-/* Opens a configured place for lookups, reads and listings. */
+/* Open a configured place for lookups, reads and listings. */
 enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
     const struct backend_kind *, struct backend **, struct report *);
 
-/* Opens a place for place_find_shape(), which reads the beginning of each file. */
+/* Open a place for place_find_shape(), which reads the beginning of each file. */
 enum outcome place_read_shape(const struct backend_kind *, const struct backend_args *,
     struct place *, struct report *);
 
-/* timed_look() at a configured place. */
-enum outcome place_look_at(const struct conf *, const struct conf_backend *,
-    const struct marker *wanted, int patience_ms, struct place *, struct report *);
+/* Call place_inspect() or place_mark() for a configured place, with a timeout (timed_place.h). */
+enum outcome place_inspect_timed(const struct conf *, const struct conf_backend *, int timeout_ms,
+    struct place *, struct report *);
+enum outcome place_mark_timed(const struct conf *, const struct conf_backend *,
+    const struct marker *wanted, struct place *, struct report *);
 
 /*
- * Adds the names and ids of the backups.  The caller has set the primary's marker; a life that no
- * run used is removed from the marker.
+ * Add the names and ids of the backups. The caller has set the primary's marker; the run of a
+ * failed start is removed from the marker.
  */
-enum outcome places_know(const struct conf *, const char *directory, struct known_places *,
+enum outcome places_load(const struct conf *, const char *directory, struct known_places *,
     struct report *);
 
 void places_read(const struct conf *, struct catalog *,
     struct known_places *); /* only the backups */
 
 /*
- * REFUSED: `next` lacks a keeper of a redirected file, and the file has no other keeper outside the
- * set `absent`.  The backup `lost` may go.
+ * Check that a reload loses no redirected file. REFUSED: `next` lacks a holder, and the file has no
+ * other holder outside the set `absent`. The backup `lost` may go.
  */
 enum outcome places_check_removed(const struct conf *, const struct conf *next, const char *lost,
     uint64_t absent, struct catalog *, struct report *);
 
 /*
- * REFUSED: `next` ends a backup with files that each remaining backup excludes, or lacks while the
- * backup is away.  The verdict would stay OK.  The last backup may go, because the check then fails.
+ * Check that a reload leaves no file without a backup. REFUSED: `next` ends a backup with files
+ * that each remaining backup excludes, or lacks while the backup is away. The verdict would stay
+ * OK. The last backup may go, because the check then fails.
  */
 enum outcome places_check_coverage(const struct conf *, const struct conf *next, struct catalog *,
     struct report *);
 
-/* The operator's command, while no server uses the workspace. */
+/* Rename a backup in the catalog. No server may use the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,
     const char *to, struct report *);
 
@@ -69,8 +72,8 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
  * Lets a backup use the current content of its place.  The server then compares the whole backup
  * with the primary, and deletes no file.
  *
- *     acceptance_mark   writes the marker at the place
- *     acceptance_note   updates and commits the catalog
+ *     acceptance_mark     writes the marker at the place
+ *     acceptance_commit   updates and commits the catalog
  */
 struct acceptance {
     char name[MARKER_NAME_BYTES];
@@ -82,7 +85,7 @@ struct acceptance {
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,
     struct report *);
-enum outcome acceptance_note(const struct acceptance *, struct catalog *, struct report *);
+enum outcome acceptance_commit(const struct acceptance *, struct catalog *, struct report *);
 /* Both steps, without a server. */
 enum outcome identity_accept(const struct conf *, const char *directory, const char *name,
     bool is_forced, struct report *);

@@ -3,7 +3,7 @@
 #include "actors/journal/journal.h"
 #include "actors/restore/restore.h"
 #include "actors/server/places/identity.h"
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
 #include "base/clock.h"
 #include "base/disk.h"
@@ -32,7 +32,7 @@ struct beginning {
     struct workspace *workspace;
     struct known_primary known;
     struct place place;
-    uint64_t least_since; /* of the next life */
+    uint64_t least_since; /* of the next run */
 };
 
 /* ---- the state in the workspace ------------------------------------------------------------- */
@@ -46,25 +46,25 @@ take_id(void *context, const char *id)
 static bool
 was_cut_short(const struct known_primary *known)
 {
-    return known->life != 0 && known->next_life != known->life;
+    return known->run_id != 0 && known->next_run_id != known->run_id;
 }
 
 static void
 read_lives(struct catalog *catalog, struct known_primary *known)
 {
-    known->life = catalog_number(catalog, LIFE);
-    known->next_life = catalog_number(catalog, NEXT_LIFE);
+    known->run_id = catalog_number(catalog, LIFE);
+    known->next_run_id = catalog_number(catalog, NEXT_LIFE);
 }
 
 void
-primary_drop_unused_life(struct catalog *catalog, struct marker *marker)
+primary_drop_unused_run(struct catalog *catalog, struct marker *marker)
 {
-    const struct life *last = marker_last_life(marker);
+    const struct server_run *last = marker_last_run(marker);
     struct known_primary known;
 
     read_lives(catalog, &known);
-    if (was_cut_short(&known) && last && last->id == known.next_life)
-        marker->life_count--;
+    if (was_cut_short(&known) && last && last->id == known.next_run_id)
+        marker->run_count--;
 }
 
 static enum outcome
@@ -81,7 +81,7 @@ read_catalog(struct beginning *self, struct report *report)
     known->is_known = catalog_number(catalog, "epoch") > 0 || journal_passed_seq(catalog) > 0;
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
     read_lives(catalog, known);
-    primary_drop_unused_life(catalog, &self->place.marker);
+    primary_drop_unused_run(catalog, &self->place.marker);
     known->last_seq = catalog_checkpoint_seq(catalog);
     known->least_seq = catalog_number(catalog, PRIMARY_SEQ);
     outcome = catalog_is_broken(catalog, report) ? REFUSED : DONE;
@@ -136,8 +136,8 @@ know(struct beginning *self, struct report *report)
 }
 
 enum outcome
-primary_know(const struct conf *conf, struct workspace *workspace, struct known_primary *known,
-    struct report *report)
+primary_load_known(const struct conf *conf, struct workspace *workspace,
+    struct known_primary *known, struct report *report)
 {
     struct beginning self = { .conf = conf, .workspace = workspace };
     const enum outcome outcome = know(&self, report);
@@ -148,11 +148,13 @@ primary_know(const struct conf *conf, struct workspace *workspace, struct known_
 
 /* ---- places -------------------------------------------------------------------------------- */
 
-/* If the primary is empty and a backup has files, a disk may not be mounted. Workers connect later. */
+/*
+ * If the primary is empty and a backup has files, a disk may not be mounted. Workers connect later.
+ */
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
 {
-    struct timed_question *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
+    struct timed_inspection *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
     enum outcome outcome = DONE;
 
     for (size_t b = 0; b < conf->backup_count; b++) {
@@ -160,11 +162,11 @@ ask_backups(const struct conf *conf, struct report *report)
         if (end->kind)
             backend_args_of(conf, &conf->backups[b], &end++->args);
     }
-    timed_look_at_all(all, (size_t) (end - all), ASK_MS);
-    for (const struct timed_question *one = all; one < end && outcome == DONE; one++)
+    timed_place_inspect_all(all, (size_t) (end - all), ASK_MS);
+    for (const struct timed_inspection *one = all; one < end && outcome == DONE; one++)
         if (one->place.marker.id[0] && !one->place.is_empty)
-            outcome =
-                judge_beginning(conf->primary.place, one->args.name, &one->place.marker, report);
+            outcome = ownership_refuse_empty_start(conf->primary.place, one->args.name,
+                &one->place.marker, report);
     free(all);
     return outcome;
 }
@@ -177,7 +179,7 @@ report_to_user(const struct conf *conf, struct report *report)
     struct place place;
     char *colon;
 
-    if (place_look_at(conf, &conf->primary, NULL, ASK_MS, &place, report) == DONE)
+    if (place_inspect_timed(conf, &conf->primary, ASK_MS, &place, report) == DONE)
         memcpy(host, place.marker.used_by, sizeof host);
     colon = strchr(host, ':');
     if (colon) {
@@ -202,7 +204,7 @@ primary_lock(const struct conf *conf, struct workspace *workspace, struct report
     return report_to_user(conf, report);
 }
 
-/* ---- the life of this run ---------------------------------------------------------------- */
+/* ---- the run of this run ---------------------------------------------------------------- */
 
 void
 primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
@@ -220,7 +222,7 @@ primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
 static uint64_t
 last_change(const struct beginning *self)
 {
-    const struct life *last = marker_last_life(&self->place.marker);
+    const struct server_run *last = marker_last_run(&self->place.marker);
     const uint64_t since = last ? last->since : 0;
 
     if (!last || (self->known.last_seq > 0 && self->known.last_seq >= since))
@@ -231,19 +233,19 @@ last_change(const struct beginning *self)
 static enum outcome
 new_marker(const struct beginning *self, struct marker *marker, struct report *report)
 {
-    struct life life = { .since = MAX(last_change(self), self->least_since) };
+    struct server_run run = { .since = MAX(last_change(self), self->least_since) };
     enum outcome outcome = DONE;
 
     *marker = self->place.marker;
     if (!marker->workspace[0])
         outcome = marker_make_id(marker->workspace, report);
-    if (outcome == DONE && RAND_bytes((unsigned char *) &life.id, sizeof life.id) != 1)
+    if (outcome == DONE && RAND_bytes((unsigned char *) &run.id, sizeof run.id) != 1)
         outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "the system gives no random numbers");
-    life.id = (life.id >> 1) | 1; /* the catalog stores 63 bits */
-    marker->seq = life.since;
+    run.id = (run.id >> 1) | 1; /* the catalog stores 63 bits */
+    marker->seq = run.since;
     marker->used_s = clock_wall_ns() / 1000000000;
     primary_print_user(self->conf, marker->used_by);
-    marker_add_life(marker, life);
+    marker_add_run(marker, run);
     return outcome;
 }
 
@@ -261,7 +263,7 @@ note_primary(struct catalog *catalog, const struct marker *marker, struct report
 {
     char name[sizeof PRIMARY + PLACE_ID_BYTES];
     const enum outcome outcome =
-        catalog_set_number(catalog, LIFE, marker_last_life(marker)->id, report);
+        catalog_set_number(catalog, LIFE, marker_last_run(marker)->id, report);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
     catalog_note_bytes(catalog, LEADER_MARKER, view_of(""));
@@ -272,8 +274,8 @@ static enum outcome
 write_marker(struct beginning *self, const struct marker *marker, struct report *report)
 {
     struct place place;
-    const enum outcome outcome = place_look_at(self->conf, &self->conf->primary, marker,
-        SCAN_LOOK_TIMEOUT_MS, &place, report);
+    const enum outcome outcome =
+        place_mark_timed(self->conf, &self->conf->primary, marker, &place, report);
 
     if (outcome == DONE)
         self->place = place;
@@ -281,8 +283,8 @@ write_marker(struct beginning *self, const struct marker *marker, struct report 
 }
 
 /*
- * The catalog stores two lives, and the marker must end with one of them.  So the marker loses an
- * unused life before the catalog gets a new life.
+ * The catalog stores two runs, and the marker must end with one of them.  So the marker loses an
+ * unused run before the catalog gets a new run.
  */
 static enum outcome
 add_life(struct beginning *self, struct catalog *catalog, const struct marker *marker,
@@ -293,24 +295,24 @@ add_life(struct beginning *self, struct catalog *catalog, const struct marker *m
     if (was_cut_short(&self->known))
         outcome = write_marker(self, &self->place.marker, report);
     if (outcome == DONE)
-        outcome = note(catalog, NEXT_LIFE, marker_last_life(marker)->id, report);
+        outcome = note(catalog, NEXT_LIFE, marker_last_run(marker)->id, report);
     return outcome == DONE ? write_marker(self, marker, report) : outcome;
 }
 
 /*
- * Backups get only lives that are durable in the primary's marker.  If the marker cannot be
- * written, for example on a full disk, the server continues in the life of the last run.
+ * Backups get only runs that are durable in the primary's marker.  If the marker cannot be
+ * written, for example on a full disk, the server continues in the run of the last run.
  */
 static enum outcome
 write_life(struct beginning *self, struct catalog *catalog, struct marker *marker,
     struct report *report)
 {
-    const bool is_durable = marker_find_life(&self->place.marker, self->known.life) != NULL;
+    const bool is_durable = marker_find_run(&self->place.marker, self->known.run_id) != NULL;
     const enum outcome outcome = add_life(self, catalog, marker, report);
 
     if (outcome != DONE && is_durable) {
         LOG(WARN, "marker_not_written", "reason=%s", log_quote(report->text));
-        marker->life_count--;
+        marker->run_count--;
         return DONE;
     }
     if (outcome != DONE)
@@ -341,7 +343,7 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
 static enum outcome
 note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
 {
-    const bool is_lost = !self->known.is_known && self->known.next_life == 0 &&
+    const bool is_lost = !self->known.is_known && self->known.next_run_id == 0 &&
         self->place.marker.id[0] && !self->place.is_empty;
     char name[OLDER_NAME_BYTES];
     enum outcome outcome = DONE;
@@ -356,8 +358,8 @@ note_older_backups(const struct beginning *self, struct catalog *catalog, struct
 }
 
 /*
- * A standby goes on with the lives of its leader, so the backups know this node. The node's own last
- * life stays the last, as add_life() needs. Any number of the last leader may be in use.
+ * A standby goes on with the runs of its leader, so the backups know this node. The node's own last
+ * run stays the last, as add_life() needs. Any number of the last leader may be in use.
  */
 static void
 inherit_lives(struct beginning *self, struct catalog *catalog)
@@ -368,13 +370,13 @@ inherit_lives(struct beginning *self, struct catalog *catalog)
 
     marker_parse(&leader, view_of(text));
     free(text);
-    if (leader.life_count > 0)
-        last = MAX(last, marker_last_life(&leader)->since);
-    if (leader.life_count > 0 || self->conf->cluster.role == AS_LEADER)
+    if (leader.run_count > 0)
+        last = MAX(last, marker_last_run(&leader)->since);
+    if (leader.run_count > 0 || self->conf->cluster.role == AS_LEADER)
         self->least_since = ((last >> 32) + 1) << 32;
-    if (leader.life_count == 0)
+    if (leader.run_count == 0)
         return;
-    marker_add_life(&leader, (struct life){ self->known.life, .since = self->least_since });
+    marker_add_run(&leader, (struct server_run){ self->known.run_id, .since = self->least_since });
     memcpy(leader.id, own->id, sizeof leader.id);
     *own = leader;
 }
@@ -415,15 +417,15 @@ set_aside(struct beginning *self, struct report *report)
 }
 
 static enum outcome
-follow(struct beginning *self, enum primary_verdict verdict, struct report *report)
+follow(struct beginning *self, enum start_action verdict, struct report *report)
 {
     switch (verdict) {
-    case STOP: return REFUSED;
-    case GO_ON: break;
-    case SET_ASIDE: return set_aside(self, report);
-    case BEGIN: LOG(INFO, "new_workspace", "at=%s", log_quote(self->conf->workspace)); break;
-    case TAKE_OVER: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
-    case REBUILD:
+    case START_REFUSE: return REFUSED;
+    case START_CONTINUE: break;
+    case START_SET_ASIDE: return set_aside(self, report);
+    case START_EMPTY: LOG(INFO, "new_workspace", "at=%s", log_quote(self->conf->workspace)); break;
+    case START_IMPORT: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
+    case START_REBUILD:
         LOG(WARN, "catalog_lost", "reason=%s",
             log_quote("the catalog was lost; backups are being compared"));
         break;
@@ -431,26 +433,31 @@ follow(struct beginning *self, enum primary_verdict verdict, struct report *repo
     return DONE;
 }
 
-/* Looks at the primary and at the workspace, and changes nothing. The outcomes are those of a start. */
+/*
+ * Looks at the primary and at the workspace, and changes nothing. The outcomes are those of a
+ * start.
+ */
 static enum outcome
-judge(struct beginning *self, enum primary_verdict *verdict, struct report *report)
+judge(struct beginning *self, enum start_action *verdict, struct report *report)
 {
     const struct conf *conf = self->conf;
     const enum outcome outcome =
-        place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &self->place, report);
+        place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self->place, report);
 
-    *verdict = STOP;
+    *verdict = START_REFUSE;
     if (outcome != DONE)
         return outcome;
     if (primary_lock(conf, self->workspace, report) != DONE || know(self, report) != DONE)
         return REFUSED;
-    *verdict = judge_primary(&self->known, conf->primary.place, &self->place, report);
-    if (*verdict == BEGIN)
+    *verdict = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
+    if (*verdict == START_EMPTY)
         return ask_backups(conf, report);
-    return *verdict == STOP ? REFUSED : DONE;
+    return *verdict == START_REFUSE ? REFUSED : DONE;
 }
 
-/* Compares the encryption of the files with the configuration. A start does that in begin_life(). */
+/*
+ * Compares the encryption of the files with the configuration. A start does that in begin_life().
+ */
 static enum outcome
 check_encryption(struct beginning *self, struct report *report)
 {
@@ -475,10 +482,10 @@ enum outcome
 primary_check(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
     struct beginning self = { .conf = conf, .workspace = workspace };
-    enum primary_verdict verdict;
+    enum start_action verdict;
     enum outcome outcome;
 
-    if (!place_is_kept(&conf->primary))
+    if (!place_is_persistent(&conf->primary))
         return DONE;
     outcome = judge(&self, &verdict, report);
     return outcome == DONE ? check_encryption(&self, report) : outcome;
@@ -492,8 +499,8 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
     enum outcome outcome = DONE;
 
     *primary = (struct marker){ .id = "" };
-    if (place_is_kept(&conf->primary)) {
-        enum primary_verdict verdict;
+    if (place_is_persistent(&conf->primary)) {
+        enum start_action verdict;
 
         outcome = judge(&self, &verdict, report);
         if (outcome != DONE)
@@ -519,9 +526,10 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
 
     if (outcome == DONE)
         outcome =
-            place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &self.place, report);
+            place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self.place, report);
     if (outcome == DONE && self.place.marker.name[0])
-        return judge_primary(&self.known, conf->primary.place, &self.place, report) == STOP
+        return ownership_decide_start(&self.known, conf->primary.place, &self.place, report) ==
+                START_REFUSE
             ? REFUSED
             : DONE;
     if (outcome == DONE)
@@ -531,14 +539,14 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
     if (outcome == DONE)
         outcome = new_marker(&self, &wanted, report);
     if (outcome == DONE)
-        outcome =
-            place_look_at(conf, &conf->primary, &wanted, SCAN_LOOK_TIMEOUT_MS, &self.place, report);
+        outcome = place_mark_timed(conf, &conf->primary, &wanted, &self.place, report);
     return outcome;
 }
 
 /* Numbers go on in a new epoch. The catalog comes first: the marker says that the rows are back. */
 enum outcome
-primary_note_restored(const struct conf *conf, struct restore_target *target, struct report *report)
+primary_commit_restore(const struct conf *conf, struct restore_target *target,
+    struct report *report)
 {
     const uint64_t highest =
         MAX(MAX(target->highest_seq, target->known.last_seq), target->place.seq);
@@ -548,7 +556,7 @@ primary_note_restored(const struct conf *conf, struct restore_target *target, st
     struct marker *marker = &target->marker;
     enum outcome outcome = note_older_backups(&self, target->catalog, report);
     char name[sizeof PRIMARY + PLACE_ID_BYTES];
-    const struct life *last = marker_last_life(marker);
+    const struct server_run *last = marker_last_run(marker);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
     primary_print_user(conf, marker->used_by);

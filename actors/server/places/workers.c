@@ -28,7 +28,7 @@ workers_are_expected(const struct conf *conf)
 }
 
 enum outcome
-workers_reach(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
+workers_open(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
 {
     if (self->hub)
         set_order(self->hub, conf);
@@ -59,16 +59,17 @@ answers(const struct conf_backend *backup)
     struct entry entry;
     bool is_there = kind->open(&backend, &args, &report) == DONE;
 
-    is_there = is_there && backend_look(kind, backend, "/", &entry, &report) != RETRY;
+    is_there = is_there && backend_lookup(kind, backend, "/", &entry, &report) != RETRY;
     kind->close(&backend);
     return is_there;
 }
 
 enum outcome
-workers_visit(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
+workers_open_and_wait(struct workers *self, const struct conf *conf, bool is_served,
+    struct report *report)
 {
     const uint64_t until_ms = clock_ms() + COMING_MS;
-    const enum outcome outcome = workers_reach(self, conf, is_served, report);
+    const enum outcome outcome = workers_open(self, conf, is_served, report);
 
     for (size_t i = 0; self->hub && i < conf->backup_count; i++)
         while (place_kind(conf->backups[i].kind) == &proxy_kind && !answers(&conf->backups[i]) &&
@@ -78,7 +79,7 @@ workers_visit(struct workers *self, const struct conf *conf, bool is_served, str
 }
 
 void
-workers_leave(struct workers *self)
+workers_close(struct workers *self)
 {
     hub_close(&self->hub);
     free(self->address);
@@ -86,21 +87,21 @@ workers_leave(struct workers *self)
 }
 
 enum outcome
-visit_open(struct visit *visit, const struct conf *conf, struct report *report)
+place_access_open(struct place_access *access, const struct conf *conf, struct report *report)
 {
     bool is_served;
 
-    *visit = (struct visit){ .workspace = { .lock = -1 } };
-    is_served = conf->worker_endpoint && workspace_open(&visit->workspace, conf, report) != DONE;
+    *access = (struct place_access){ .workspace = { .lock = -1 } };
+    is_served = conf->worker_endpoint && workspace_open(&access->workspace, conf, report) != DONE;
     if (is_served && report->cause == CAUSE_CONFIG)
         return REFUSED;
-    return workers_visit(&visit->workers, conf, is_served, report);
+    return workers_open_and_wait(&access->workers, conf, is_served, report);
 }
 
 void
-visit_close(struct visit *visit)
+place_access_close(struct place_access *access)
 {
-    workers_leave(&visit->workers);
-    if (visit->workspace.directory)
-        workspace_close(&visit->workspace);
+    workers_close(&access->workers);
+    if (access->workspace.directory)
+        workspace_close(&access->workspace);
 }

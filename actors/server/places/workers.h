@@ -16,23 +16,24 @@ struct workers {
 };
 
 bool workers_are_expected(const struct conf *); /* standbys count as workers */
-/* `is_served`: a server runs.  Further calls are harmless. */
-enum outcome workers_reach(struct workers *, const struct conf *, bool is_served, struct report *);
+/* Open a hub; or, with `is_served`, use the running server's hub. Further calls are harmless. */
+enum outcome workers_open(struct workers *, const struct conf *, bool is_served, struct report *);
 /* The same for a command.  Without a server, also waits until the workers have connected. */
-enum outcome workers_visit(struct workers *, const struct conf *, bool is_served, struct report *);
+enum outcome workers_open_and_wait(struct workers *, const struct conf *, bool is_served,
+    struct report *);
 /* Call after all handles are closed. */
-void workers_leave(struct workers *);
+void workers_close(struct workers *);
 
 /*
  * Access to all places for one command, with or without a server.  Places on workers keep a server
- * from starting until visit_close().
+ * from starting until place_access_close().
  */
-struct visit {
+struct place_access {
     struct workspace workspace;
     struct workers workers;
 };
 
-enum outcome visit_open(struct visit *, const struct conf *, struct report *);
-void visit_close(struct visit *); /* call after all handles are closed */
+enum outcome place_access_open(struct place_access *, const struct conf *, struct report *);
+void place_access_close(struct place_access *); /* call after all handles are closed */
 
 #endif

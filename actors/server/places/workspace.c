@@ -111,7 +111,8 @@ workspace_close(struct workspace *workspace)
 }
 
 static enum outcome
-rename_directory(const struct workspace *workspace, char *name, size_t room, struct report *report)
+rename_directory(const struct workspace *workspace, char *name, size_t capacity,
+    struct report *report)
 {
     enum outcome outcome = DONE;
     struct stat found;
@@ -120,7 +121,7 @@ rename_directory(const struct workspace *workspace, char *name, size_t room, str
 
     do {
         free(to);
-        snprintf(name, room, ".knarr.old-%u", ++number);
+        snprintf(name, capacity, ".knarr.old-%u", ++number);
         to = memory_print("%s.old-%u", workspace->directory, number);
     } while (disk->statat(AT_FDCWD, to, &found) == 0);
     if (disk->renameat(AT_FDCWD, workspace->directory, AT_FDCWD, to) != 0)
@@ -130,11 +131,11 @@ rename_directory(const struct workspace *workspace, char *name, size_t room, str
 }
 
 enum outcome
-workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *name, size_t room,
-    struct report *report)
+workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *name,
+    size_t capacity, struct report *report)
 {
     const int primary = workspace->primary;
-    enum outcome outcome = rename_directory(workspace, name, room, report);
+    enum outcome outcome = rename_directory(workspace, name, capacity, report);
 
     if (outcome != DONE)
         return outcome;
@@ -178,11 +179,11 @@ workspace_take_reserve(const struct workspace *workspace)
 }
 
 int
-workspace_read_text(const char *directory, const char *name, char *text, size_t room)
+workspace_read_text(const char *directory, const char *name, char *text, size_t capacity)
 {
     char *path = memory_print("%s/%s", directory, name);
     const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, text, room - 1, 0);
+    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, text, capacity - 1, 0);
     const int error = got < 0 ? errno : 0;
 
     text[got > 0 ? got : 0] = '\0';
@@ -193,7 +194,7 @@ workspace_read_text(const char *directory, const char *name, char *text, size_t 
 }
 
 enum outcome
-workspace_note_restoring(const struct workspace *workspace, const char *command,
+workspace_set_restoring(const struct workspace *workspace, const char *command,
     struct report *report)
 {
     const int directory =

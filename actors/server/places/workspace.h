@@ -24,24 +24,24 @@ struct workspace {
 };
 
 /*
- * Creates missing directories.  The cause CONFLICT: another process uses the workspace.  The cause
+ * Create and lock the directory. The cause CONFLICT: another process uses the workspace. The cause
  * CONFIG: the directory is from another build of knarr.
  */
 enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
 void workspace_close(struct workspace *);
-/* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */
-enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
-    struct report *);
+/* Rename the directory to the next free name, such as .knarr.old-1, and open a new directory. */
+enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name,
+    size_t capacity, struct report *);
 
-/* Call before and after a start.  On a full disk, the reserve gets as much as is left. */
+/* Free the reserve before a start, and take it again afterwards, as far as the disk allows. */
 void workspace_free_reserve(const struct workspace *);
 void workspace_take_reserve(const struct workspace *);
 
 /* The start of a small file, such as the pid in `lock`, as a text. Returns 0, or errno with "". */
-int workspace_read_text(const char *directory, const char *name, char *text, size_t room);
+int workspace_read_text(const char *directory, const char *name, char *text, size_t capacity);
 
 #define RESTORING "restoring" /* a file with the command, until the restore has ended */
-enum outcome workspace_note_restoring(const struct workspace *,
+enum outcome workspace_set_restoring(const struct workspace *,
     const char *command /* NULL: ended */, struct report *);
 /* REFUSED while the primary has only a part of its files. */
 enum outcome workspace_check_restored(const char *directory, struct report *);

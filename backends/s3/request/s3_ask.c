@@ -215,21 +215,22 @@ narrow(struct backend *self, const struct ask *ask)
 static bool
 spend(struct bucket *bucket, unsigned cost)
 {
-    unsigned spent = atomic_load(&bucket->patience_spent);
+    unsigned spent = atomic_load(&bucket->retry_budget_spent);
 
     do
         if (spent + cost > PATIENCE)
             return false;
-    while (!atomic_compare_exchange_weak(&bucket->patience_spent, &spent, spent + cost));
+    while (!atomic_compare_exchange_weak(&bucket->retry_budget_spent, &spent, spent + cost));
     return true;
 }
 
 static void
 give_back(struct bucket *bucket)
 {
-    unsigned spent = atomic_load(&bucket->patience_spent);
+    unsigned spent = atomic_load(&bucket->retry_budget_spent);
 
-    while (spent > 0 && !atomic_compare_exchange_weak(&bucket->patience_spent, &spent, spent - 1))
+    while (
+        spent > 0 && !atomic_compare_exchange_weak(&bucket->retry_budget_spent, &spent, spent - 1))
         ;
 }
 

@@ -105,7 +105,7 @@ fetch(struct job *job, struct http *http, enum http_method method, const char *p
         : NULL;
 
     if (call.answer.at)
-        OPENSSL_cleanse(call.answer.at, call.answer.room);
+        OPENSSL_cleanse(call.answer.at, call.answer.capacity);
     http_call_fini(&call);
     free(url);
     return text;

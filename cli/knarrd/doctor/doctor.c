@@ -71,14 +71,14 @@ look_there(void *context)
 static bool
 look_for_workspace(struct conf *conf, struct checks *checks)
 {
-    struct child child = { .patience_ms = WORKSPACE_MS };
+    struct child child = { .timeout_ms = WORKSPACE_MS };
 
     child_start(&child, look_there, conf);
     children_receive(&child, 1, checks_on_line, checks);
-    if (child.end == CHILD_LEFT)
+    if (child.end == CHILD_TIMED_OUT)
         check_fail(checks, "Workspace", fix_of(CAUSE_TIMEOUT),
             "%s does not answer: it was given up after %d s", conf->workspace, WORKSPACE_MS / 1000);
-    return child.end != CHILD_LEFT;
+    return child.end != CHILD_TIMED_OUT;
 }
 
 static void

@@ -289,19 +289,19 @@ find_known(const struct patient *self, const char *name)
 }
 
 /* Classify the place by its marker, as the backup's actor would. */
-static enum verdict
+static enum ownership
 judge(const struct tested *self, struct report *report)
 {
     const struct conf *conf = self->patient->conf;
     struct known_places *places = memory_new(sizeof *places);
     struct backend_args primary;
-    enum verdict verdict;
+    enum ownership verdict;
 
     backend_args_of(conf, &conf->primary, &primary);
     if (place_read_marker(place_kind(conf->primary.kind), &primary, &places->primary, report) !=
         DONE) {
         free(places);
-        return IS_OURS; /* the primary's own checks report the error */
+        return PLACE_OURS; /* the primary's own checks report the error */
     }
     places->count = (unsigned) conf->backup_count;
     for (size_t b = 0; b < conf->backup_count; b++) {
@@ -311,7 +311,7 @@ judge(const struct tested *self, struct report *report)
         if (known)
             memcpy(places->backups[b].id, known->place_id, PLACE_ID_BYTES);
     }
-    verdict = judge_backup(places, (unsigned) self->number - 1, self->conf->place,
+    verdict = ownership_of_backup(places, (unsigned) self->number - 1, self->conf->place,
         &self->sight->place, false, report);
     free(places);
     return verdict;
@@ -324,12 +324,12 @@ look_at_identity(struct tested *self)
     const struct conf_backend *conf = self->conf;
     char label[CHECK_LABEL_BYTES];
     struct report report;
-    enum verdict verdict = IS_OURS;
+    enum ownership verdict = PLACE_OURS;
 
     label_of(self, "identity", label);
     if (conf != &patient->conf->primary && patient->has_catalog)
         verdict = judge(self, &report);
-    if (verdict != IS_OURS && verdict != IS_NEW)
+    if (verdict != PLACE_OURS && verdict != PLACE_NEW)
         check_fail(patient->checks, label,
             "correct the path if it is wrong; else follow the advice above", "%s", report.text);
     else if (self->sight->place.marker.id[0])
@@ -391,9 +391,9 @@ look_further(struct tested *self)
     look_at_space(self);
     if (is_directory_of_ours(self) && !self->is_new)
         look_at_access(self);
-    if (!(self->kind->traits & KEEPS_OVER_RESTART))
+    if (!(self->kind->traits & IS_PERSISTENT))
         return;
-    if (place_look(self->kind, &self->args, &self->sight->place, &report) == DONE) {
+    if (place_inspect(self->kind, &self->args, &self->sight->place, &report) == DONE) {
         look_at_identity(self);
         look_at_shape(self);
     } else {

@@ -223,7 +223,7 @@ try_endpoints(void *context)
 void
 look_at_endpoints(struct patient *self)
 {
-    struct child child = { .patience_ms = LISTEN_MS };
+    struct child child = { .timeout_ms = LISTEN_MS };
 
     child_start(&child, try_endpoints, self);
     children_receive(&child, 1, checks_on_line, self->checks);

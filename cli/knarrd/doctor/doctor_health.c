@@ -109,11 +109,11 @@ assess_start(void *context)
 void
 look_at_start(struct patient *self)
 {
-    struct child child = { .patience_ms = START_MS };
+    struct child child = { .timeout_ms = START_MS };
 
     child_start(&child, assess_start, self);
     children_receive(&child, 1, checks_on_line, self->checks);
-    if (child.end == CHILD_LEFT)
+    if (child.end == CHILD_TIMED_OUT)
         check_warn(self->checks, "Server",
             "start the server; the first start reads all existing files",
             "the checks of a start have not ended after %d s", START_MS / 1000);

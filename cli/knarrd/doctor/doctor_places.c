@@ -60,12 +60,12 @@ look_at_workers(void *context)
     struct report report;
 
     patient->checks->is_child = true;
-    if (workers_visit(&workers, patient->conf, false, &report) != DONE)
+    if (workers_open_and_wait(&workers, patient->conf, false, &report) != DONE)
         check_fail(patient->checks, "Workers", fix_of(report.cause), "%s", report.text);
     for (size_t i = 1; workers.hub && i <= patient->conf->backup_count; i++)
         if (is_remote(patient->conf, i))
             look_at_backend(patient, i);
-    workers_leave(&workers);
+    workers_close(&workers);
     return true;
 }
 
@@ -78,10 +78,10 @@ judge_end(struct patient *self, const struct child *child)
     char label[CHECK_LABEL_BYTES];
 
     label_place(self->conf, part->number, label);
-    if (child->end == CHILD_LEFT)
+    if (child->end == CHILD_TIMED_OUT)
         check_fail(self->checks, label, fix_of(CAUSE_TIMEOUT),
             "%s does not answer: it was given up after %d s",
-            place_at(self->conf, part->number)->place, child->patience_ms / 1000);
+            place_at(self->conf, part->number)->place, child->timeout_ms / 1000);
     else if (child->end == CHILD_CRASHED)
         check_fail(self->checks, label, "please report this", "the check crashed");
 }
@@ -102,7 +102,7 @@ look_side_by_side(struct patient *self)
         has_workers = has_workers || is_worker;
         parts[count] = (struct part){ self, i };
         children[count] = (struct child){ .about = &parts[count],
-            .patience_ms = is_worker ? WORKERS_MS : PLACE_MS };
+            .timeout_ms = is_worker ? WORKERS_MS : PLACE_MS };
         child_start(&children[count], is_worker ? look_at_workers : look_at_part, &parts[count]);
         count++;
     }
@@ -191,7 +191,7 @@ compare_sizes(struct patient *self, size_t number)
 void
 look_at_places(struct patient *self)
 {
-    struct child last = { .patience_ms = PLACE_MS };
+    struct child last = { .timeout_ms = PLACE_MS };
 
     look_side_by_side(self);
     for (size_t i = 1; i <= self->conf->backup_count && !self->is_running; i++)

@@ -37,7 +37,7 @@ change(struct probe *self, enum change_kind kind, const char *path, const char *
         .size = content ? strlen(content) : 0,
         .mode = kind == MKDIR ? 0700 : 0600 };
 
-    return backend_do(self->kind, self->backend, &change, content, self->report);
+    return backend_change(self->kind, self->backend, &change, content, self->report);
 }
 
 static enum outcome
@@ -149,7 +149,7 @@ probe_loses_attributes(const struct backend_kind *kind, struct backend *backend)
     struct entry entry;
     struct report report;
     struct probe probe = { .kind = kind, .backend = backend, .seq = put.seq, .report = &report };
-    const bool loses = backend_do(kind, backend, &put, NULL, &report) != DONE ||
+    const bool loses = backend_change(kind, backend, &put, NULL, &report) != DONE ||
         (backend_describe(kind, backend, PROBE_FILE, &entry, &found, &report) == DONE &&
             !view_equal(attributes_view(&found), put.attributes));
 

@@ -51,17 +51,17 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
     uint64_t began_ns = clock_ns(), request_us, up = 0, down = 0;
     enum outcome outcome;
 
-    backend_look(kind, backend, PROBE, &entry, &report); /* opens the connection */
-    request_us = (clock_ns() - began_ns) / 2000;         /* a missing file costs two requests */
+    backend_lookup(kind, backend, PROBE, &entry, &report); /* opens the connection */
+    request_us = (clock_ns() - began_ns) / 2000;           /* a missing file costs two requests */
     began_ns = clock_ns();
-    outcome = backend_do(kind, backend, &put, bytes, &report);
+    outcome = backend_change(kind, backend, &put, bytes, &report);
     up = rate(began_ns);
     began_ns = clock_ns();
     if (outcome == DONE)
         outcome = backend_read(kind, backend, &reading, &report);
     down = rate(began_ns);
     if (outcome == DONE)
-        outcome = backend_do(kind, backend, &removal, NULL, &report);
+        outcome = backend_change(kind, backend, &removal, NULL, &report);
     if (outcome == DONE)
         check_pass(patient->checks, label,
             "%" PRIu64 ".%" PRIu64 " ms for a request, %" PRIu64 " MiB/s up, %" PRIu64
@@ -185,9 +185,9 @@ are_one_store(const struct patient *patient, const struct conf_backend *one,
     kind = backend_kind_of(patient->conf, one);
     here = open_store(patient, one);
     there = open_store(patient, other);
-    is_one = backend_do(kind, here, &put, "", &report) == DONE &&
-        backend_look(kind, there, TWIN, &entry, &report) == DONE;
-    backend_do(kind, here, &removal, NULL, &report);
+    is_one = backend_change(kind, here, &put, "", &report) == DONE &&
+        backend_lookup(kind, there, TWIN, &entry, &report) == DONE;
+    backend_change(kind, here, &removal, NULL, &report);
     kind->close(&here);
     kind->close(&there);
     return is_one;

@@ -154,7 +154,7 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
     enum outcome outcome;
 
     backend_args_of(conf, backup, &args);
-    outcome = place_look(backend_kind_of(conf, backup), &args, &place, report);
+    outcome = place_inspect(backend_kind_of(conf, backup), &args, &place, report);
     self->has_versioning = outcome == DONE && keeps_versions(conf, backup);
     if (outcome != DONE || self->is_for_restore || (place.is_empty && !place.marker.id[0]))
         return outcome;
@@ -211,7 +211,7 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
 {
     struct place place, primary;
 
-    if (place_look_at(conf, backup, NULL, ANSWER_MS, &place, report) != DONE)
+    if (place_inspect_timed(conf, backup, ANSWER_MS, &place, report) != DONE)
         return REFUSED;
     if (!place.marker.id[0] && place.is_empty)
         return DONE;
@@ -219,7 +219,7 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s has files. Choose a new or empty %s, such as %.200s/knarr", backup->place,
             backup->bucket ? "prefix" : "directory", backup->place);
-    if (place_look_at(conf, &conf->primary, NULL, ANSWER_MS, &primary, report) != DONE)
+    if (place_inspect_timed(conf, &conf->primary, ANSWER_MS, &primary, report) != DONE)
         return REFUSED;
     if (strcmp(place.marker.id, primary.marker.id) == 0)
         return report_set(report, REFUSED, CAUSE_CONFIG,

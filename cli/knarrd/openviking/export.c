@@ -4,7 +4,7 @@
 #include "actors/journal/journal.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
@@ -53,7 +53,7 @@ open_primary(struct exporting *self, struct report *report)
     struct backend_args args;
     struct place place;
     const enum outcome outcome =
-        place_look_at(conf, &conf->primary, NULL, PRIMARY_LOOK_TIMEOUT_MS, &place, report);
+        place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &place, report);
 
     if (outcome != DONE)
         return outcome;
@@ -145,7 +145,7 @@ check_idle(struct catalog *catalog, const struct conf_backend *backup, struct re
     struct catalog_backup row;
     uint64_t pending;
 
-    if (!place_is_kept(backup) || !backup->receives)
+    if (!place_is_persistent(backup) || !backup->receives)
         return DONE;
     if (!catalog_backup_find(catalog, backup->name, &row) || row.retired)
         return refuse_unfinished(report);
@@ -204,7 +204,7 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
     uint64_t extras = 0;
     struct catalog_backup row;
 
-    if (!place_is_kept(backup))
+    if (!place_is_persistent(backup))
         return;
     if (catalog_backup_find(catalog, backup->name, &row))
         for (enum finding_kind kind = FINDING_LOST; kind <= FINDING_ASIDE; kind++)
@@ -284,7 +284,7 @@ run(struct exporting *self, struct report *report)
     if (outcome == DONE)
         outcome = workspace_check_restored(self->workspace.directory, report);
     if (outcome == DONE)
-        outcome = primary_know(conf, &self->workspace, &self->known, report);
+        outcome = primary_load_known(conf, &self->workspace, &self->known, report);
     if (outcome == DONE && self->known.is_known)
         outcome = catalog_open(&self->catalog, self->workspace.directory, report);
     if (outcome == DONE)
@@ -317,7 +317,7 @@ export_workspace(const struct conf *conf, struct report *report)
     };
     enum outcome outcome;
 
-    if (!place_is_kept(&conf->primary))
+    if (!place_is_persistent(&conf->primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in the memory of the server, so there are no files to export");
     outcome = run(&self, report);

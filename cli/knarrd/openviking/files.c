@@ -121,7 +121,7 @@ send_file(struct copy *self, struct blocking place, const char *path)
     bool is_sent;
     char *uri;
 
-    if (backend_look(place.kind, place.backend, path, &entry, self->report) != DONE)
+    if (backend_lookup(place.kind, place.backend, path, &entry, self->report) != DONE)
         return false;
     uri = uri_of(path, "");
     knarr_put(self->move->knarr, uri, entry.size, read_more, &stream,
@@ -153,8 +153,8 @@ send_redirected(struct copy *self, const char *path, const json_t *targets)
 {
     const struct conf *conf = self->move->openviking;
     struct entry entry;
-    bool is_sent =
-        backend_look(self->primary.kind, self->primary.backend, path, &entry, self->report) == DONE;
+    bool is_sent = backend_lookup(self->primary.kind, self->primary.backend, path, &entry,
+                       self->report) == DONE;
 
     for (size_t t = 0; t < json_array_size(targets); t++)
         for (size_t b = 0; b < conf->backup_count && !is_sent; b++) {
@@ -273,7 +273,7 @@ fetch_entry(void *context, const struct knarr_entry *entry)
         return true;
     bytes_add_text(&path, self->directory);
     bytes_add_text(&path, "/");
-    if (view_begins(view_of(entry->name), OBJECT_ASIDE) ||
+    if (view_begins(view_of(entry->name), OBJECT_SHADOWED) ||
         !object_add_part(&path, view_of(entry->name)) || path_flaw(bytes_view(&path)))
         self->is_well =
             MOVE_FAIL(self->move, "%s cannot be a file; rename or remove the object", entry->uri);

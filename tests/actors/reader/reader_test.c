@@ -173,7 +173,7 @@ begin_late(bool never)
 
     late_until_ms = never ? NO_DEADLINE : 0;
     kind = *backend_kind_find("local");
-    kind.traits &= ~(unsigned) IS_NEAR;
+    kind.traits &= ~(unsigned) HAS_NO_NETWORK;
     kind.lookup = late_lookup;
     kind.read = late_read;
     kind.list = late_list;

@@ -62,7 +62,7 @@ put_on_primary(void)
     check(mkdir(state, 0700) == 0);
     check(local->open(&primary, &(struct backend_args){ .name = "primary", .place = files },
               &report) == DONE);
-    check(backend_do(local, primary, &put, "primary", &report) == DONE);
+    check(backend_change(local, primary, &put, "primary", &report) == DONE);
     local->close(&primary);
     free(state);
     free(files);

@@ -74,7 +74,7 @@ gate_kind(void)
     memset(calls, 0, sizeof calls);
     count = seen = 0;
     kind = *backend_kind_find("local");
-    kind.traits &= ~(unsigned) IS_NEAR;
+    kind.traits &= ~(unsigned) HAS_NO_NETWORK;
     kind.open = open_local;
     kind.change = hold_change;
     kind.finish = hold_finish;

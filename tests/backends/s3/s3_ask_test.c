@@ -50,7 +50,7 @@ a_header_is_said_once(void)
     bucket->headers = memory_new(3 * sizeof *bucket->headers);
     bucket->headers[0] = memory_print("content-type");
     bucket->headers[1] = memory_print("text/x-own");
-    bucket->tells_type = true;
+    bucket->guesses_type = true;
     answers.to = say;
     store = answers_open(bucket);
     check(answers_do(store, (struct change){ .kind = PUT, .path = "/a.txt", .size = 1 }, "x") ==

@@ -47,7 +47,7 @@ struct scene {
 static inline bool
 keeps_mode(const struct scene *scene)
 {
-    return scene->kind->traits & KEEPS_MODE && !scene->entry.has_no_mode;
+    return scene->kind->traits & STORES_MODES && !scene->entry.has_no_mode;
 }
 
 static inline struct blocking

@@ -32,7 +32,7 @@ cache_read(unsigned backup, const char *path, struct bytes *content)
     struct report report;
     struct entry entry;
     bool is_there =
-        backend_look(kind, opened, path, &entry, &report) == DONE && !entry.is_directory;
+        backend_lookup(kind, opened, path, &entry, &report) == DONE && !entry.is_directory;
 
     if (is_there) {
         struct reading reading = { .path = path,

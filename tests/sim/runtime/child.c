@@ -1,6 +1,6 @@
 /*
- * Replaces the processes that inspect places (actors/server/places/child.c). A world has one process,
- * so the work runs immediately.
+ * Replaces the processes that inspect places (actors/server/places/child.c). A world has one
+ * process, so the work runs immediately.
  */
 
 #include "actors/server/places/child.h"
@@ -29,7 +29,7 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 
     self->heard = NULL;
     stdout = open_memstream(&self->heard, &self->length);
-    self->end = work(context) ? CHILD_SAID_YES : CHILD_SAID_NO;
+    self->end = work(context) ? CHILD_SUCCEEDED : CHILD_FAILED;
     fclose(stdout);
     stdout = before;
 }

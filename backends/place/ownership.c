@@ -1,4 +1,4 @@
-#include "backends/place/judge.h"
+#include "backends/place/ownership.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,11 +19,11 @@ print_time(uint64_t seconds, char text[TIME_BYTES])
     return text + (*text == ' ');
 }
 
-static enum verdict
+static enum ownership
 is_away(struct report *report)
 {
     report->cause = CAUSE_CONFIG;
-    return IS_AWAY;
+    return PLACE_UNUSABLE;
 }
 
 #define AWAY(...) (report_set(report, RETRY, CAUSE_CONFIG, __VA_ARGS__), is_away(report))
@@ -32,27 +32,27 @@ is_away(struct report *report)
 
 enum line { SAME_LINE, BACKUP_IS_AHEAD, FORKED };
 
-/* The last life (run of the server) before this run in which the primary changed. */
-static const struct life *
+/* The last run (run of the server) before this run in which the primary changed. */
+static const struct server_run *
 last_changed(const struct marker *primary)
 {
-    size_t i = primary->life_count > 1 ? primary->life_count - 2 : 0;
+    size_t i = primary->run_count > 1 ? primary->run_count - 2 : 0;
 
-    while (i > 0 && primary->lives[i].since == primary->lives[i + 1].since)
+    while (i > 0 && primary->runs[i].since == primary->runs[i + 1].since)
         i--;
-    return primary->life_count > 0 ? &primary->lives[i] : NULL;
+    return primary->run_count > 0 ? &primary->runs[i] : NULL;
 }
 
 static enum line
 compare(const struct marker *primary, const struct marker *backup)
 {
-    const struct life *last = last_changed(primary);
+    const struct server_run *last = last_changed(primary);
 
     if (marker_includes(primary, backup))
         return SAME_LINE;
-    if (marker_find_life(primary, marker_last_life(backup)->id)) /* no other server ran there */
+    if (marker_find_run(primary, marker_last_run(backup)->id)) /* no other server ran there */
         return BACKUP_IS_AHEAD;
-    return last && marker_find_life(backup, last->id) ? BACKUP_IS_AHEAD : FORKED;
+    return last && marker_find_run(backup, last->id) ? BACKUP_IS_AHEAD : FORKED;
 }
 
 /* ---- a backup -------------------------------------------------------------------------- */
@@ -82,7 +82,7 @@ find_by_id(const struct known_places *known, const char *id)
     return NULL;
 }
 
-static enum verdict
+static enum ownership
 judge_unmarked(const struct question *q, bool has_others, struct report *report)
 {
     const char *name = q->backup->name;
@@ -96,16 +96,16 @@ judge_unmarked(const struct question *q, bool has_others, struct report *report)
             "there are files at %.200s that are not knarr's, such as photos. Choose an empty "
             "directory, or run knarr accept %s: they stay, and %s is kept beside them",
             q->where, name, name);
-    return IS_NEW;
+    return PLACE_NEW;
 }
 
-static enum verdict
-judge_line(const struct question *q, enum verdict verdict, struct report *report)
+static enum ownership
+judge_line(const struct question *q, enum ownership verdict, struct report *report)
 {
     const struct marker *found = q->found;
     const char *name = q->backup->name;
-    const struct life *life = marker_last_life(&q->known->primary);
-    const uint64_t since = life ? life->since : 0;
+    const struct server_run *run = marker_last_run(&q->known->primary);
+    const uint64_t since = run ? run->since : 0;
     char time[TIME_BYTES], ours[2 * COUNT_BYTES] = "has fewer";
 
     switch (compare(&q->known->primary, found)) {
@@ -117,7 +117,7 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
              " (%s), this primary %s: it was set back. To get them, stop the server and run: knarr "
              "restore %s. Give them up: knarr accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
-        return IS_AHEAD;
+        return PLACE_AHEAD;
     case FORKED: break;
     }
     return AWAY("another server wrote to '%s' since %s. Stop it, then run knarr accept %s. If this "
@@ -135,7 +135,7 @@ is_other_disk(const struct known_places *known, const char *id)
 }
 
 enum outcome
-judge_replaced(const char *backup, struct report *report)
+ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
@@ -145,7 +145,7 @@ judge_replaced(const char *backup, struct report *report)
 }
 
 /* The marker is from this workspace. */
-static enum verdict
+static enum ownership
 judge_marked(const struct question *q, struct report *report)
 {
     const struct marker *found = q->found;
@@ -154,14 +154,14 @@ judge_marked(const struct question *q, struct report *report)
     if (strcmp(found->id, q->known->primary.id) == 0 || !found->name[0])
         return AWAY("%.200s is the location of the primary", q->where);
     if (found->promoted_s > q->known->primary.promoted_s) {
-        judge_replaced(backup->name, report);
-        return IS_PROMOTED;
+        ownership_refuse_replaced(backup->name, report);
+        return PLACE_PROMOTED;
     }
     owner = find_by_id(q->known, found->id);
     if (owner && owner != backup)
         return AWAY("%.200s is the location of '%s'", q->where, owner->name);
     if (owner)
-        return judge_line(q, IS_OURS, report);
+        return judge_line(q, PLACE_OURS, report);
     owner = find_by_name(q->known, found->name);
     if (owner && owner != backup)
         return AWAY("%.200s is the location of '%s'", q->where, owner->name);
@@ -169,7 +169,7 @@ judge_marked(const struct question *q, struct report *report)
         return AWAY("%.200s is a backup disk of this server, but not the expected disk. To use it "
                     "as '%s': knarr accept %s",
             q->where, backup->name, backup->name);
-    return judge_line(q, IS_NEW, report);
+    return judge_line(q, PLACE_NEW, report);
 }
 
 /* A primary in memory has no workspace id. Then only the catalog knows the places. */
@@ -183,8 +183,8 @@ is_of_another_workspace(const struct question *q)
     return strcmp(found->id, q->known->primary.id) != 0 && !find_by_id(q->known, found->id);
 }
 
-enum verdict
-judge_backup(const struct known_places *known, unsigned backup, const char *where,
+enum ownership
+ownership_of_backup(const struct known_places *known, unsigned backup, const char *where,
     const struct place *place, bool has_others, struct report *report)
 {
     const struct question question = { known, &known->backups[backup], where, &place->marker };
@@ -203,41 +203,41 @@ judge_backup(const struct known_places *known, unsigned backup, const char *wher
 
 /* ---- the primary ------------------------------------------------------------------------ */
 
-#define STOPPED(...) (report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), STOP)
+#define STOPPED(...) (report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), START_REFUSE)
 
-static enum primary_verdict
+static enum start_action
 judge_new(const struct place *place)
 {
     if (place->marker.id[0])
-        return REBUILD;
-    return place->is_empty ? BEGIN : TAKE_OVER;
+        return START_REBUILD;
+    return place->is_empty ? START_EMPTY : START_IMPORT;
 }
 
 static bool
-is_last(const struct known_primary *known, const struct life *last)
+is_last(const struct known_primary *known, const struct server_run *last)
 {
-    return !last || last->id == known->life || last->id == known->next_life;
+    return !last || last->id == known->run_id || last->id == known->next_run_id;
 }
 
 /* Lives tell two runs apart.  Within a run, the highest change tells. */
-static enum primary_verdict
+static enum start_action
 judge_age(const struct known_primary *known, const struct place *place)
 {
-    if (known->life == 0)
-        return GO_ON;
-    if (!is_last(known, marker_last_life(&place->marker)))
-        return marker_find_life(&place->marker, known->life) ? SET_ASIDE : STOP;
+    if (known->run_id == 0)
+        return START_CONTINUE;
+    if (!is_last(known, marker_last_run(&place->marker)))
+        return marker_find_run(&place->marker, known->run_id) ? START_SET_ASIDE : START_REFUSE;
     if (place->has_seq && place->seq > known->last_seq)
-        return SET_ASIDE;
-    return place->has_seq && place->seq < known->least_seq ? STOP : GO_ON;
+        return START_SET_ASIDE;
+    return place->has_seq && place->seq < known->least_seq ? START_REFUSE : START_CONTINUE;
 }
 
-enum primary_verdict
-judge_primary(const struct known_primary *known, const char *where, const struct place *place,
-    struct report *report)
+enum start_action
+ownership_decide_start(const struct known_primary *known, const char *where,
+    const struct place *place, struct report *report)
 {
     const struct marker *found = &place->marker;
-    enum primary_verdict by_age;
+    enum start_action by_age;
 
     if (found->name[0])
         return STOPPED("%.200s: these are the files of backup '%s'. Give the primary an empty "
@@ -255,7 +255,7 @@ judge_primary(const struct known_primary *known, const char *where, const struct
             "accept primary",
             where);
     by_age = judge_age(known, place);
-    if (by_age != STOP)
+    if (by_age != START_REFUSE)
         return by_age;
     return STOPPED("the files at %.200s are older than the journal: was a snapshot restored? Add "
                    "what backups have since: knarr restore. Go on as it is: knarr "
@@ -264,7 +264,7 @@ judge_primary(const struct known_primary *known, const char *where, const struct
 }
 
 enum outcome
-judge_beginning(const char *where, const char *backup, const struct marker *marker,
+ownership_refuse_empty_start(const char *where, const char *backup, const struct marker *marker,
     struct report *report)
 {
     char time[TIME_BYTES];

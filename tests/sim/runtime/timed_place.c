@@ -1,8 +1,8 @@
 /*
- * Replaces the thread that inspects a place (actors/server/places/timed_look.c).
+ * Replaces the thread that inspects a place (actors/server/places/timed_place.c).
  */
 
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 
 #include "base/memory.h"
 #include "tests/sim/runtime/clock.h"
@@ -30,7 +30,7 @@ look(void *arg)
 
     self->outcome = self->wanted
         ? place_mark(self->kind, &self->args, self->wanted, &self->place, &self->report)
-        : place_look(self->kind, &self->args, &self->place, &self->report);
+        : place_inspect(self->kind, &self->args, &self->place, &self->report);
     self->has_ended = true;
 }
 
@@ -42,7 +42,7 @@ look_beside(const struct look *given, uint64_t patience_ns)
     struct look *self = memory_new(sizeof *self);
 
     *self = *given;
-    backend_args_keep(&self->args, &given->args);
+    backend_args_copy(&self->args, &given->args);
     if (given->wanted)
         self->wanted = memory_copy(given->wanted, sizeof *given->wanted);
     sim_thread_new(look, self, 0);
@@ -65,10 +65,10 @@ look_here(struct look *self, uint64_t patience_ns)
 }
 
 enum outcome
-timed_look(const struct backend_kind *kind, const struct backend_args *args,
-    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
 {
-    const uint64_t patience_ns = (uint64_t) patience_ms * MS_NS;
+    const uint64_t patience_ns = (uint64_t) timeout_ms * MS_NS;
     struct look here = { .kind = kind, .args = *args, .wanted = wanted }, *ended = &here;
 
     if (settings_waits(&world->script.settings))
@@ -87,12 +87,12 @@ timed_look(const struct backend_kind *kind, const struct backend_args *args,
 
 /* A world has one thread, so the places share the time. */
 void
-timed_look_at_all(struct timed_question *questions, size_t count, int patience_ms)
+timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
 {
     struct report untold;
 
     for (size_t i = 0; i < count; i++)
-        if (timed_look(questions[i].kind, &questions[i].args, NULL, patience_ms / (int) count,
+        if (timed_place_call(questions[i].kind, &questions[i].args, NULL, timeout_ms / (int) count,
                 &questions[i].place, &untold) != DONE)
             questions[i].place = (struct place){ .is_empty = false };
 }

@@ -1,4 +1,4 @@
-#include "actors/server/places/timed_look.h"
+#include "actors/server/places/timed_place.h"
 
 #include "base/clock.h"
 #include "base/memory.h"
@@ -34,7 +34,7 @@ leave(struct look *look)
         return;
     close(look->ended[0]);
     close(look->ended[1]);
-    backend_args_drop(&look->args);
+    backend_args_fini(&look->args);
     free(look->wanted);
     free(look);
 }
@@ -47,7 +47,7 @@ thread_main(void *arg)
 
     look->outcome = look->wanted
         ? place_mark(look->kind, &look->args, look->wanted, &look->place, &look->report)
-        : place_look(look->kind, &look->args, &look->place, &look->report);
+        : place_inspect(look->kind, &look->args, &look->place, &look->report);
     written = write(look->ended[1], "", 1);
     assert(written == 1);
     (void) written;
@@ -70,20 +70,20 @@ look_new(const struct backend_kind *kind, const struct backend_args *args,
     look->kind = kind;
     if (wanted)
         look->wanted = memory_copy(wanted, sizeof *wanted);
-    backend_args_keep(&look->args, args);
+    backend_args_copy(&look->args, args);
     return look;
 }
 
 /* Uses the timeout of poll(), because a clock may be set. */
 static bool
-has_ended(const struct look *look, int patience_ms)
+has_ended(const struct look *look, int timeout_ms)
 {
     struct pollfd ended = { .fd = look->ended[0], .events = POLLIN };
     char byte;
     int count;
 
     do
-        count = poll(&ended, 1, patience_ms);
+        count = poll(&ended, 1, timeout_ms);
     while (count < 0 && errno == EINTR);
     return count == 1 && read(look->ended[0], &byte, 1) == 1;
 }
@@ -105,15 +105,15 @@ begin(const struct backend_kind *kind, const struct backend_args *args, const st
 }
 
 enum outcome
-timed_look(const struct backend_kind *kind, const struct backend_args *args,
-    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
 {
     struct look *look = begin(kind, args, wanted);
     enum outcome outcome;
 
     if (!look)
         return report_errno(report, errno, "%s: cannot look at it", args->name);
-    if (has_ended(look, patience_ms)) {
+    if (has_ended(look, timeout_ms)) {
         *place = look->place;
         *report = look->report;
         outcome = look->outcome;
@@ -127,9 +127,9 @@ timed_look(const struct backend_kind *kind, const struct backend_args *args,
 }
 
 void
-timed_look_at_all(struct timed_question *questions, size_t count, int patience_ms)
+timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
 {
-    const uint64_t until_ms = clock_ms() + (uint64_t) patience_ms;
+    const uint64_t until_ms = clock_ms() + (uint64_t) timeout_ms;
     struct look **looks = memory_new((count + 1) * sizeof(struct look *));
 
     for (size_t i = 0; i < count; i++)

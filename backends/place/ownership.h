@@ -1,0 +1,78 @@
+#ifndef BACKENDS_PLACE_OWNERSHIP_H
+#define BACKENDS_PLACE_OWNERSHIP_H
+
+/*
+ * ownership - decide whose files are at a place.
+ *
+ * Pure functions compare the known state with the marker that was found (marker.h). The result is a
+ * decision and a message for the operator.
+ *
+ *     knarr never writes to a place that is not its own.
+ *
+ * A backup calls ownership_of_backup() when opening the place. A start calls
+ * ownership_decide_start() before opening the journal. docs/users/disks.md has both tables.
+ */
+
+#include "backends/place/place.h"
+#include "base/limits.h"
+
+enum { OTHER_DISKS_MAX = 16 };
+
+/* The facts about all places. Each backup has its own copy. */
+struct known_places {
+    struct marker primary; /* includes this run; no id: the primary has no marker */
+    unsigned count;        /* configured backups */
+    struct known_place {
+        char name[MARKER_NAME_BYTES];
+        char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
+        bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
+    } backups[BACKUPS_MAX];
+    char other_disks[OTHER_DISKS_MAX]
+                    [PLACE_ID_BYTES]; /* accepted earlier under the backup's name */
+};
+
+enum ownership {
+    PLACE_OURS,     /* use the place */
+    PLACE_NEW,      /* take the place: write the marker and inform the journal */
+    PLACE_UNUSABLE, /* do not read or write the place; the report has the reason */
+    PLACE_AHEAD,    /* like PLACE_UNUSABLE, but the primary may get the newer files */
+    PLACE_PROMOTED, /* like PLACE_UNUSABLE, and this server must take no more changes */
+};
+
+/*
+ * Decide whether a backup may use a place. `has_others`: the place has files that belong neither to
+ * knarr nor to a mirror of the primary.
+ */
+enum ownership ownership_of_backup(const struct known_places *, unsigned backup, const char *where,
+    const struct place *, bool has_others, struct report *);
+
+/* Returns REFUSED, with the sentence for PLACE_PROMOTED. */
+enum outcome ownership_refuse_replaced(const char *backup, struct report *);
+
+/* The facts about the primary that a start knows. */
+struct known_primary {
+    bool is_known;           /* a server of this workspace ran before */
+    char id[PLACE_ID_BYTES]; /* "": the primary had no marker, as in memory */
+    uint64_t run_id;         /* of the last run */
+    uint64_t next_run_id;    /* of a start that may have been interrupted; else run_id */
+    uint64_t last_seq;       /* the end of the journal */
+    uint64_t least_seq;      /* the files had this change at the last checkpoint */
+};
+
+enum start_action {
+    START_CONTINUE,
+    START_EMPTY,     /* a new workspace: an empty place */
+    START_IMPORT,    /* a new workspace, with existing files */
+    START_REBUILD,   /* the files are ours, but the workspace has no record of them */
+    START_SET_ASIDE, /* like START_REBUILD, but the workspace has records older than the files */
+    START_REFUSE,    /* nothing was changed; the report has the reason */
+};
+
+enum start_action ownership_decide_start(const struct known_primary *, const char *where,
+    const struct place *, struct report *);
+
+/* Returns REFUSED: the workspace is new and empty, but this backup has files. */
+enum outcome ownership_refuse_empty_start(const char *where, const char *backup,
+    const struct marker *, struct report *);
+
+#endif
