@@ -77,8 +77,8 @@ def main():
         words, lines = count(patterns)
         share = 1000 * sum(len(vague) for _, vague in lines) / max(1, words)
         if group in sys.argv[1:]:
-            for place, vague in lines:
-                print(f'{place}: {" ".join(vague)}')
+            for position, vague in lines:
+                print(f'{position}: {" ".join(vague)}')
         if words == 0 or share > limit:
             print(f'{group}: {share:.1f} vague words per 1000, the limit is {limit};'
                   f' for the lines: tests/form/plain_english.py {group}')

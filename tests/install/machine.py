@@ -1,7 +1,7 @@
 """machine - a bare Debian with systemd as process 1 of its own namespaces; it starts within a second.
 
     with Machine(directory, package) as machine:
-        machine.say("systemctl", "is-active", "knarr")
+        machine.output_of("systemctl", "is-active", "knarr")
 
 The files are an overlay in memory over a bare root, which is made once and kept in `directory`.  Packages come from where
 this machine has its own.  All that runs inside ends with this program, however that ends.
@@ -54,11 +54,11 @@ exec env -i container=knarr-test /sbin/init </dev/null
 
 
 class Unable(Exception):
-    """This machine cannot start another one, and why."""
+    """This host cannot start a machine. The message has the reason."""
 
 
 def bare_root(directory, release="bookworm"):
-    """Whole, or not there."""
+    """Return the directory of a bare Debian. The first call creates the directory atomically."""
     root = os.path.join(directory, "root")
     if os.path.isdir(root):
         return root
@@ -117,7 +117,7 @@ class Machine:
                         self.cgroup], timeout=TIMEOUT_SECONDS)
 
     def init(self):
-        """The number of its process 1 here, once that is systemd."""
+        """Return the host's pid of the machine's systemd, or None before systemd runs."""
         if self.outer.poll() is not None:
             self.log.seek(0)
             raise AssertionError("the machine did not start:\n" + self.log.read()[-4000:])
@@ -145,7 +145,7 @@ class Machine:
             assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
 
     def say(self, *words, code=0, user="root"):
-        """What a command prints; its exit status must be as told."""
+        """Run a command, assert its exit status, and return its output."""
         done = self.run(*words, user=user)
         assert done.returncode == code, "%s: exit status %d, expected %d\n%s" % (
             " ".join(words), done.returncode, code, done.stdout)

@@ -106,7 +106,7 @@ def every_command(_, shell):
 def init_hides_nothing(machine, _):
     for user in "ann", "bob", "root":
         has(machine.shell("cd; knarr init --dir own", user=user, code=1), "the service has the configuration", "usermod")
-    same(machine.say("find", "/home", "/root", "-name", "ov.conf"), "")
+    same(machine.output_of("find", "/home", "/root", "-name", "ov.conf"), "")
 
 
 def gateways_are_confined(machine, shell):
@@ -122,7 +122,7 @@ def gateways_are_confined(machine, shell):
 
 def journal_has_priorities(machine, shell):
     def logs(unit, priority, text):
-        until(lambda: text in machine.say("journalctl", "-u", unit, "-p", priority + ".." + priority), text)
+        until(lambda: text in machine.output_of("journalctl", "-u", unit, "-p", priority + ".." + priority), text)
 
     shell.compare(beginning)
     logs("knarr", "info", "http_ready")
@@ -172,7 +172,7 @@ def holds(machine, sentence, story, text):
             say(shell, LOGIN)
             story(machine, shell)
     except AssertionError:
-        print("FAILED", sentence, traceback.format_exc(-2), machine.say("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
+        print("FAILED", sentence, traceback.format_exc(-2), machine.output_of("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
               sep="\n", flush=True)
         return False
     print("ok", sentence, flush=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""service_story - the package on a bare Debian: what it says about itself is done, as an ordinary user does it.
+"""service_story - the package on a bare Debian: an ordinary user follows the advice that knarr prints.
 
     service_story.py BUILD
 
@@ -30,7 +30,7 @@ def local(name, place):
 
 
 def configure(machine, *items, **own):
-    """With quick retries, and with a comment."""
+    """Write a configuration with quick retries, and with a comment."""
     text = json.dumps({"storage": {"workspace": "/var/lib/knarr", "agfs": {
         "backups": {"retry_interval_ms": 50, "retry_backoff_base_ms": 10, "items": items},
         "knarr": {"breaker_max_ms": 200, **own}}}})
@@ -187,8 +187,8 @@ def purge_keeps_data(machine):
 
 SENTENCES = [
     ("an installed service runs after the boot, and members of the group use it", serves_at_once),
-    ("who is not in the group reads the command that helps", names_the_group),
-    ("a backup that knarr may not write to says the command that helps", names_the_owner),
+    ("a user outside the group gets the command to join the group", names_the_group),
+    ("a backup without write permission names the command that fixes the owner", names_the_owner),
     ("a disk that is mounted later is a backup", disk_comes_later),
     ("the service watches a folder", watches_a_folder),
     ("the service listens on tcp", serves_by_tcp),
@@ -196,7 +196,7 @@ SENTENCES = [
     ("the guide's minimal configuration works as it is", guides_example_works),
     ("a worker is a service, too", has_a_worker),
     ("an upgrade restarts the server and its workers, and keeps the configuration", upgrade_restarts),
-    ("removal stops all and keeps data, and a new installation goes on", removal_keeps_data),
+    ("a removal stops all services and keeps the data for a new installation", removal_keeps_data),
     ("a purge removes the configuration and keeps data", purge_keeps_data),
 ]
 

@@ -1,21 +1,20 @@
-"""proxy - between a program and an HTTP service: counts what is asked, and lets some of it fail.
+"""proxy - counts the requests to an HTTP service, and injects faults.
 
-    with Proxy(service) as proxy:       .url, to be used instead of the service's
-        proxy.count()                   what was asked since the last call: {"PUT /bucket/key": 1, ...}
-        proxy.choose_fault = f          f(method, path) is asked for each request: how it goes wrong, or None
+    with Proxy(service) as proxy:       use proxy.url instead of the service's URL
+        proxy.count()                   the requests since the last call: {"PUT /bucket/key": 1, ...}
+        proxy.choose_fault = f          f(method, path) returns the fault for a request, or None
 
-    refuse     503 SlowDown, and the service never hears of it
-    cut        the connection ends before the service hears of it
-    silence    the service does it, and its answer is lost
-    late       likewise, and it does it only proxy.late_seconds after the connection ended
-    corrupt    a byte of the answer is another
-    truncate   the second half of the answer does not come
-    stall      nothing comes for a second
-    spoil      the last byte of what is sent is another; not among FAULTS: a list of keys that is spoilt may be
-               refused for good
+    refuse     answer 503 SlowDown, and do not forward the request
+    cut        close the connection, and do not forward the request
+    silence    forward the request, and drop the response
+    late       close the connection, and forward the request proxy.late_seconds later
+    corrupt    flip a bit of the response
+    truncate   drop the second half of the response
+    stall      delay the response by a second
+    spoil      flip a bit of the request's body. Not in FAULTS: a damaged list of keys may be refused permanently
 
-It may also give a function, which is told how to ask the service, and gives what is answered instead:
-f(ask) with ask() and f both giving (status, [(header, value), ...], body), and the request's headers in ask.headers.
+A fault may also be a function g(ask), which returns the response as (status, [(header, value), ...], body).
+ask() forwards the request and returns the real response. ask.headers has the request's headers.
 """
 
 import collections
@@ -77,7 +76,7 @@ class Proxy:
         return asked
 
     def forward(self, command, path, headers, body):
-        """On a connection of this thread; the answer's status, headers and body."""
+        """Send a request on this thread's connection. Return the response's status, headers and body."""
         for is_last in (False, True):
             if not getattr(self.upstream, "connection", None):
                 self.upstream.connection = http.client.HTTPConnection("127.0.0.1", self.target.port, timeout=120)

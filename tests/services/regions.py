@@ -1,4 +1,4 @@
-"""regions - places far from each other, on one machine, and the links between them.
+"""regions - distant networks on one machine, and the links between them.
 
     with Regions("home", "far", "farther") as net:
         net.link("home", "far", delay_ms=50, loss=0.01)     each way; one_way=True: only what home sends
@@ -8,17 +8,17 @@
         with net.inside("far"):                             whatever this thread opens or starts now is there
             server = socket.create_server((net.address("far"), 0))
 
-A region is a network namespace, so this needs root.  Between each two of them is a link, which at first is clean;
-what is told stays until told otherwise, and may be told at any time, also of a connection at work:
+A region is a network namespace, so this needs root.  Each pair of regions has a link, at first without faults.
+A link's conditions may change at any time, also during a connection:
 
     delay_ms     from one end to the other: a round trip takes twice as long
     jitter_ms    up to so much more or less than that; packets keep their order
     loss         the share of packets that is lost, from 0 to 1
     reorder      the share that takes up to 10 ms longer, so that later ones overtake
     duplicate    the share that arrives twice
-    rate_mbit    Mbit/s; what would wait for more than 100 ms is lost.  0: no limit
+    rate_mbit    Mbit/s; a packet that would wait for over 100 ms is lost.  0: no limit
 
-Chance begins with `seed`.  All that lives in a region ends with the `with`, and also when the test is killed.
+`seed` is the random seed.  All processes in a region end with the `with`, and also when the test is killed.
 The packets are carried by a program, links/main.c.
 """
 
@@ -38,7 +38,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 def enter(namespace):
-    """This thread, and all that it starts, from now on."""
+    """Move this thread into a network namespace. New threads and processes inherit the namespace."""
     if libc.setns(namespace, CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "cannot enter a region: " + os.strerror(ctypes.get_errno()))
 
@@ -68,7 +68,7 @@ class Regions:
             process.kill()
             process.wait()
         self.links.stdin.close()
-        self.links.stdout.read()  # until it has ended, and with it all else that lived there
+        self.links.stdout.read()  # waits until `links` has ended all processes in the regions
         self.links.stdout.close()
         for namespace in self.namespaces.values():
             os.close(namespace)
@@ -82,7 +82,7 @@ class Regions:
     # ---- the links -----------------------------------------------------------------------
 
     def link(self, source, target, one_way=False, **conditions):
-        """From when this returns on; what was sent before meets the conditions of then."""
+        """Change the link's conditions. Packets in flight keep the old conditions."""
         unknown = conditions.keys() - CLEAN.keys()
         if unknown:
             raise TypeError("a link has no " + ", ".join(unknown))

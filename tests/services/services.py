@@ -1,11 +1,11 @@
 """services - real S3-compatible services for tests, each in a directory and at ports of its own, on loopback.
 
     with Ceph() as s3:      Ceph's RADOS gateway; in memory, or with durable=True in files
-    with Swift() as s3:     OpenStack Swift with its S3 middleware: other people's code for the same protocol
+    with Swift() as s3:     OpenStack Swift with its S3 middleware: an independent implementation
         s3.url, s3.key, s3.secret, s3.bucket
 
-They are disposable: what they store goes with them.  Nothing outside their directory is written, and every process
-that is started is ended.  Debian's packages are in cmake/packages.sh.
+A service writes only inside its directory. The end of the `with` removes that directory, and ends all
+processes.  Debian's packages are in cmake/packages.sh.
 """
 
 import datetime
@@ -32,8 +32,8 @@ BUCKET = "knarr"
 
 
 def free_ports(count):
-    """None that the kernel gives out: who tries again and again to connect to such a port, while nobody listens,
-    is connected to itself in the end, and then nobody can."""
+    """Return free ports below the ephemeral range. A client that keeps dialling an unused ephemeral port finally
+    connects to itself, and blocks the port."""
     ports = []
     while len(ports) < count:
         port = random.randrange(10000, 30000)
@@ -55,7 +55,7 @@ def wait_for(port, seconds=TIMEOUT_SECONDS):
 
 
 class Service:
-    """What both have in common; `self.path` is the directory, `self.port` where S3 is spoken."""
+    """The base of the services, with a small S3 client. `self.path` is the directory, and `self.port` serves S3."""
 
     key, secret, bucket = "AKCI", "SKCI", BUCKET
 
@@ -104,7 +104,7 @@ class Service:
         return told
 
     def ask(self, method, path, query="", body=b"", **headers):
-        """One signed request: status, headers, body."""
+        """Send a signed request. Return status, headers, body."""
         told = self.signed(method, path, query, hashlib.sha256(body).hexdigest(), **headers)
         request = urllib.request.Request(self.url + path + ("?" + query if query else ""), method=method, headers=told,
                                          data=body if method in ("PUT", "POST") else None)
@@ -115,7 +115,7 @@ class Service:
             return refusal.code, dict(refusal.headers), refusal.read()
 
     def listed(self, prefix):
-        """What is there, in the order of the keys: (key below the prefix, size, ETag, when it was put there)."""
+        """Yield (key below the prefix, size, ETag, time) for each object, sorted by key."""
         token = None
         while True:
             query = "encoding-type=url&list-type=2&prefix=" + urllib.parse.quote(prefix, safe="")
@@ -138,12 +138,12 @@ class Service:
         return {key: size for key, size, _, _ in self.listed(prefix)}
 
     def fetch(self, prefix, directory):
-        """Files and directories as the objects below the prefix say.  A directory for which there is no object is
-        nobody's but ours (0700), so that whoever compares modes finds it."""
+        """Download the objects below the prefix. A directory without an object gets mode 0700, so that a comparison of
+        modes notices the missing object."""
         for name in self.objects(prefix):
             status, headers, body = self.ask("GET", "/%s/%s" % (self.bucket, urllib.parse.quote(prefix + name)))
             if status == 404:
-                continue  # it went meanwhile
+                continue  # removed since the listing
             if status != 200:
                 raise RuntimeError("%s: %d %s" % (name, status, body))
             path = os.path.join(directory, name)
@@ -171,7 +171,7 @@ class Ceph(Service):
         self.gateway = ["--%s=%s" % (name.replace("_", "-"), value) for name, value in gateway.items()]
 
     def run(self, *words, tries=5):
-        """Right after their start, daemons refuse now and then."""
+        """Run a Ceph command, with retries: a daemon may refuse right after its start."""
         for left in reversed(range(tries)):
             done = subprocess.run([words[0], "-c", self.conf, *words[1:]], stdin=subprocess.DEVNULL, text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
@@ -249,7 +249,7 @@ rgw run sync thread = false
                  "--access-key=" + self.key, "--secret=" + self.secret)
 
     def act(self, name, **parameters):
-        """Of the gateway's IAM and STS: what its answer says."""
+        """Call an action of the gateway's IAM or STS, and return the response's body."""
         body = urllib.parse.urlencode({"Action": name, **parameters}, quote_via=urllib.parse.quote).encode()
         status, _, answer = self.ask("POST", "/", body=body, content_type="application/x-www-form-urlencoded")
         if status != 200:
@@ -257,7 +257,7 @@ rgw run sync thread = false
         return answer.decode()
 
     def temporary_keys(self):
-        """An access key, its secret, and the token without which they are nobody's."""
+        """Return a temporary access key, its secret, and its session token."""
         allowed = {"Effect": "Allow", "Action": ["sts:GetSessionToken"], "Resource": ["*"]}
         self.run("radosgw-admin", "-n", "client.rgw", "caps", "add", "--uid=knarr", "--caps=user-policy=*")
         self.act("PutUserPolicy", UserName="knarr", PolicyName="tokens",
@@ -276,7 +276,7 @@ rgw run sync thread = false
             os.kill(int(file.read()), number)
 
     def kill(self, *names):
-        """A graceful end takes seconds, and nobody needs it."""
+        """Kill these daemons, or all daemons. A graceful end would take seconds."""
         for name in names or self.DAEMONS:
             try:
                 self.signal(name, signal.SIGKILL)
@@ -334,7 +334,7 @@ account_autocreate = true
         wait_for(self.port)
 
     def make_rings(self, ports):
-        """By Debian's interpreter, which has the package."""
+        """Build Swift's rings with Debian's interpreter, which has the package."""
         subprocess.run(["/usr/bin/python3", "-c", """
 import sys
 from swift.common.ring import RingBuilder

@@ -1,4 +1,4 @@
-"""crash - a server, its clients and its end, for tests that kill.
+"""crash - a server and its clients, for tests that kill the server.
 
     Lane   one workspace with its backups, a history, and the rounds on it:
 
@@ -7,7 +7,7 @@
              └───────────────────────────────────────────────────────┘
            finish: start, wait until the backups have all, check the history
 
-Every server this starts, it ends.  Times are CLOCK_MONOTONIC, as in the history.
+A lane ends every server that it starts.  Times are CLOCK_MONOTONIC, as in the history.
 """
 
 import json
@@ -21,18 +21,18 @@ import time
 
 import rows
 
-# Only what hangs takes so long, however busy the machine is.
+# Only a hang takes this long, even on a busy machine.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 LAST_LINES = 20
 SETTLE_SECONDS = 20  # for the rows of changes that have failed
 
 
 class Broken(Exception):
-    """What must not happen; the text says what did."""
+    """A promise is broken. The message has the details."""
 
 
 STORE = "store"  # the backup that is in an object store, if there is one
-PART_MIB, LARGEST_MIB = 5, 12  # there some files go in parts
+PART_MIB, LARGEST_MIB = 5, 12  # so that some uploads have several parts
 READ_AND_WRITE = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
 
 
@@ -80,12 +80,12 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
 class Lane:
     def __init__(self, programs, directory, acks=0, backups=2, records=None, copies=None,
                  reads=0, service=None, **settings):
-        self.reads = reads  # of a hundred steps; then backups serve them, too
+        self.reads = reads  # per cent of the steps; if not 0, backups serve reads
         self.name = os.path.basename(directory)
         self.programs = programs
-        self.directory = directory  # what the server uses
+        self.directory = directory  # has the workspace
         self.copies = copies or directory  # where the backups are
-        self.records = records or directory  # what must survive a power cut
+        self.records = records or directory  # has the test's own files, which must survive a power cut
         os.makedirs(self.directory, exist_ok=True)
         os.makedirs(self.records, exist_ok=True)
         self.history = os.path.join(self.records, "history")
@@ -95,12 +95,12 @@ class Lane:
             for i in range(1, backups + 1)
         ]
         self.service = service  # of tests/services, or None
-        if service:  # the place is where we fetch it to, to be looked at like the others
+        if service:  # the bucket is downloaded to this directory, and checked like a local backup
             self.backups.append((STORE, os.path.join(self.copies, STORE)))
             settings["store"] = {
                 "bucket": service.bucket, "region": "us-east-1", "endpoint": service.url, "prefix": self.name,
                 "access_key": service.key, "secret_key": service.secret, "part_bytes": PART_MIB << 20}
-        # What clients see: with redirects, the primary alone has not all of it.
+        # The clients' view. With redirects, the primary lacks some of these files.
         self.is_redirected = settings.get("redirect_mib") is not None
         self.primary = os.path.join(self.records, "seen") if self.is_redirected else \
             os.path.join(directory, "data", "viking")
@@ -114,7 +114,7 @@ class Lane:
         with open(self.conf, "w") as file:
             json.dump(configuration(directory, self.backups, acks, reads=reads, **settings), file, indent=1)
         self.log = open(os.path.join(self.records, "server.log"), "ab")
-        self.log_start = 0  # of what the server now running has said
+        self.log_start = 0  # the log's size at the last start
         self.server = None
         self.workload = None
         self.runs = 0
@@ -132,10 +132,8 @@ class Lane:
     # ---- the server ----------------------------------------------------------------
 
     def start(self, fault=None, kill_after=None, under=()):
-        """True when it serves; False when it ended before, as after so many seconds, or waits for
-        a primary that fails again and again.
-
-        `under` is a command in front of the server's; it must become the server."""
+        """Start the server, and return true when it is ready. Return false if the server ends first, or keeps waiting
+        for a failing primary. `kill_after` is in seconds. `under` is a wrapper command, which must exec the server."""
         environment = dict(os.environ)
         environment.pop("KNARR_FAULT", None)
         if fault:
@@ -181,17 +179,17 @@ class Lane:
         return self.server is not None and self.server.poll() is None
 
     def fired(self):
-        """What faults met since the last start: "fault: KIND at CALL N", for each rule."""
+        """Return the faults that fired since the last start, as lines "fault: KIND at CALL N"."""
         with open(self.log.name, "rb") as file:
             file.seek(self.log_start)
             return [line.decode() for line in file.read().splitlines() if line.startswith(b"fault: ")]
 
     def awaits_primary(self):
-        """The server has asked the primary at least twice, and will ask again."""
+        """Return true if the primary has failed at least twice, and the server will retry."""
         return self.times_said("primary_away") > 1
 
     def times_said(self, event):
-        """How often the log has this event since the last start."""
+        """Count the event in the log since the last start."""
         with open(self.log.name, "rb") as file:
             file.seek(self.log_start)
             return file.read().count(b" %s " % event.encode())
@@ -204,7 +202,7 @@ class Lane:
             return False
 
     def kill(self, how=signal.SIGKILL, mark="kill"):
-        """End it (or find it ended) and note that; its exit status."""
+        """End the server if it still runs, record the end in the history, and return the exit status."""
         if self.server is None:
             return None
         if self.is_running():
@@ -241,7 +239,7 @@ class Lane:
         self.workload = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=self.log)
 
     def wait_for_answer(self):
-        """The workload's first: there is something to lose then, however slow the machine is."""
+        """Wait for the workload's first answer, so that even a slow machine has a change to lose."""
         end = time.monotonic() + TIMEOUT_SECONDS
         with open(self.history, "rb") as history:
             history.seek(self.workload_start)
@@ -252,7 +250,7 @@ class Lane:
                 said += history.read()
 
     def wait_for_workload(self, seconds):
-        """Its status; None when it still runs.  Ends early when the server does."""
+        """Return the workload's exit status, or None after the timeout or the server's end."""
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             try:
@@ -268,10 +266,11 @@ class Lane:
             self.workload.wait()
             self.workload = None
 
-    # ---- what is there ---------------------------------------------------------------
+    # ---- snapshots ---------------------------------------------------------------
 
     def see(self, places, letter="s"):
-        """Snapshots of (who, directory) pairs, noted in the history.  A file is one already."""
+        """Take a snapshot of each (name, directory), and record it in the history. A file counts as a finished
+        snapshot."""
         self.shots += 1
         command = [self.program("history_snapshot")]
         lines = []
@@ -291,7 +290,7 @@ class Lane:
             self.check_rows()
 
     def check_rows(self):
-        """The catalog has the size, time and hash of every file, and no other file."""
+        """Check that the catalog has the size, time and hash of every file, and no other file."""
         key_file = not self.is_redirected and self.environment.get("KNARR_SNAPSHOT_KEY")
         deadline = time.monotonic() + SETTLE_SECONDS
         key = key_file and bytes.fromhex(pathlib.Path(key_file).read_text())
@@ -307,8 +306,7 @@ class Lane:
             time.sleep(0.05)
 
     def _fetch_all(self):
-        """All that a client gets from the server, as the primary would have it; False if a
-        fault came in between."""
+        """Download all files into a tree with the primary's layout. Return false if a fault interrupts the download."""
         shutil.rmtree(self.primary, ignore_errors=True)
         os.makedirs(self.primary)
         if not os.path.isdir(os.path.join(self.directory, "data", "viking", "default", "resources")):
@@ -325,11 +323,11 @@ class Lane:
                 os.chmod(os.path.join(self.primary, "default", one["uri"][len("viking://"):]), one["mode"])
             return True
         if not (self.fired() or self.wait_for_death(0.1)):
-            raise Broken("a client does not get what is there: %s%s" % (got.stderr, told.stderr))
+            raise Broken("a client cannot download the files: %s%s" % (got.stderr, told.stderr))
         return False
 
     def fetch_store(self):
-        """The server has ended, but the service may still carry out what it had asked for."""
+        """Download the bucket. The service may still execute requests of the dead server."""
         if not self.service:
             return
         place = os.path.join(self.copies, STORE)
@@ -338,7 +336,7 @@ class Lane:
         try:
             self.service.fetch(self.name + "/", place)
         except OSError as error:
-            raise Broken("what is in the store is no tree: %s" % error)
+            raise Broken("the bucket's objects form no tree: %s" % error)
 
     def see_backups(self, after_cut=False):
         self.fetch_store()
@@ -351,9 +349,9 @@ class Lane:
             shutil.rmtree(copy, ignore_errors=True)
 
     def _redone(self, place):
-        """A copy that has what its log has, too: that is durable in this place, whoever sends more."""
+        """Return a copy of the place with its intake log replayed. The logged changes are durable, too."""
         copy = place + ".redone"
-        shutil.rmtree(copy, ignore_errors=True)  # a cut brings back what was removed
+        shutil.rmtree(copy, ignore_errors=True)  # a power cut can bring back a removed copy
         if os.path.isdir(place):
             shutil.copytree(place, copy, symlinks=True)
             done = subprocess.run([self.program("redo_place"), copy], stdin=subprocess.DEVNULL,
@@ -365,7 +363,7 @@ class Lane:
     # ---- the end -----------------------------------------------------------------------
 
     def settle(self, may_be_torn=False):
-        """A server without faults brings everything to rest."""
+        """Start a server without faults, and wait until all backups are in sync."""
         if not self.start():
             raise Broken("the server does not start again: %s" % self.log_tail())
         self.see_primary()
@@ -373,7 +371,7 @@ class Lane:
             self.look_for_damage()
         self.wait_until_in_sync()
         if self.is_redirected and not self._fetch_all():
-            raise Broken("a client does not get what is there: %s" % self.log_tail())
+            raise Broken("a client cannot download the files: %s" % self.log_tail())
         self.note_counters()
 
     def sync_wait(self, seconds):
@@ -383,7 +381,8 @@ class Lane:
         )
 
     def look_for_damage(self):
-        """No backup copies a torn file of the primary, so a wait for the backups would not end."""
+        """Raise Broken if the primary has a torn file. No backup copies such a file, so a wait for the backups would
+        hang."""
         for _ in range(TIMEOUT_SECONDS):
             if self.sync_wait(1).returncode == 0:
                 return
@@ -412,7 +411,7 @@ class Lane:
                       one["excluded"], one["dead"], one["pending"] - one["dead"], file=file)
 
     def check(self, at_rest=True, more=()):
-        """The checker's last line as a dict, and what it complained of."""
+        """Run history_check. Return its totals as a dict, and its complaints."""
         command = [self.program("history_check")]
         if os.path.exists(self.counters):
             command += ["--counters", self.counters]

@@ -1,6 +1,6 @@
-"""envelope - sealed files, as somebody would write and read them who has docs/reference/envelope.md only.
+"""envelope - encrypts and decrypts files as docs/reference/envelope.md specifies, without knarr's code.
 
-Version 1 is OpenViking's own; so what `seal` makes stands for its files here.
+Version 1 is OpenViking's format, so the output of encrypt_v1() stands for OpenViking's files.
 """
 
 import os

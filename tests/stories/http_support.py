@@ -1,7 +1,7 @@
 """http_support - a server with its gateway, and a plain HTTP client.
 
-    serve(site)                     configure, start it on a free port; site.url is there then
-    ask(site, "GET", "/health")     an Answer: status, headers, body, json(), result()
+    serve(site)                       configure, start it on a free port; site.url is there then
+    ask(site, "GET", "/health")       an Answer: status, headers, body, json(), result()
 """
 
 import http.client
@@ -22,19 +22,19 @@ class Answer:
         return json.loads(self.body)
 
     def result(self):
-        """What the envelope of a success has inside."""
+        """Assert a success, and return its "result"."""
         same((self.status, self.json()["status"]), (200, "ok"), self.body)
         return self.json()["result"]
 
     def error(self, status, code):
-        """What the envelope of this failure has inside."""
+        """Assert this failure, and return its "error"."""
         found = self.json()
         same((self.status, found["status"], found["error"]["code"]), (status, "error", code), self.body)
         return found["error"]
 
 
 def serve(site, server=None, **more):
-    """As site.configure(), and the settings of the section `server`."""
+    """Configure and start a server with its gateway. `server` has the settings of that section."""
     more["knarr"] = {"http": True, **(more.get("knarr") or {})}
     site.configure(server={"port": 0, **(server or {})}, **more)
     told = len(addresses(site))
@@ -44,7 +44,7 @@ def serve(site, server=None, **more):
 
 
 def gateway_of(site):
-    """Its process, a child of the server; or None."""
+    """Return the gateway's pid, or None."""
     children = content_of("/proc/%d/task/%d/children" % ((site.servers[-1].pid,) * 2)).split()
     return int(children[0]) if children else None
 
@@ -54,13 +54,13 @@ def addresses(site):
 
 
 def await_gateway(site):
-    """The address that the last gateway has told."""
+    """Set site.url to the last address that a gateway has logged, and return the site."""
     site.url = until(lambda: addresses(site), "the gateway is ready")[-1]
     return site
 
 
 def ask(site, method, path, body=None, query=None, headers=None, connection=None):
-    """`body`: bytes, or what becomes JSON."""
+    """Send a request, and return the Answer. A body other than bytes, text or a file is sent as JSON."""
     headers = dict(headers or {})
     if body is not None and not isinstance(body, (bytes, str)) and not hasattr(body, "read"):
         body = json.dumps(body)
@@ -93,7 +93,7 @@ def download(site, uri, **headers):
 
 
 def dav(site, method, path, body=None, **headers):
-    """`path` below resources/, as people write it."""
+    """Send a WebDAV request. `path` is below resources/, and not yet quoted."""
     headers = {name.replace("_", "-"): value for name, value in headers.items()}
     return ask(site, method, "/webdav/resources/" + urllib.parse.quote(path), body, headers=headers)
 

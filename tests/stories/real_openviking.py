@@ -105,7 +105,7 @@ def log_tail(server):
 
 
 def when_free(server, method, path, body=None, **query):
-    """The result. OpenViking refuses a change while a server holds a lock on the path."""
+    """Send a request until it gets its lock, and return the result. OpenViking refuses changes of a locked path."""
     def attempt():
         answer = ask(server, method, "/api/v1/" + path, body, query, server.headers)
         return answer.status != 409 and answer

@@ -1,7 +1,7 @@
-"""A simple reference model: what a tree of files is, and what a request makes of it.
+"""A simple reference model: a tree of files, and the effect of each request.
 
 Every request is a method that gives the cause of its refusal, or None when it is done.
-Paths are relative, "a/b.txt"; "" is the directory that all is in.
+Paths are relative, "a/b.txt"; "" is the root.
 """
 
 
@@ -24,10 +24,10 @@ class Tree:
     def below(self, path):
         return [other for other in self.entries if path == "" or other.startswith(path + "/")]
 
-    # ---- making room ----------------------------------------------------------------
+    # ---- parents ----------------------------------------------------------------
 
     def _fits(self, path):
-        """The nearest thing above that is there must be a directory."""
+        """Return "not_a_directory" if the nearest existing ancestor is a file, else None."""
         while path:
             path = path.rpartition("/")[0]
             if self.is_there(path):

@@ -1,4 +1,4 @@
-"""registries - clients that Debian does not have, from where their users have them; for stories that need them.
+"""registries - clients that Debian does not have, from the registries that their users use.
 
     command_line(directory)     "ov" of npm
     sdk(directory)              a directory for PYTHONPATH with openviking_sdk of PyPI
@@ -6,7 +6,7 @@
     rclone(directory)           an rclone with `serve s3`: $KNARR_RCLONE, or from conda-forge
     openviking_server(version, directory)   the server of that version of PyPI; some minutes, and a gigabyte
 
-None, and a word on standard output, where a registry cannot be reached.
+If a registry cannot be reached, the function prints the reason and returns None.
 """
 
 import glob

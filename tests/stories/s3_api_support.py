@@ -1,6 +1,6 @@
 """s3_api_support - a server with the S3 API, and a client that signs any request, also a wrong one.
 
-    s3 = serve(site)                      configure and start; a client with the key "all"
+    s3 = serve(site)                        configure and start; a client with the key "all"
     s3.ask("PUT", "/photos/a", b"text")    a Reply: status, headers, body, texts(), fails()
 """
 
@@ -37,7 +37,7 @@ class Reply:
         self.status, self.headers, self.body = response.status, response.headers, response.read()
 
     def texts(self, path):
-        """Of the elements at a path such as "Contents/Key"."""
+        """Return the texts of the elements at a path such as "Contents/Key"."""
         root = xml.etree.ElementTree.fromstring(self.body)
         return [element.text or "" for element in root.findall("/".join("{*}" + name for name in path.split("/")))]
 
@@ -45,7 +45,7 @@ class Reply:
         return "".join(self.texts(path))
 
     def fails(self, status, code):
-        """The message of the error."""
+        """Assert this error, and return its message."""
         same(self.status, status, self.body)
         same(self.text("Code"), code, self.body)
         return self.text("Message")

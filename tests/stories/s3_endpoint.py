@@ -1,6 +1,6 @@
 """s3_endpoint - a server with the S3 API, for other people's programs.
 
-    s3 = Endpoint(site)        starts the server, with the backup "b1"
+    s3 = Endpoint(site)          starts the server, with the backup "b1"
     s3.url, s3.key, s3.secret   for clients; s3.ask() sends one signed request
     s3.stored("photos")         the files of a bucket, which are equal on the primary and on the backup
 """
@@ -22,7 +22,7 @@ def files(directory):
 
 
 def same_files(found, expected, what=""):
-    """A failure prints names, not contents."""
+    """Assert equal files. A failure prints names, not contents."""
     same(sorted(found), sorted(expected), what)
     same([name for name in found if found[name] != expected[name]], [], what + ": files that differ")
 

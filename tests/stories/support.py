@@ -1,15 +1,14 @@
 """support - a server and its clients in a directory of their own, for stories.
 
-    Site   a directory with an ov.conf; start(), stop(), knarr(...), status(...)
-    stories a list of (sentence, function of a Site); main(stories) tells them
+    Site    a directory with an ov.conf; start(), stop(), knarr(...), status(...)
+    stories a list of (sentence, function of a Site); main(stories) runs them
 
     story.py PROGRAMS [PART OF A SENTENCE]
 
 With KNARR_STORY_WORKERS=1, every backup in a directory is at a worker of its own.
 
-Every process that this starts, it ends.  A wait polls a condition with a deadline
-that only what hangs will meet: a busy machine may take a hundred times as long as
-an idle one, so no sentence hangs on how many seconds something took.
+A site ends every process that it starts. A wait polls a condition, with a deadline that only a hang reaches:
+a busy machine may be a hundred times slower, so no story should depend on a duration.
 """
 
 import ctypes
@@ -34,7 +33,7 @@ AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 CLONE_NEWNS = 0x20000
 DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")
-LOG_BYTES = 6000  # of its end, told with a failure
+LOG_BYTES = 6000  # of the log's end, printed after a failure
 
 
 def backup(name, directory, **more):
@@ -47,7 +46,7 @@ def flaky(name, directory, control):
 
 
 class LeftOut(Exception):
-    """This machine or this user cannot tell the story."""
+    """This machine or this user cannot run the story."""
 
 
 def needs_root():
@@ -71,7 +70,7 @@ def needs_no_worker(reason):
 
 
 def until(condition, what, seconds=TIMEOUT_SECONDS):
-    """What the condition gives as soon as it gives something true."""
+    """Poll the condition, and return its first true result. `what` describes the condition in a failure."""
     end = time.monotonic() + seconds
     while True:
         found = condition()
@@ -108,7 +107,7 @@ class Workers:
         self.running = {}  # by that text
 
     def take(self, items):
-        """Returns the items for the server."""
+        """Move the local backups to workers, and return the items for the server's configuration."""
         taken = [item for item in items if "local" in item or item.get("flaky", {}).get("place", "").startswith("local:")]
         self.wanted = [json.dumps({"server": "ipc://" + self.site.path("data/.knarr/workers.sock"), "backup": {
             "keep_days": 0, **{key: item[key] for key in ("name", *self.OWN) if key in item}}}) for item in taken]
@@ -142,10 +141,10 @@ class Site:
         self.clients = []
         self.workers = Workers(self)
         self.server_environment = {}
-        self.as_user = {}  # or nobody(): servers are not root
+        self.as_user = {}  # arguments of Popen; see run_as_nobody()
         self.wrapper = []  # a command that runs the server
         self.disks = []
-        # s3_primary_story.py has another one.
+        # s3_primary_story.py replaces these two.
         self.primary = {"backend": "local"}
         self.on_primary = lambda: files_in(self.path("data/viking/default/resources"))
         self.log = open(os.path.join(directory, "log"), "wb")
@@ -163,7 +162,7 @@ class Site:
     # ---- the configuration -------------------------------------------------------------
 
     def configure(self, items=None, knarr=None, agfs=None, server=None, **backups):
-        """One backup "b1" in b1/ unless told otherwise; quick retries; no HTTP."""
+        """Write ov.conf. The defaults are one backup "b1" in b1/, quick retries, and no HTTP."""
         settings = {"http": False, "breaker_max_ms": 200, "journal_segment_bytes": 1 << 20,
                     "read_patience_ms": TIMEOUT_SECONDS * 1000, **(knarr or {})}
         if items is None:
@@ -182,7 +181,7 @@ class Site:
         replace(self.conf, text)
 
     def steer(self, control, line):
-        """Steer a flaky backup; an empty line makes it healthy."""
+        """Write a flaky backup's control file, and return its path. An empty line makes the backup healthy."""
         replace(self.path(control), line + "\n")
         return self.path(control)
 
@@ -204,7 +203,7 @@ class Site:
         self.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
 
     def disk(self, file_system, path):
-        """A new small disk, "exfat" or "ntfs", until the end."""
+        """Mount a new small disk, "exfat" or "ntfs", until close()."""
         self.disks.append(path)
         subprocess.run([DISK, file_system, path], check=True, stdout=subprocess.DEVNULL)
 
@@ -221,7 +220,7 @@ class Site:
         return server
 
     def stop(self, how=signal.SIGTERM):
-        """Its exit status; it fails by itself when it cannot end within ten seconds."""
+        """Stop the newest server, and return its exit status. The status is not 0 if the stop took over ten seconds."""
         server = self.servers.pop()
         server.send_signal(how)
         try:
@@ -234,7 +233,7 @@ class Site:
             self.workers.stop(how)
 
     def logged(self):
-        """All that servers and workers have logged."""
+        """Return the log of all servers and workers."""
         return content_of(self.log.name).decode(errors="replace")
 
     def log_tail(self):
@@ -256,7 +255,7 @@ class Site:
                 self.workers.stop()
 
     def knarr(self, *words, code=0, stdin=None, name="knarr"):
-        """Standard output as text; the exit status must be as told."""
+        """Run a command, assert its exit status, and return its standard output."""
         done = self.run(*words, stdin=stdin, name=name)
         assert done.returncode == code, "%s: exit status %d, expected %d\n%s%s\n%s" % (
             " ".join(map(str, words)), done.returncode, code, done.stdout.decode(errors="replace"),
@@ -264,7 +263,7 @@ class Site:
         return done.stdout.decode(errors="surrogateescape")
 
     def refused(self, *words, code=1):
-        """Standard error of a command that must fail."""
+        """Run a command that must fail, and return its standard error."""
         done = self.run(*words)
         same(done.returncode, code, "%s: %s" % (" ".join(map(str, words)), done.stderr))
         return done.stderr.decode(errors="replace")
@@ -295,7 +294,7 @@ class Site:
     # ---- a history ---------------------------------------------------------------------------
 
     def workload(self, *more):
-        """Clients that get into each other's way, until judge()."""
+        """Start conflicting clients, which record a history until check_history()."""
         clients = subprocess.Popen(
             [os.path.join(self.programs, "workload"), "--endpoint", self.endpoint(), "--history",
              self.path("history"), "--seconds", "3600", "--seed", "1", "--stay", *more],
@@ -304,15 +303,15 @@ class Site:
         return clients
 
     def kill_and_restart(self):
-        """The server, for the history; it is started again."""
+        """Kill the server, record the kill in the history, and start the server again."""
         self.stop(signal.SIGKILL)
         with open(self.path("history"), "a") as file:
             file.write("m %d kill\n" % time.monotonic_ns())
         self.start()
 
     def check_history(self, clients, fetch=None, backup="b1"):
-        """End the clients and the server: no promise was broken, and the backup in that directory has all. `fetch`
-        brings a primary that is elsewhere to where a local one is."""
+        """End the clients and the server, and check the history against the primary and the backup's directory.
+        `fetch` downloads a primary in a bucket to data/viking."""
         same(clients.poll(), None, "the clients' status")
         clients.kill()
         clients.wait()
@@ -344,7 +343,7 @@ class Site:
 
 
 def terminate_or_kill(server):
-    """A server that is killed tells nothing of what was covered, or leaked."""
+    """End a process, by SIGTERM if possible: a killed process reports neither coverage nor leaks."""
     server.terminate()
     try:
         server.wait(END_SECONDS)
@@ -354,14 +353,14 @@ def terminate_or_kill(server):
 
 
 def replace(path, text):
-    """As a whole: a client that starts just now reads it, too."""
+    """Replace the file atomically, because a program may read the file at any time."""
     with open(path + ".new", "w") as file:
         file.write(text)
     os.rename(path + ".new", path)
 
 
 def without_checksums(path):
-    """Like a file from another program, or on a disk without extended attributes."""
+    """Clear the file's checksums, and return the path. Files from other programs have no checksums either."""
     os.setxattr(path, "user.knarr.sums", b"")
     return path
 
@@ -382,8 +381,8 @@ FAILURES = ("network", "timeout", "unavailable", "io")  # of the service; "not_f
 
 
 def failed_operations(path, run=0):
-    """How many changes there were in that run of a history, and which of them failed.  A client's last one may have been
-    under way when the client was ended."""
+    """Return the number of changes in that run of a history, and the failed changes. A client's last change may lack
+    an answer, because the client was killed."""
     begun, failed, count = {}, [], 0
     with open(path) as history:
         for words in map(str.split, history):
@@ -409,7 +408,7 @@ def is_internal(name):
 
 
 def tree(directory):
-    """All that is below, but for what is internal: {relative path: content, or None}."""
+    """Return {relative path: content, or None for a directory}, without internal files."""
     found = {}
     for here, directories, files in os.walk(os.fsencode(directory)):
         directories[:] = [name for name in directories if not is_internal(name)]
@@ -419,12 +418,12 @@ def tree(directory):
             try:
                 found[inside] = None if os.path.isdir(path) else content_of(path)
             except FileNotFoundError:
-                pass  # it went while we looked
+                pass  # removed during the walk
     return found
 
 
 def files_in(directory):
-    """Their names."""
+    """Return the relative paths of the files, without internal files."""
     return [os.fsdecode(path) for path, content in tree(directory).items() if content is not None]
 
 
@@ -439,7 +438,7 @@ def run_story(programs, sentence, story):
     except LeftOut as reason:
         print("left out (%s): %s" % (reason, sentence), flush=True)
         return True
-    except Exception as failure:  # the others are told all the same
+    except Exception as failure:  # the other stories still run
         print("FAILED", sentence, flush=True)
         lines = [str(frame.lineno) for frame in traceback.extract_tb(failure.__traceback__)
                  if frame.filename.endswith("_story.py")]
@@ -448,7 +447,7 @@ def run_story(programs, sentence, story):
         for server in site.servers:
             if server.poll() is not None:
                 print("    the server ended with status", server.poll(), flush=True)
-        print("    the server said:", site.log_tail().replace("\n", "\n    "), flush=True)
+        print("    the server's log:", site.log_tail().replace("\n", "\n    "), flush=True)
         return False
     finally:
         site.close()

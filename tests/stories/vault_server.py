@@ -3,7 +3,7 @@ that the tests can reach.
 
     VaultServer(kv_version=2, mounts=("secret",)) ──▶ .url .token .calls .secrets      stop()
 
-It knows what is asked of it here and refuses all else: tokens, the list of mounts, the transit engine with AES-256-GCM
+The server implements only the parts that knarr uses: tokens, the list of mounts, the transit engine with AES-256-GCM
 and key versions, and both KV engines, with check-and-set. Status codes, error texts and shapes of answers are those of
 the documentation (transit, kv-v1, kv-v2, system/mounts).
 """
@@ -27,7 +27,7 @@ class Refused(Exception):
 
 
 def only(sent, *names):
-    """Vault warns of what it does not know; here it is a mistake of ours."""
+    """Return these parameters, and refuse any other parameter. The real Vault would only warn."""
     unknown = set(sent) - set(names)
     if unknown:
         raise Refused(400, "unknown parameters: " + ", ".join(sorted(unknown)))

@@ -59,7 +59,7 @@ class Rig(Cluster):
         return [name for name in NAMES if ("knarrd", name) in self.processes]
 
     def revive(self):
-        """As systemd does, after a node has ended by itself."""
+        """Restart each node that has ended by itself, as systemd does."""
         for name in self.running():
             if self.processes["knarrd", name].poll() is not None:
                 self.start_node(name)
@@ -127,7 +127,7 @@ class Rig(Cluster):
         return not any(node["name"] == name and not node["complete"] for node in self.state()["nodes"])
 
     def write(self, path, content):
-        """Until a leader acknowledges. Returns that leader."""
+        """Repeat a write until a leader acknowledges. Return that leader."""
         def attempt():
             time.sleep(0.05)
             leader = self.leader()
@@ -142,7 +142,7 @@ class Rig(Cluster):
         return leaders[0]
 
     def whole(self):
-        """Until all running nodes are complete. Returns the leader."""
+        """Wait until all running nodes are complete. Return the leader."""
         def is_whole():
             self.write("probe", b"")
             return [node["name"] for node in self.state()["nodes"] if node["complete"]] == self.running()
@@ -154,12 +154,12 @@ class Rig(Cluster):
         return self.path(name, "data/viking/default/resources", path)
 
     def read(self, name, path):
-        """From this node only."""
+        """Read a file from this node only."""
         with self.client(name).open(path) as file:
             return file.read()
 
     def start_worker(self):
-        """For the configuration of with_worker()."""
+        """Start the worker for the configuration of with_worker()."""
         os.makedirs(self.path("out"), exist_ok=True)
         replace(self.path("out/worker.conf"), json.dumps({
             "server": ",".join("ipc://" + self.path(name, "workers.sock") for name in NAMES),
@@ -167,7 +167,7 @@ class Rig(Cluster):
         self.spawn("out", [os.path.join(self.programs, "knarr-worker"), "--config", self.path("out/worker.conf")])
 
     def files(self, name):
-        """Each node encrypts by itself, so `verify --content` must compare encrypted files."""
+        """Return the node's files. With encryption, return only the sizes, because each node encrypts by itself."""
         found = tree(self.path("far") if name == "far" else self.path(name, "data/viking"))
         return {path: data and len(data) for path, data in found.items()} if with_encryption in self.amendments else found
 
@@ -213,8 +213,8 @@ class Load:
     """Each client changes a tree of its own. After a change without an answer, two states of that tree are right.
     The client then leaves the tree, because the change may still happen."""
 
-    def __init__(self, rig, seed, clients=4, rest=0.01):
-        self.rig, self.seed, self.rest = rig, seed, rest
+    def __init__(self, rig, seed, clients=4, pause=0.01):
+        self.rig, self.seed, self.pause = rig, seed, pause
         self.trees, self.acknowledged, self.errors = {}, [], []
         self.is_on = True
         self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in range(clients)]
@@ -249,7 +249,7 @@ class Load:
         chance = random.Random("%s/%d" % (self.seed, number))
         client = top = None
         while self.is_on:
-            time.sleep(self.rest)
+            time.sleep(self.pause)
             top = top or "load/%x" % chance.getrandbits(48)
             states = self.trees.setdefault(top, [{}])
             change, after = self.draw(chance, top, states[0])
@@ -275,7 +275,7 @@ class Load:
         return max(later - earlier for earlier, later in zip(self.acknowledged, self.acknowledged[1:]))
 
     def judge(self):
-        """End the clients. The leader serves every acknowledged change, and all nodes have the same files."""
+        """End the clients. Assert that the leader serves every acknowledged change, and all nodes have the same files."""
         self.is_on = False
         for thread in self.threads:
             thread.join()

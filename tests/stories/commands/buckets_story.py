@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Buckets are directories like others: an s3:// URI is a name wherever a URI is one."""
+"""Buckets are ordinary directories: an s3:// URI works wherever a URI is expected."""
 
 import datetime
 import io
@@ -90,7 +90,7 @@ def with_redirected_files(site):
 
 
 def after_an_outage(site):
-    """The backup fails, and the server is killed, before the backup hears of the removals."""
+    """The backup fails, and the server is killed, before the backup gets the removals."""
     store = started(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))])
     for name in ("gone/a", "gone/b", "lost/a"):
         put(store, "s3://pics/" + name, wait=True)
@@ -351,16 +351,16 @@ def doctor(site):
 stories = [
     ("only an empty directory is removed", only_empty),
     ("the removal of an empty directory loses no concurrent write", beside_writes),
-    ("a redirected file fills a directory, and its old map does not", with_redirected_files),
+    ("a directory with a redirected file is not empty, but a stale map does not count", with_redirected_files),
     ("a backup removes only empty directories after an outage and a crash", after_an_outage),
     ("a removed file leaves a backup, also if an empty directory had its name meanwhile", once_a_file),
-    ("a map with unknown files fills a directory", with_an_unread_map),
+    ("a directory whose map names unknown files is not empty", with_an_unread_map),
     ("a backup keeps its files in a directory that is empty on the primary", last_copies_stay),
-    ("a backup keeps these files when the parent moves", with_a_moved_parent),
+    ("a backup keeps a vanished file when its parent moves", with_a_moved_parent),
     ("unfinished uploads stay on the primary, and no check complains", uploads_stay),
-    ("commands take s3:// URIs with odd keys", commands),
+    ("commands take s3:// URIs with special keys", commands),
     ("every kind of restore covers buckets", restores),
-    ("buckets stay through an export and a takeover", exported),
+    ("buckets survive an export and an import", exported),
     ("the HTTP API has the buckets, but packages do not", over_http),
     ("share prints a link, or says what is missing", links),
     ("the S3 API accepts the links", downloads),

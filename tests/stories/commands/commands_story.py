@@ -1,9 +1,6 @@
 #!/usr/bin/python3
-"""Every command of both programs once, well and not well, by its exit status.
-
-Where the address sanitizer is built in, a leak changes that status; so this is
-also the proof that every command gives back what it took, also where it fails.
-"""
+"""Run each command with right and wrong arguments, and check the exit status. With the address sanitizer, a leak
+changes that status. So this story also finds leaks, even on error paths."""
 
 import os
 import signal
@@ -14,7 +11,7 @@ from support import has, main, same
 A, D, E = "viking://resources/a", "viking://resources/d", "viking://resources/e"
 NOWHERE = "viking://resources/nowhere"
 
-# The exit status, and the words; each list goes on from the one before.
+# The exit status, and the arguments. Each list continues from the state after the previous list.
 FILES = [
     (0, "write", A, "--content", "one"),
     (0, "write", A, "--content", " two", "--append", "--receipt"),
@@ -168,7 +165,7 @@ def server_words(site):
 
 
 def server_is_killed(site):
-    """Also a start that has something to do again, and a server with clients that hang on."""
+    """The start replays the journal, and a client still waits at the stop."""
     prepare(site)
     site.start()
     for i in range(20):
@@ -182,10 +179,10 @@ def server_is_killed(site):
 
 
 stories = [
-    ("every command ends as it should, well or not", serving),
-    ("commands that find no server end, too", alone),
-    ("every command of the server ends as it should", server_words),
-    ("a server that recovered, and has clients, ends well", server_is_killed),
+    ("every client command has the expected exit status", serving),
+    ("commands without a server have the expected exit status", alone),
+    ("every command of knarrd has the expected exit status", server_words),
+    ("a recovered server with a waiting client stops cleanly", server_is_killed),
 ]
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Each thing that doctor can find, made for real: its label, its status, the exit status."""
+"""Cause each problem that doctor can find, and check its label, its status and the exit status."""
 
 import json
 import os
@@ -36,7 +36,7 @@ def finds(site, label, status, *parts, code=None, user=None):
 
 
 def fill(site, files=20, how=signal.SIGTERM):
-    """A store that was used and stopped; cleanly, unless told how."""
+    """Write some files, and stop the server with the signal."""
     site.start()
     for i in range(files):
         site.write("viking://resources/f%d" % i, "content %d" % i)
@@ -176,7 +176,7 @@ def workspace_is_file(site):
 
 
 def torn_journal(site):
-    """Without backups, or a note of what they have may be behind the last write; nor a checkpoint."""
+    """Without backups and checkpoints, the last write is the journal's last record."""
     site.configure([], knarr={"checkpoint_interval_ms": 3600000})
     site.start()
     for i in range(5):
@@ -213,7 +213,7 @@ def damaged_catalog(site):
 
 
 def read_only(site):
-    """As somebody else, for root may write everywhere."""
+    """Doctor runs as another user, because root may write everywhere."""
     site.configure()
     os.makedirs(site.path("data"))
     os.makedirs(site.path("b1"))
@@ -236,7 +236,6 @@ def missing_parent(site):
 
 
 def each_step(site):
-    """A backend that fails at one thing only: that thing is named, and nothing is left behind."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)])
     finds(site, "Backup b1", "PASS")
@@ -273,7 +272,7 @@ def full_disk(site):
 
 
 def small_backup(site):
-    """The files that are there do not fit; those that are excluded need no room."""
+    """Excluded files need no space."""
     site.configure([])
     site.start()
     site.knarr("write", "viking://resources/large.zip", "--from-file", site.steer("large", "x" * 300000))
@@ -292,7 +291,7 @@ def small_backup(site):
 
 
 def not_mounted(site):
-    """In a world of its own, where nothing is mounted below /mnt."""
+    """Doctor runs in a mount namespace with an empty /mnt."""
     def look(conf, before):
         site.configure([backup("b1", conf)])
         done = subprocess.run(
@@ -320,7 +319,7 @@ def port_in_use(site):
 
 
 def system_directories(site):
-    """What a system puts at the top of a disk is nobody's file, also where the server may not read it."""
+    """The server may not even read these directories."""
     site.configure()
     os.chown(site.directory, NOBODY, NOBODY)
     for name in ("lost+found", "System Volume Information"):
@@ -341,7 +340,6 @@ def system_directories(site):
 
 
 def by_its_server(site):
-    """The server's words stand for a look at the backup's place."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)])
     site.start()
@@ -430,7 +428,7 @@ def stale_temporaries(site):
                  "data/viking/.knarr-stage/0000000000000001"):
         with open(site.path(name), "w"):
             pass
-    # A tree that was to be deleted, set aside where the root would not have it.
+    # Trash that could not be moved to the root.
     aside = "data/viking/default/resources/.knarr~187aa8b5c0ffee00/sub"
     os.makedirs(site.path(aside))
     for name in ("file", ".knarr~3"):
@@ -448,7 +446,6 @@ def stale_temporaries(site):
 
 
 def set_aside(site):
-    """The server deletes it when it starts; doctor only tells."""
     site.configure()
     fill(site)
     os.makedirs(site.path("b1/.knarr~187aa8b5c0ffee00/sub"))
@@ -479,12 +476,12 @@ stories = [
     ("before the first start all is well, and nothing is left behind", fresh),
     ("after a clean stop all is well, and not a byte is changed", used),
     ("after a crash the catalog is read and not a byte of it changed", crashed),
-    ("a running server is said to run, and is not disturbed", running),
+    ("a running server is reported, and is not disturbed", running),
     ("the text looks like OpenViking's", as_text),
     ("wrong usage is status 2", usage),
     ("a broken configuration is one failure with every problem", all_problems),
     ("a missing configuration is a failure", no_file),
-    ("a workspace that others may look into is a warning", open_workspace),
+    ("a workspace that other users can read is a warning", open_workspace),
     ("a workspace that is a file is a failure", workspace_is_file),
     ("a torn journal is a warning, and the server starts", torn_journal),
     ("a flipped byte in the journal is a failure", flipped_byte),
@@ -492,13 +489,13 @@ stories = [
     ("a backup that cannot be written is a failure", read_only),
     ("a backup below a file is a failure", parent_is_file),
     ("a backup whose parent cannot be made is a failure", missing_parent),
-    ("a backend that fails at one thing is told by it", each_step),
+    ("the failing operation of a backend is named, and no test file remains", each_step),
     ("a full disk is a failure", full_disk),
-    ("a backup with too little room for the primary's files is a warning", small_backup),
+    ("a backup with too little space for the primary's files is a warning", small_backup),
     ("a disk that is not mounted is a warning", not_mounted),
     ("a port that another program has is a failure", port_in_use),
-    ("what systems put at the top of a disk is no finding", system_directories),
-    ("beside a server, its words stand for a look at the backup", by_its_server),
+    ("system directories such as lost+found are ignored", system_directories),
+    ("with a running server, doctor reports the server's status of the backup", by_its_server),
     ("a workspace on a small disk is a failure", small_disk),
     ("two names for one place by a link are a failure", by_link),
     ("two names for one place by a bind mount are a failure", by_bind_mount),
@@ -506,9 +503,9 @@ stories = [
     ("a backup that is not where it was is a failure", other_place),
     ("a backup with another marker is a failure", wrong_marker),
     ("an encrypted place under a plain configuration is a failure", encrypted),
-    ("what a crash left behind is a warning", stale_temporaries),
-    ("a tree that was set aside goes when the server starts, not before", set_aside),
-    ("a place that everybody can change is a warning", world_writable),
+    ("temporary files from a crash are a warning", stale_temporaries),
+    ("doctor reports trash, and the server's start deletes it", set_aside),
+    ("a world-writable place is a warning", world_writable),
     ("too few open files fail, as the start does", few_files),
 ]
 

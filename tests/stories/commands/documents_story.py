@@ -184,7 +184,7 @@ def reference(site):
         if "pause" in command or "limit" in command:  # a later command may wait for the backup
             site.knarr("sync", "resume", "b")
     same({command: said for command, said in mistakes.items() if said}, {})
-    for wrong in "sync stats", "verify --mend", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
+    for wrong in "sync stats", "verify --fix", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
         assert mistake_in(site, "knarr", *wrong.split()), wrong
 
 

@@ -219,7 +219,7 @@ def a_change_of_encryption_is_completed(site):
         run_knarr(site)
         has(site.refused("export"), ROOT + "a.txt is not stored as encryption.enabled says")
         run_knarr(site, APPLY)
-        has(site.refused("export"), "Start knarr")  # a start gives the places their guards
+        has(site.refused("export"), "Start knarr")  # a start writes backend_meta.json to each place
         run_knarr(site)
         same(exported(site), "")
         for name in ("data/viking/backend_meta.json", "b1/backend_meta.json", "data/viking/_system/accounts.json"):
@@ -236,12 +236,12 @@ def names_must_be_text(site):
 
 
 main([
-    ("the start after an export takes the files over", the_next_start_takes_over),
+    ("the start after an export imports the files", the_next_start_takes_over),
     ("redirected files come back first", redirected_files_come_back_first),
     ("only a clean stop is exported", only_a_clean_stop_is_exported),
     ("an unknown redirect stops the export", an_unknown_redirect_stops_the_export),
     ("backups must be idle", backups_must_be_idle),
-    ("findings are mended first", findings_are_mended_first),
+    ("findings are repaired first", findings_are_mended_first),
     ("risks are named", risks_are_named),
     ("large encrypted files are converted first", large_encrypted_files_are_converted),
     ("a redirected file is converted, too", a_redirected_file_is_converted_in_place),

@@ -26,7 +26,7 @@ FILES = {"changed": b"first", "removed": b"precious", "same": b"same", "moved": 
 
 
 def moment(site):
-    """A time after all earlier changes, and before all later changes, even by the coarse clock of a kernel."""
+    """Return a time after all earlier changes and before all later changes, even by the kernel's coarse clock."""
     site.in_sync()
     time.sleep(0.05)
     now = datetime.datetime.now(datetime.timezone.utc).isoformat()
@@ -83,7 +83,7 @@ def versions(site, path, *more):
 
 
 def history(site, path, *more):
-    """The contents, the newest first, each read at its printed time."""
+    """Return the file's contents, the newest first. Each version is read at its printed time."""
     return [None if v["removed"] else site.run("cat", path, "--at", v["since"]).stdout for v in versions(site, path, *more)]
 
 
@@ -189,7 +189,7 @@ def hostile_server(site):
         server.admit(peer, 7)
         for number, kind in (1, 11), (2, 1):
             server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", time.time_ns(), 1, 0, 0, 0, b"", 0)
-        until(lambda: os.path.isdir(site.path("far/.knarr-doctor7")), "the worker has heard both")
+        until(lambda: os.path.isdir(site.path("far/.knarr-doctor7")), "the worker has handled both messages")
     same(content_of(kept), b"1")
 
 
@@ -456,7 +456,7 @@ def pruned(site):
         same(json.loads(site.knarr("prune", "b", "--versions-before", second, "--json")), {"bytes": 300000, "removed": False})
         assert site.run("cat", "a", "--at", first).stdout == LARGE[:300000]
         site.knarr("prune", "b", "--versions-before", second, "--yes")
-        until(lambda: site.status("b")["state"] == "idle", "the backup has room")
+        until(lambda: site.status("b")["state"] == "idle", "the backup has space")
         has(site.refused("cat", "a", "--at", first), "no versions from before")
         assert history(site, "a") == [LARGE[:100000], b"third", b"second"]
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
@@ -507,21 +507,21 @@ def who_frees(site):
 
 
 stories = [
-    ("files come back from a disk, and no other command minds the versions", on_a_disk),
+    ("files come back from a disk, and the versions disturb no other command", on_a_disk),
     ("versions of encrypted files are encrypted, and come back", encrypted),
     ("a worker keeps versions", at_a_worker),
-    ("and no server can remove them", hostile_server),
-    ("so does a disk without hard links", on_exfat),
+    ("a server cannot remove a worker's versions", hostile_server),
+    ("a disk without hard links keeps versions", on_exfat),
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),
-    ("and a version that a client writes meanwhile", written_meanwhile),
+    ("--overwrite leaves a version that a client writes meanwhile", written_meanwhile),
     ("a damaged version is refused, or comes from another backup", damaged_version),
     ("files that do not come back are named", left_out),
     ("a copy that was lost before its file changed is named", lost_plain),
-    ("so is a lost encrypted copy", lost_encrypted),
+    ("an encrypted copy that was lost before its file changed is named", lost_encrypted),
     ("a lost log does not hide its directory", lost_log),
-    ("the version before an append is a length", appends),
-    ("without a name, the backup that knows most answers", best_backup),
+    ("the version before an append takes no space", appends),
+    ("without --from, the most complete backup answers", best_backup),
     ("files come back after an attack that keeps their sizes and times", attack),
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),

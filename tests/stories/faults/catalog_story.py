@@ -23,7 +23,7 @@ from support import (AT_WORKERS, TIMEOUT_SECONDS, backup, content_if_there, cont
 
 MIB = 1 << 20
 LARGE = random.Random(1).randbytes(2 * MIB + 5)
-HUGE = random.Random(2).randbytes(17 * MIB)  # not proved before the first byte
+HUGE = random.Random(2).randbytes(17 * MIB)  # too large to be verified before the first byte is sent
 
 
 def pdf_to(*targets):
@@ -41,7 +41,7 @@ def create(path, content):
 
 
 def forge(path, content):
-    """Other bytes with the old time, and without checksums."""
+    """Replace the file's bytes, keep its time, and remove its checksums."""
     before = os.stat(path)
     create(without_checksums(path), content)
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -169,7 +169,7 @@ def no_plain_hash(site):
 
 
 def files_with_hashes(site, contents):
-    """The index of a backup also uses the first 8 bytes alone."""
+    """Return the stored files that show a hash of these contents. A backup's index uses only the first 8 bytes."""
     starts = [hashlib.sha256(content).digest()[:8] for content in contents]
     files = {os.path.join(directory, name) for top in ("data", "b1") for directory, _, names in os.walk(site.path(top))
              for name in names}
@@ -479,27 +479,27 @@ stories = [
     ("a rename of any size keeps the rows, so no prune takes a last copy", large_rename),
     ("a tombstone stays until every backup has passed it", tombstones),
     ("every change leaves the SHA-256 of the file", plain_hashes),
-    ("also with encryption, and after a new key", encrypted_hashes),
+    ("every change leaves the SHA-256 of an encrypted file, and a new key keeps the hash", encrypted_hashes),
     ("an encrypted workspace shows no hash, not even an older one", no_plain_hash),
-    ("nor do the manifest and the index of a backup that was plain", no_plain_hash_of_a_backup),
-    ("existing files get rows and hashes, and can be mended", taken_over),
+    ("after encryption, a backup's manifest and index show no plain hash", no_plain_hash_of_a_backup),
+    ("existing files get rows and hashes, and can be repaired", taken_over),
     ("the scan after a restore does not record damage", scan_after_a_restore),
     ("an encrypted copy of another file is neither served nor used", swapped),
     ("a right copy is used while its mode or name is pending", pending_mode_and_name),
     ("damage on the primary replaces no right copy", damage_replaces_no_copy),
     ("no append builds on damage, also without checksums", no_change_builds_on_damage),
-    ("a huge file is proved, too", huge_file),
-    ("a change of a part first mends a damaged file", parts_of_a_damaged_file),
-    ("a former target keeps the content until the remaining copy is proved", former_keeper),
-    ("an exclude takes a copy away only after a proof of the primary's file", excluded),
+    ("a huge file is verified, too", huge_file),
+    ("a change of a part first repairs a damaged file", parts_of_a_damaged_file),
+    ("a former target keeps the content until the remaining copy is verified", former_keeper),
+    ("an exclude removes a copy only after the primary's file is verified", excluded),
     ("a new time alone is no damage, and is recorded", touched),
     ("a refused change leaves true rows", refused_changes),
     ("a wrong old copy at a new target does not become the only copy", old_copy_at_a_new_target),
-    ("the primary releases a file only after a proof of both copies", release),
+    ("the primary releases a file only after both copies are verified", release),
     ("a comparison keeps right copies, and sets wrong copies aside", comparison),
     ("a directory on a backup is not replaced by a comparison", directory_in_the_way),
     ("a file that a map of OpenViking outdates is set aside", outdated_by_a_map),
-    ("bytes that a mend replaces are kept, counted, listed and pruned", edits_are_kept),
+    ("bytes that a repair replaces are set aside, counted, listed and pruned", edits_are_kept),
 ]
 
 if __name__ == "__main__":

@@ -1,9 +1,6 @@
 #!/usr/bin/python3
-"""Somebody turns the wall clock, and the server goes on by its own.
-
-The server's wall clock is libfaketime's and does as the file "clock" says; its
-monotonic clock is the kernel's, which nobody can turn.
-"""
+"""Jumps of the wall clock do not disturb the server. libfaketime reads the server's wall clock from the file "clock".
+The monotonic clock stays the kernel's."""
 
 import glob
 import json
@@ -33,7 +30,7 @@ def start(site, at="+0"):
 
 
 def turned(site, at="+0"):
-    """The environment of a program whose clock the file "clock" turns."""
+    """Return the environment for a program whose wall clock comes from the file "clock"."""
     turn(site, at)
     return {
         "LD_PRELOAD": LIBRARIES[0], "FAKETIME_TIMESTAMP_FILE": site.path("clock"),
@@ -41,7 +38,7 @@ def turned(site, at="+0"):
 
 
 class Turning:
-    """The clock jumps all the time, as long as it is needed."""
+    """Makes the clock jump all the time, inside a `with`."""
 
     def __init__(self, site, jumps=1 << 30):
         self.site = site
@@ -70,7 +67,7 @@ def one_flaky(site, line="", knarr=None, **backups):
 
 
 def is_really_turned(site):
-    """Or the stories below would prove nothing."""
+    """Otherwise the stories below would show nothing."""
     site.configure()
     start(site, "2001-01-01 00:00:00")
     site.write("viking://resources/a", "a", "--wait")
@@ -88,7 +85,7 @@ def under_load(site):
 
 
 def waits_are_exact(site):
-    """Nobody is told of a missed quorum too early, or too late but for a busy machine."""
+    """The timeout is never early, and is late only on a busy machine."""
     one_flaky(site, sync_type="sync", write_ack_timeout_ms=600)
     start(site)
     site.write("viking://resources/a", "a")
@@ -113,7 +110,7 @@ def waits_are_exact(site):
 
 
 def failures_in(site, seconds):
-    """And in how many seconds they were counted."""
+    """Return the backup's failures during a sleep, and the seconds that really passed."""
     began = time.monotonic()
     before = site.status()["failures"]
     time.sleep(seconds)
@@ -121,7 +118,7 @@ def failures_in(site, seconds):
 
 
 def no_retry_storm(site):
-    """Probes of a dead target, and of a path in quarantine, come at their own pace."""
+    """Probes of a dead backup, and of a path in quarantine, keep their pace."""
     one_flaky(site, "", knarr={"breaker_max_ms": 400, "quarantine_ms": 600000},
               retry_quarantine_after_failures=1, retry_max_retries_per_round=1)
     start(site)
@@ -144,7 +141,7 @@ def no_retry_storm(site):
 
 
 def turned_back_while_stopped(site):
-    """What rests, rests no longer than it should; what is pending has waited since the start."""
+    """A backoff does not get longer, and the lag counts from the start."""
     one_flaky(site, knarr={"quarantine_ms": 1500, "checkpoint_interval_ms": 50},
               retry_quarantine_after_failures=1, retry_max_retries_per_round=1)
     start(site, "+10y")
@@ -164,7 +161,7 @@ def turned_back_while_stopped(site):
 
 
 def turned_between_starts(site):
-    """Every start, before, at and after the same second: each newest version wins."""
+    """The last write wins, whether its clock was behind, equal or ahead."""
     site.configure()
     for i, at in enumerate(("+0", "-10y", "2001-01-01 00:00:00", "2001-01-01 00:00:00", "+10y",
                             "-1h", "+1h")):
@@ -180,12 +177,12 @@ def turned_between_starts(site):
 
 
 stories = [
-    ("the clock of these stories is turned", is_really_turned),
+    ("libfaketime really changes the server's clock", is_really_turned),
     ("200 jumps under load break no promise", under_load),
     ("a wait ends in its time however the clock jumps", waits_are_exact),
     ("a clock that jumps makes no retry storm", no_retry_storm),
-    ("a clock turned back over a restart keeps nobody in quarantine", turned_back_while_stopped),
-    ("order is not by the clock", turned_between_starts),
+    ("a clock that is set back during a restart prolongs no quarantine", turned_back_while_stopped),
+    ("the order of changes does not depend on the clock", turned_between_starts),
 ]
 
 if __name__ == "__main__":

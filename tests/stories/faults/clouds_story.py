@@ -90,7 +90,7 @@ class Cloud(contextlib.ExitStack):
         self.shell.compare(after)
 
     def files(self):
-        """Like OpenViking, knarr writes a few characters of a key as !XX."""
+        """Return the files on the SFTP server. Like OpenViking, knarr writes a few characters of a key as !XX."""
         return {re.sub(rb"!(..)", lambda found: bytes([int(found[1], 16)]), name): content
                 for name, content in files_of(self.root + "/default/resources").items()}
 
@@ -120,7 +120,7 @@ def served(site, *settings):
 
 
 def change(site, *commands):
-    """One by one, so that the backup gets each change."""
+    """Run the commands one by one, so that the backup gets each change."""
     for command in commands:
         site.knarr(*command.split(), "--wait", "--timeout", "30")
 
@@ -219,7 +219,7 @@ def long_listing(site):
 
 
 def tear(site, cloud, name, content=""):
-    """rclone overwrites in place, so a kill can leave an empty file."""
+    """Damage a file as a kill of rclone can: rclone overwrites in place."""
     site.stop()
     cloud.kill_rclone()
     replace(os.path.join(cloud.root, name), content)
@@ -247,7 +247,7 @@ def torn(site):
 
 
 main([("plain files outlive a kill of rclone and the loss of the workspace", plain),
-      ("encrypted files do the same", encrypted),
+      ("encrypted files outlive a kill of rclone and the loss of the workspace", encrypted),
       ("the backup catches up after an outage of the SFTP server", outage),
       ("a directory has more files than a page of a listing", long_listing),
       ("torn files are repaired", torn)])

@@ -134,7 +134,7 @@ def on_a_backup(site):
     def hits():
         return site.status(FIRST)["reads"]["hits"]
 
-    for read in reads[::3]:  # a failed backup rests for a while
+    for read in reads[::3]:  # reads skip a failed backup during its backoff
         before = hits()
         until(lambda: read.is_right(clients) and hits() > before, "the backup answers")
         rot(read.at(site, FIRST), read.middle)
@@ -330,9 +330,9 @@ def not_restored(site):
 
 
 stories = [
-    ("damage on the primary reaches no client, and is mended", on_the_primary),
-    ("also without checksums", unchecked_on_the_primary),
-    ("damage on a backup that serves reads reaches no client, and is mended", on_a_backup),
+    ("damage on the primary reaches no client, and is repaired", on_the_primary),
+    ("damage in a file without checksums reaches no client, and is repaired", unchecked_on_the_primary),
+    ("damage on a backup that serves reads reaches no client, and is repaired", on_a_backup),
     ("damage in redirected content reaches no client", redirected),
     ("a file that has lost its end is damaged", cut),
     ("a read continues after the repair of its file", repaired_meanwhile),
@@ -343,7 +343,7 @@ stories = [
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
-    ("a mend takes the right copy from a backup that waits for the damaged file", right_but_pending),
+    ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
     ("the right copy is found under its old name, also after a restart", renamed_and_paused),
     ("a restore takes a damaged file from another backup", not_restored),
 ]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Disks that are full or read-only for a while: a clear error each time, nothing lost, and back."""
+"""Disks that are full or read-only for a while: each error is clear, no change is lost, and the server recovers."""
 
 import contextlib
 import io
@@ -23,7 +23,7 @@ ROOT = "viking://resources/"
 
 
 class Mounted:
-    """A small file system at a directory of the place, as long as it is needed."""
+    """A small tmpfs at a directory of the site, inside a `with`."""
 
     def __init__(self, site, name, size):
         needs_root()
@@ -37,7 +37,6 @@ class Mounted:
         subprocess.run(["mount", "-o", "remount," + options, self.path], check=True)
 
     def fill(self):
-        """Until nothing more fits."""
         with open(os.path.join(self.path, ".filler"), "wb", buffering=0) as file:
             try:
                 while True:
@@ -110,7 +109,7 @@ def backup_read_only(site):
 
 
 def workspace_full(site):
-    """Refused, then possible again; what was answered is there after a crash in between."""
+    """Writes work again when space is free. Acknowledged writes survive a crash."""
     with Mounted(site, "data", 16 * MIB) as disk:
         site.configure([backup("b1", site.path("b1"))])
         site.start()
@@ -140,7 +139,7 @@ def workspace_full(site):
 
 
 def use_up(directory, what):
-    """As root: also the blocks that ext4 withholds from other users."""
+    """Use all blocks or inodes. Root also gets the blocks that ext4 reserves."""
     os.makedirs(directory, exist_ok=True)
     for size in (MIB, 4096, 512) if what == "blocks" else (0,):
         with contextlib.suppress(OSError):
@@ -169,7 +168,7 @@ def small_ext4(site, *options):
 
 
 def goes_on(site, name):
-    """The reload waits for a checkpoint."""
+    """Assert that writes fail, but that reads, removals and a reload work. The reload waits for a checkpoint."""
     has(site.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
     has(site.refused("put", site.path("large"), ROOT + "new"), "space")
     same(site.knarr("read", ROOT + name + "/a"), "kept")
@@ -223,9 +222,9 @@ def filled_by_clients(site):
         same(site.stop(), 0)
         site.start()
         writes = (site.run("write", ROOT + "new%d" % i, "--content", "x" * 60000) for i in range(200))
-        has(next(done for done in writes if done.returncode != 0).stderr.decode(), "space")  # a stop may free some room
+        has(next(done for done in writes if done.returncode != 0).stderr.decode(), "space")  # a stop may free some space
         site.knarr("rm", "-r", ROOT + str(4 * MIB))
-        until(lambda: site.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is room")
+        until(lambda: site.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is space")
         same(len(site.knarr("read", ROOT + "30000/0")), 30000)
 
 
@@ -258,7 +257,6 @@ def large_file_on_full_disk(site):
 
 
 def few_descriptors(site):
-    """A limit that is too low is refused and the right one named; that one is enough."""
     site.configure([backup("b%d" % i, site.path("b%d" % i)) for i in range(1, 9)])
     os.makedirs(site.path("bin"))
 
@@ -296,7 +294,7 @@ def descriptors_of_buckets(site):
 
 
 def every_descriptor_limit(site):
-    """Served, or refused with a sentence; never an abort."""
+    """The server serves, or refuses to start with a message. It never aborts."""
     limits = [*range(8, 132), *range(132, 257, 8)]
     site.configure()
     served = refused = 0
@@ -319,7 +317,7 @@ def every_descriptor_limit(site):
 
 
 def bad_sector(site):
-    """What the primary's disk does not give back, a backup that only receives does."""
+    """The backup is not configured to serve reads."""
     sizes = {"lost": 9, "lost.large": 3 * MIB}
     site.configure()
     site.start()
@@ -335,7 +333,7 @@ def bad_sector(site):
 
 
 def older_copy(site):
-    """A backup lacks nothing that was written before it was one, but what it has of it may be old."""
+    """The directories had copies before they became backups, and one copy is outdated."""
     lost, stored = "default/resources/lost", site.path("data/viking/default/resources/lost")
     site.configure([])
     site.start()
@@ -361,18 +359,18 @@ def older_copy(site):
 
 stories = [
     ("a file that the primary's disk cannot read is read from a backup", bad_sector),
-    ("but never from an older copy that a backup had before", older_copy),
+    ("an outdated copy on a new backup does not stand in for an unreadable file", older_copy),
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
-    ("a backup that is full at the start is no reason not to start", backup_full_at_start),
+    ("the server starts with a full backup", backup_full_at_start),
     ("a backup that becomes read-only catches up when it is writable", backup_read_only),
     ("a full workspace refuses writes, and loses none that was answered", workspace_full),
     ("a disk that clients have filled still serves reads and removals", filled_by_clients),
-    ("so does a disk that another program has filled, also after a start", filled_by_another_program("blocks", "-m0")),
-    ("so does a disk whose last blocks only root could take", filled_by_another_program("blocks", "-m20", survives_crash=False)),
-    ("so does a disk without inodes", filled_by_another_program("inodes")),
-    ("so does a disk that was full before the first change", full_before_the_first_change),
+    ("a disk that another program has filled serves reads and removals, also after a start", filled_by_another_program("blocks", "-m0")),
+    ("a disk with only root's reserved blocks serves reads and removals", filled_by_another_program("blocks", "-m20", survives_crash=False)),
+    ("a disk without free inodes serves reads and removals", filled_by_another_program("inodes")),
+    ("a disk that was full before the first change serves removals", full_before_the_first_change),
     ("a large file that does not fit leaves the old one and no stage", large_file_on_full_disk),
-    ("few file descriptors are survived", few_descriptors),
+    ("a start with too few file descriptors names a limit that is enough", few_descriptors),
     ("the connections to a bucket count as file descriptors", descriptors_of_buckets),
     ("every limit of descriptors is enough or refused", every_descriptor_limit),
 ]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""file_system_story - disks that keep less of a file than others, and directories that are closed.
+"""file_system_story - file systems with less metadata, and read-only directories.
 
 exFAT and NTFS keep coarser times and no modes, and exFAT takes `notes` and `NOTES` for one name.
 """
@@ -32,7 +32,7 @@ def older_files(site, directory):
 
 
 def has_all(site):
-    """Nothing differs, and nothing is copied for that."""
+    """Assert that the backup equals the primary."""
     site.knarr("plan", "--apply", "--wait")
     site.in_sync()
     applied = site.status("usb")["applied"]
@@ -134,7 +134,7 @@ def closed_directories(site):
     same(tree(stored), tree(site.path("data/viking/default/resources/source")))
     same(len(tree(stored)), 5)
     site.knarr("rm", "-r", "viking://resources/source", "--wait")
-    same(site.stop(), 0)  # the logs of small changes end with it
+    same(site.stop(), 0)  # a stop removes the intake logs
     for kept in ("b1", "data/viking"):
         for here, _, files in os.walk(site.path(kept)):
             for name in files:
@@ -174,10 +174,10 @@ stories = [
     ("a primary may be on exFAT", primary_on("exfat")),
     ("a primary may be on NTFS", primary_on("ntfs")),
     ("a copy with a coarse time replaces damaged bytes", mended_from_exfat),
-    ("of two names that a disk takes for one the second is refused there", names_that_collide),
-    ("a renamed file stays under its old name where it cannot have the new one",
+    ("a case-insensitive backup refuses the second of two names that collide", names_that_collide),
+    ("a renamed file keeps its old name on a disk that refuses the new name",
      names_that_cannot_be),
-    ("closed directories are sent whole, and nothing of them stays", closed_directories),
+    ("read-only directories are copied and removed completely", closed_directories),
     ("a disk that comes back is used again", disk_that_comes_back),
     ("a primary whose directory is gone refuses writes, and the server goes on", primary_that_goes),
 ]

@@ -112,7 +112,7 @@ def at_a_released_path(site):
         until(lambda: not os.path.exists(at(site, PRIMARY, name)), "the content leaves")
     same(site.stop(), 0)
     site.start()
-    site.knarr("plan", "--apply", "--wait")  # ends after the start's own look at these paths
+    site.knarr("plan", "--apply", "--wait")  # ends after the start has checked these paths
     for name in names:
         create(at(site, PRIMARY, name), name.encode())
     has(site.refused("mv", ROOT + "moved.pdf", ROOT + "new.pdf"), "in the way")

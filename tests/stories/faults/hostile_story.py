@@ -1,8 +1,5 @@
-"""What strangers may do to a server that has a socket: little.
-
-Raw peers speak just enough of ZMTP 3 to be dangerous; clients are DEALERs that say
-what no library would.  Growth is of the whole process, after it has been warmed up.
-"""
+"""Hostile peers on the server's socket can do little harm. Raw peers speak a part of ZMTP 3. Clients are DEALER sockets
+that send forged messages. Growth is measured for the whole process, after a warm-up."""
 
 import os
 import resource
@@ -55,7 +52,7 @@ def raw(site, *said):
 
 
 def is_closed(peer, seconds=TIMEOUT_SECONDS):
-    """The server hung up; whatever it said before is of no interest."""
+    """Return true if the server closes the connection. Discard all bytes before that."""
     peer.settimeout(seconds)
     try:
         while peer.recv(65536):
@@ -94,7 +91,7 @@ class Client:
         return time.monotonic() - begun
 
     def is_served(self):
-        """Soon, or the machine was busy just then: so more than once, if need be."""
+        """Wait for a quick answer. A busy machine may need several attempts."""
         until(lambda: self.ping() < 2, "an answer within 2 s")
 
     def close(self):
@@ -102,7 +99,7 @@ class Client:
 
 
 def begin(site):
-    """A server that has allocated what it always does."""
+    """Start a server and warm it up, so that its usual memory is allocated."""
     site.configure()
     server = site.start()
     with open(site.path("large"), "wb") as file:
@@ -140,7 +137,7 @@ def frames_of_8_gib(site):
 
 
 def largest_frames(site):
-    """Of a size that is not refused, so that there is room for them before they come."""
+    """libzmq allocates an allowed frame before its bytes arrive."""
     server, client = begin(site)
     before = memory(server)
     peers = [raw(site, GREETING, READY, b"\x02" + struct.pack(">Q", LARGEST), b"x" * 100)
@@ -172,7 +169,7 @@ def msgpack_bombs(site):
              b"\xc6\xff\xff\xff\xff", b"\x92\xa4PING\xdd\xff\xff\xff\xff", b"\x91" * 65536,
              b"\xdc\xff\xff" * 20000, b"\x92\xa4PING\xc9\xff\xff\xff\xff\x01",
              b"\x92\xa4PING\xcb" + b"\0" * 8]
-    for bomb in bombs:  # the log's and the allocator's own first time
+    for bomb in bombs:  # warms up the log and the allocator
         client.socket.send(bomb)
     client.ping()
     before = memory(server)
@@ -181,7 +178,7 @@ def msgpack_bombs(site):
         for peer in peers:
             for bomb in bombs:
                 peer.socket.send(bomb)
-        for peer in peers:  # what libzmq keeps for the server is another test's
+        for peer in peers:  # drains libzmq's queues, which this test does not measure
             peer.ping()
     client.is_served()
     grew_little(server, before, "msgpack bombs")
@@ -213,7 +210,7 @@ def half_a_handshake(site):
 
 
 def more_than_may_connect(site):
-    """And do not GREET; without a bound they take all descriptors, and libzmq aborts."""
+    """The peers send no GREET. Without a limit they would take all descriptors, and libzmq would abort."""
     site.configure(knarr={"clients_max": 8})
     server = site.start()
     client = Client(site)
@@ -259,7 +256,7 @@ def reads_that_nobody_reads(site):
     assert usual < 1, "another client waited for %.1f s" % usual
     site.write("viking://resources/b.txt", "b")
     contents = set()
-    while len(contents) < 1024:  # now it reads, and is given what it may have
+    while len(contents) < 1024:  # the client now reads, and gets the answers within its limit
         tag, number, *_ = greedy.hear()
         if tag == "CONTENT":
             contents.add(number)
@@ -298,15 +295,15 @@ def credit_that_nobody_reads(site):
 
 
 main([
-    ("20 peers that announce 8 GiB are shown the door", frames_of_8_gib),
-    ("and those who do so before the handshake", frames_of_8_gib_before_the_handshake),
-    ("20 peers that announce what is allowed take little", largest_frames),
-    ("msgpack bombs are duds", msgpack_bombs),
-    ("half a handshake is ended, however slow it goes on", half_a_handshake),
-    ("one connection too many is shut out until others go", more_than_may_connect),
+    ("20 peers that announce 8 GiB are disconnected", frames_of_8_gib),
+    ("peers that announce 8 GiB before the handshake are disconnected", frames_of_8_gib_before_the_handshake),
+    ("20 peers that announce the largest allowed frame take little memory", largest_frames),
+    ("msgpack bombs take little memory, and do not flood the log", msgpack_bombs),
+    ("an incomplete or slow handshake times out", half_a_handshake),
+    ("connections above the limit are closed until other connections end", more_than_may_connect),
     ("a connection left open does not delay the end", an_open_connection_does_not_delay_the_end),
-    ("a client that reads nothing of 10,000 READs costs 64 MiB, and nobody else",
+    ("10,000 unread READs cost at most 64 MiB, and delay no other client",
      reads_that_nobody_reads),
-    ("answers that nobody reads are bounded", answers_that_nobody_reads),
-    ("so is credit", credit_that_nobody_reads),
+    ("unread answers take bounded memory", answers_that_nobody_reads),
+    ("unread credit takes bounded memory", credit_that_nobody_reads),
 ])

@@ -63,7 +63,7 @@ def without_server(site):
 
 
 def interrupted(site):
-    """While one place hangs, the findings at the other one are there, and Ctrl-C ends the command."""
+    """Doctor prints the results of the other place meanwhile."""
     configure(site)
     with Hanging(site) as far:
         far.hang()
@@ -92,7 +92,6 @@ def with_server(site):
 
 
 def files_with_server(site):
-    """Who wants files of that backup reads what is the matter."""
     encrypt(site, backup("near", site.path("near")), backup("far", site.path("disk/far")))
     with Hanging(site) as far:
         site.start()
@@ -127,7 +126,7 @@ def hangs_at_the_start(site):
 
 
 def hangs_while_nothing_is_written(site):
-    """The place is looked at once a minute."""
+    """The server probes the place once a minute."""
     configure(site)
     with Hanging(site) as far:
         site.start()
@@ -158,10 +157,10 @@ def listings_without_the_primary(site):
 
 stories = [
     ("listings and checks do not wait for a primary that hangs", listings_without_the_primary),
-    ("doctor names a place that does not answer, and looks at the others", without_server),
-    ("Ctrl-C ends doctor and verify at once", interrupted),
-    ("beside a server, every command answers", with_server),
-    ("also a command that needs files of the backup", files_with_server),
+    ("doctor names a place that does not answer, and checks the other places", without_server),
+    ("Ctrl-C ends doctor while a place hangs", interrupted),
+    ("with a server, status, doctor and verify answer while a backup hangs", with_server),
+    ("a command that needs the files of a hanging backup fails with the reason", files_with_server),
     ("a backup that hangs when it is opened is down, and is used when it answers", hangs_at_the_start),
     ("a backup that hangs while nothing is written is down, too", hangs_while_nothing_is_written),
 ]

@@ -79,7 +79,8 @@ class Restic:
         return said
 
     def use_cheap_key(self, s3):
-        """Else most moments would hit scrypt. The format is in restic's doc/design.rst, "Keys, Encryption and MAC"."""
+        """Replace restic's key, or most kills would hit scrypt. The format is in restic's doc/design.rst, "Keys,
+        Encryption and MAC"."""
         salt, nonce = os.urandom(64), os.urandom(16)
         key = hashlib.scrypt(PASSWORD.encode(), salt=salt, n=2, r=1, p=1, dklen=64)
         master = self.run(s3, "cat", "masterkey", "--no-lock").encode()
@@ -115,7 +116,7 @@ def work(program, url, is_lost):
 
 
 def await_whole_point(site):
-    """A point after this call, while the backup lags."""
+    """Wait for a whole point after this call, while the backup lags."""
     def is_reached():
         passed_ms = (time.monotonic() - began) * 1000
         status = site.status()
@@ -171,8 +172,8 @@ def losses(site, count, seed, is_encrypted=False, rate="300K"):
 
 stories = [
     ("a few losses of the primary leave restic and a table whole", functools.partial(losses, count=2, seed=1, rate="800K")),
-    ("many losses leave both whole", functools.partial(losses, count=15, seed=SEED)),
-    ("many losses leave both whole with encryption", functools.partial(losses, count=10, seed=SEED + 3, is_encrypted=True)),
+    ("many losses of the primary leave restic and a table whole", functools.partial(losses, count=15, seed=SEED)),
+    ("many losses of an encrypted primary leave restic and a table whole", functools.partial(losses, count=10, seed=SEED + 3, is_encrypted=True)),
 ]
 
 if __name__ == "__main__":

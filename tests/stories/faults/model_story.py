@@ -1,15 +1,12 @@
 #!/usr/bin/python3
 """Random requests, and a reference model that says what each must answer.
 
-Lanes have a directory each, so that the model knows what is there while the server has
-much to do at once.  All the time a backup fails, or the server is killed; policies send
-files to some backups, instead of the primary or not at all.  In the end every place has
-just what the policies say.
+Each lane has its own directory, so the model stays exact while the server works concurrently. Backups fail, the server
+is killed, and rules redirect and exclude files. At the end, each place must have exactly the files that the rules name.
 
-KNARR_MODEL_OPERATIONS is how many (100,000); KNARR_SEED where chance begins.
+KNARR_MODEL_OPERATIONS is the number of requests (100,000). KNARR_SEED is the random seed.
 """
 
-import json
 import os
 import random
 import signal
@@ -34,11 +31,11 @@ def chance_of(*parts):
     return random.Random("%s" % ((SEED,) + parts,))
 
 
-# ---- what policies say -----------------------------------------------------------------------
+# ---- the rules -----------------------------------------------------------------------
 
 
 def configure(site):
-    """Archives are on "one" and "two", what is large on "two"; "rest" serves reads, and gets no c.tmp."""
+    """Redirect archives to "one" and "two", and large files to "two". "rest" serves reads, and excludes c.tmp."""
     site.configure(
         [flaky("one", site.path("one"), site.steer("one.control", "")),
          flaky("two", site.path("two"), site.steer("two.control", "")),
@@ -69,14 +66,14 @@ class Lane:
         self.name = "lane%d" % number
         self.chance = chance_of(self.name)
         self.tree = self.next = Tree()
-        self.request = None  # under way: (tag, fields, body, judge)
+        self.request = None  # in flight: (tag, fields, body, check)
         self.done = 0
 
     def uri(self, path):
         return ROOT + self.name + ("/" + path if path else "")
 
     def path(self):
-        """Often something that is there."""
+        """Return a random path, often an existing path."""
         known = [path for path in self.tree.entries if path]
         if known and self.chance.random() < 0.6:
             return self.chance.choice(known)
@@ -98,7 +95,7 @@ class Lane:
         self.request = self.chance.choice(kinds)(self.path())
 
     def change(self, tag, cause, *fields, body=b""):
-        """Of the tree: `cause` is what the model says."""
+        """Return a request that changes the tree. `cause` is the model's answer."""
         def judge(answer, answered, _):
             same((answer, answered[2]), ("ANSWER", cause or "none"), answered[3])
         return tag, (*fields, 2**64 - 1, 0, 0), body, judge
@@ -147,7 +144,7 @@ class Lane:
     def stat(self, path):
         def judge(answer, answered, body):
             if self.tree.is_there(path):
-                same(self.told(body), {path: self.tree.told(path)})
+                same(self.told(body), {path: self.tree.stat(path)})
             else:
                 same((answer, answered[2]), ("ANSWER", "not_found"))
         return "STAT", (self.uri(path),), b"", judge
@@ -199,7 +196,7 @@ class Clients:
         self.asked[id] = lane
 
     def hear(self):
-        """The lane whose request has ended; None: it is to be asked again."""
+        """Check the next answer. Return its lane, or None if the request was sent again."""
         while True:
             until(lambda: self.knarr.socket.poll(1000) or self.site.servers[-1].poll() is not None,
                   "the server answers", 240)
@@ -234,7 +231,7 @@ def begin_trouble(site, chance):
 
 
 def found_in(clients, lane):
-    """The tree as the server tells it, content and all."""
+    """Download the lane's tree from the server."""
     knarr, entries, body, after, has_more = clients.knarr, {}, b"", "", True
     while has_more:
         knarr.request("LIST", lane.uri(""), after, 10000, 0, 1)
@@ -254,7 +251,7 @@ def found_in(clients, lane):
 
 
 def brief(contents, path):
-    """Short enough to be read."""
+    """Describe a content in a few words."""
     content = contents.get(path, 0)
     return "nothing" if content == 0 else "a directory" if content is None else \
         "%d bytes %r" % (len(content), content[:8])
@@ -273,7 +270,7 @@ def without_top(tree):
 
 
 def kill(site, clients):
-    """What was under way is there as a whole, or not at all."""
+    """Kill and restart the server. Each request in flight must be applied completely, or not at all."""
     site.stop(signal.SIGKILL)
     for name in ("one", "two"):
         site.steer(name + ".control", "")
@@ -308,7 +305,7 @@ def places_are_right(site, lanes):
         root = site.path("data/viking" if where == "primary" else where, "default/resources")
 
         def wrong():
-            """{path: (what is there, what should be)}; a directory need not be where no file ever was."""
+            """Return {path: (found, expected)}. A place may lack a directory that never had a file there."""
             found = tree(root)
             return {path: (brief(found, path), brief(files, path)) for path in found.keys() | files.keys()
                     if found.get(path, 0) != files.get(path, 0) and

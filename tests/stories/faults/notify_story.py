@@ -73,15 +73,15 @@ def healthchecks(site, receiver):
 
 @with_receiver
 def flickers(site, receiver):
-    """A script plays the check, so the story knows each look."""
-    looks = "+++++" "----" "+++++" "-+-+-+-+-" "++++-" "+++++"
+    """A script replaces the check, so the story controls each result."""
+    results = "+++++" "----" "+++++" "-+-+-+-+-" "++++-" "+++++"
     problem = {"is_problem": True, "code": "backup_down", "subject": "b1", "example": "", "remedy": "wait"}
     os.mkdir(site.path("bin"))
     for name in "knarrd", "knarr-worker":
         shutil.copy(os.path.join(site.programs, name), site.path("bin"))
-    site.steer("looks", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
-                                  for n, look in enumerate(looks, 1)))
-    os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 looks; sed -i 1d looks"), 0o755)
+    site.steer("results", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
+                                  for n, look in enumerate(results, 1)))
+    os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 results; sed -i 1d results"), 0o755)
     site.programs = site.path("bin")
     start(site, receiver.url)
     same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23 (wait)", "OK: 1 backup, 33 pending"])

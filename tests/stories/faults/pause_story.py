@@ -30,7 +30,7 @@ def go_on(site):
 
 
 def short_pauses(site):
-    """From a moment to a second, so many in a row; clients wait, and none is told anything wrong."""
+    """A pause lasts up to a second."""
     site.configure(sync_type="sync", write_ack_count=1)
     server = site.start()
     chance = random.Random(1)
@@ -42,7 +42,7 @@ def short_pauses(site):
 
 
 def beyond_patience(site):
-    """Clients give up waiting; what they asked for may happen, once, and they find the server again."""
+    """A request that timed out may still be executed, at most once."""
     site.configure()
     server = site.start()
     clients = site.workload("--timeout", "300")
@@ -54,7 +54,7 @@ def beyond_patience(site):
 
 
 def late_acks(site):
-    """A pause across the deadline of a wait: it is told what is so when the server is awake again."""
+    """The answer must match the backup's state after the pause."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)], sync_type="sync",
                    write_ack_timeout_ms=800)
@@ -97,7 +97,7 @@ def paused_client(site):
 
 
 def keeps_its_workspace(site):
-    """Who is stopped still owns the workspace; nobody takes it over, so nobody needs to be fenced."""
+    """No second server can start, so no fencing is needed."""
     site.configure()
     server = site.start()
     site.write("viking://resources/a", "before", "--wait")
@@ -118,7 +118,7 @@ def keeps_its_workspace(site):
 stories = [
     ("100 pauses under load break no promise", short_pauses),
     ("clients that gave up find the server again", beyond_patience),
-    ("a wait whose deadline was slept through ends rightly", late_acks),
+    ("a wait whose deadline passes during a pause gets a true answer", late_acks),
     ("a client that is stopped in a transfer completes it", paused_client),
     ("a stopped server keeps its workspace", keeps_its_workspace),
 ]

@@ -29,7 +29,7 @@ def worker(old):
 
 
 def other_machine(old):
-    """With a copy of ov.conf."""
+    """Return a second site with a copy of ov.conf."""
     os.mkdir(old.path("new"))
     new = Site(old.programs, old.path("new"))
     new.write_conf('// "remote" is far\n' + content_of(old.conf).decode().replace(old.path("data"), "$HOME/data"))
@@ -37,7 +37,7 @@ def other_machine(old):
 
 
 def promote(new, *words):
-    """The worker needs some seconds to notice the loss of its server."""
+    """Run `knarr promote`, with retries: the worker needs some seconds to notice the loss of its server."""
     def attempt():
         done = new.run("promote", *words)
         return b"still writes" not in done.stderr and done
@@ -47,7 +47,8 @@ def promote(new, *words):
 
 
 def is_replaced(old):
-    """The new server marks all its backups, and the old server may meet any of them first."""
+    """Assert that the old server refuses changes. The new server marks all its backups, and the refusal may name any of
+    them."""
     until(lambda: "server_replaced" in old.logged(), "the old server meets the backup")
     for words in ("write", "late", "--content", "x"), ("rm", "a"), ("mv", "a", "b"), ("mkdir", "d"):
         refusal = old.refused(*words)
@@ -145,7 +146,7 @@ def without_that_backup(old):
 def only_a_promotion_counts(old):
     with lost_with_a_disk(old) as new:
         new.knarr("restore")
-    until(lambda: "knarr accept eu" in old.knarr("sync", "status"), "the backup is judged")
+    until(lambda: "knarr accept eu" in old.knarr("sync", "status"), "the backup is refused")
     old.write("a", "mine")
     marker = old.path("eu/.knarr-place")
     replace(marker, content_of(marker).decode() + "workspace another\npromoted 99\n")

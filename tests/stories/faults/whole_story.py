@@ -336,9 +336,9 @@ if __name__ == "__main__":
         ("a refused removal delays no whole point", refused_removal),
         ("whole points come under constant overwrites", overwritten),
         ("a full backup gives its whole point up", full),
-        ("a backup that has room again keeps its whole point", full_for_a_while),
+        ("a backup that has space again keeps its whole point", full_for_a_while),
         ("encryption of files without a seq keeps the whole point", taken_over),
-        ("verify without content has a lost segment written again", lost_segment),
+        ("verify rewrites a lost segment, also without --content", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),
         ("a directory that is newer than the restored file is set aside", leftover_directory),
@@ -346,5 +346,5 @@ if __name__ == "__main__":
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
         ("a prior from before the encryption leaves no plain hash", plain_priors),
         ("restore --whole gives the state that the history has at that change", restored),
-        ("restore --whole does so with encryption", lambda site: restored(site, True)),
+        ("restore --whole gives the history's state with encryption, too", lambda site: restored(site, True)),
     ])

@@ -7,7 +7,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, seconds_of, tree, until
+from support import TIMEOUT_SECONDS, backup, flaky, has, main, same, seconds_of, tree, until
 
 FOR_EVER = 3600000  # ms, or until the control file changes
 

@@ -20,7 +20,7 @@ from encryption_story import configure, damage, key_of, put
 from envelope import unseal
 from proxy import FAULTS, Proxy
 from services import Ceph, Swift, free_ports
-from support import SEED, backup, content_of, flaky, has, main, same, tree, until
+from support import SEED, backup, content_of, has, main, same, tree, until
 
 MIB = 1 << 20
 ROOT = "viking://resources/"

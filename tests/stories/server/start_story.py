@@ -33,7 +33,7 @@ GUIDE = """{
 
 
 def fails(site, code, *parts):
-    """The server ends by itself with this status and these words on standard error."""
+    """Assert that the server ends by itself with this status and these words on standard error."""
     server = site.spawn()
     same(server.wait(TIMEOUT_SECONDS), code, site.log_tail())
     has(site.log_tail(), *parts)
@@ -65,7 +65,7 @@ def guide(site):
 
 
 def guide_history(site):
-    """Other than in the guide, a new backup gets the older files, too."""
+    """Unlike in the guide, a new backup gets the older files, too."""
     site.configure([])
     site.start()
     site.write("viking://resources/old", "old")
@@ -126,7 +126,6 @@ def no_file(site):
 
 
 def other_file(site):
-    """A problem begins with the file that it is in, whoever named it."""
     site.conf = site.path("other.conf")
     site.write_conf('{\n"encrypton": {}\n}')
     for name in ("knarr", "knarrd"):
@@ -169,7 +168,7 @@ def renamed(site):
 
 
 def renamed_while_down(site):
-    """The first start cannot tell whose place it is; the second one can, and owes it what it lacked."""
+    """The first start cannot read the marker. The second start identifies the place, and sends the pending changes."""
     def configure(name, then):
         site.configure([flaky(name, site.path("b"), site.steer("control", then))])
         site.start()
@@ -185,7 +184,8 @@ def renamed_while_down(site):
 
 
 def catalog_set_aside(site):
-    """As doctor and the server advise when it is damaged: what backups lack is found again."""
+    """Doctor and the server give this advice for a damaged catalog. A comparison finds the changes that backups
+    lack."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)])
     site.start()
@@ -205,7 +205,6 @@ def catalog_set_aside(site):
 
 
 def left_out(site):
-    """Out of the configuration and back: it was never told to be anything but this backup."""
     both = [backup("b1", site.path("b1")), backup("b2", site.path("b2"))]
     with_one_write(site, both)
     site.configure(both[:1])
@@ -255,7 +254,7 @@ def server_help(site):
 
 
 def stops(site):
-    """SIGTERM in the middle of many writes: every one answered is there afterwards."""
+    """The signal comes during many writes."""
     site.configure()
     site.start()
     clients = [site.start_client("write", "viking://resources/f%d" % i, "--content", "c%d" % i)
@@ -271,7 +270,6 @@ def stops(site):
 
 
 def clean_start(site):
-    """What kill -9 leaves to be done again, SIGTERM does not."""
     def starts():
         return [dict(word.split("=", 1) for word in line.split() if "=" in word)
                 for line in content_of(site.log.name).decode().splitlines()
@@ -289,12 +287,12 @@ def clean_start(site):
 
 
 def a_name_of_two_kinds(site):
-    """A start does all again, over what there is by now."""
+    """The start replays the journal over the newer state."""
     site.configure(knarr={"checkpoint_interval_ms": 3600000})
     site.start()
     for way in ("rm", "mv"):
         site.write("viking://resources/%s" % way, "a file")
-    same(site.stop(), 0)  # behind a checkpoint: only what follows is done again
+    same(site.stop(), 0)  # a checkpoint: only the later changes are replayed
     site.start()
     for way in ("rm", "mv"):
         site.knarr(way, "viking://resources/%s" % way, *(["viking://resources/moved"] if way == "mv" else []))
@@ -309,7 +307,7 @@ def a_name_of_two_kinds(site):
 
 
 def refused_stays_refused(site):
-    """The primary fails after the journal has the promise: no start may keep it after all."""
+    """The primary fails after the journal has the change. The replay must skip that change."""
     site.configure()
     site.server_environment = {"KNARR_FAULT": "call=rename path=bad do=ENOSPC"}
     site.start()
@@ -324,7 +322,8 @@ def refused_stays_refused(site):
 
 
 def rename_is_finished(site):
-    """A directory's rename was promised; the server died before the primary did it, or after."""
+    """The journal has the rename of a directory. The server dies just before or after the primary executes the
+    rename."""
     old, new = "viking://resources/old", "viking://resources/new"
     site.configure()
     for how in ("kill", "kill-after"):
@@ -346,7 +345,7 @@ def rename_is_finished(site):
 
 
 def rename_is_not_repeated(site):
-    """What took the old name after the rename stays where it is."""
+    """A new directory with the old name stays."""
     site.configure()
     site.start()
     site.write("viking://resources/old/f", "first")
@@ -374,7 +373,7 @@ def stops_with_backlog(site):
 
 
 def stops_with_slow_backup(site):
-    """A backup that takes its time does not hold up the end for longer than ten seconds."""
+    """The stop takes at most ten seconds."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)])
     site.start()
@@ -443,15 +442,15 @@ def tells_json(site):
 
 
 def restarts_unnoticed(site):
-    """A request that the server has not heard is said to the next one; the others are answered before it ends.
-    A client repeats only a single message, so an upload of several pieces can fail."""
+    """The server answers the requests that it has received, and clients repeat the rest. A client repeats only a single
+    message, so an upload of several pieces can fail."""
     site.configure()
     site.start()
     clients = site.workload("--threads", "8")
     for i in range(10):
         time.sleep(0.3)
         same(site.stop(), 0)
-        time.sleep(i % 3 * 2)  # longer than clients wait for a server that took no leave
+        time.sleep(i % 3 * 2)  # longer than clients wait for a crashed server
         site.start()
     site.check_history(clients)
     count, failed = failed_operations(site.path("history"))
@@ -461,32 +460,32 @@ def restarts_unnoticed(site):
 
 stories = [
     ("the guide's text works word by word", guide),
-    ("what was there before is replicated, too", guide_history),
+    ("files from before the backup are replicated, too", guide_history),
     ("the guide's other examples load", guide_recovers),
-    ("a broken configuration is status 2 with every problem, and makes nothing", all_problems),
+    ("a broken configuration is status 2 with every problem, and creates no directory", all_problems),
     ("a missing configuration is status 2", no_file),
     ("a problem names the file that it is in", other_file),
     ("a second server on a workspace is refused", second_instance),
-    ("a backup gets a new name when told", renamed),
-    ("a backup that got its new name while it was down gets all", renamed_while_down),
-    ("a catalog that was set aside is made anew", catalog_set_aside),
-    ("a backup that was left out for a while is made equal", left_out),
-    ("mistakes in backup commands are told", rename_mistakes),
-    ("a command that there is not is told what there is", no_such_command),
-    ("help of the server says what commands there are", server_help),
+    ("backup rename gives a backup a new name", renamed),
+    ("a backup that was renamed while it was down catches up", renamed_while_down),
+    ("a catalog that was moved away is rebuilt", catalog_set_aside),
+    ("a backup that returns to the configuration catches up", left_out),
+    ("mistakes in backup commands are explained", rename_mistakes),
+    ("an unknown command points to the valid commands", no_such_command),
+    ("the server's help lists its commands", server_help),
     ("SIGTERM stops within ten seconds and loses nothing", stops),
     ("a start after SIGTERM redoes nothing", clean_start),
-    ("a file's name that is a directory's by now outlives a crash", a_name_of_two_kinds),
-    ("what was refused stays refused after a crash", refused_stays_refused),
+    ("a directory that replaced a file survives a crash", a_name_of_two_kinds),
+    ("a refused write stays refused after a crash", refused_stays_refused),
     ("a rename that a crash cut short is finished", rename_is_finished),
     ("a rename that was done is not done again", rename_is_not_repeated),
     ("a restart under load fails no client", restarts_unnoticed),
     ("SIGTERM keeps the backlog", stops_with_backlog),
     ("SIGTERM does not wait for a slow backup", stops_with_slow_backup),
     ("one line says that the server is ready, and only its user can reach it", says_ready),
-    ("without backups it is a plain store", without_backups),
+    ("without backups the server is a plain store", without_backups),
     ("a write takes the documented way", way_of_a_write),
-    ("the log is JSON where told so, and shows no content", tells_json),
+    ("the log can be JSON, and shows no content", tells_json),
 ]
 
 if __name__ == "__main__":

@@ -119,7 +119,7 @@ if __name__ == "__main__":
     main([
         ("put, get, a local backup and a worker keep the times", copies),
         ("the times of existing files reach a backup and come back", existing),
-        ("kept versions have the times", versions),
+        ("earlier versions keep their times", versions),
         ("commands, Python, HTTP, WebDAV and packages have the right dates", shown),
         ("the S3 API lists the right dates", s3_api),
         ("a bucket keeps the times in the format of rclone", bucket),

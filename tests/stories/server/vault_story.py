@@ -30,20 +30,20 @@ def refuses(site, *parts):
 
 
 def root_of(vault, kept):
-    """As OpenViking reads it: the secret's field is base64 of the text that the transit engine gave."""
+    """Decrypt the root key as OpenViking does. The secret's field is the transit engine's ciphertext in base64."""
     text = base64.b64decode(kept).decode()
     return base64.b64decode(vault.transit("POST", "decrypt", "openviking-root-key", {"ciphertext": text})["plaintext"])
 
 
 def made_and_kept(site, kv_version):
-    """The first start makes the engine, its key, and the secret as OpenViking has it; the next ones read it."""
+    """The first start creates the engine, its key, and the secret. Later starts read the secret."""
     vault = VaultServer(kv_version)
     configure(site, vault)
     site.start()
     put(site, "a", 3, "x", "--wait")
     key = root_of(vault, vault.secrets[SECRET][-1]["encrypted_root_key"])
     same(unseal(key, "/default/resources/a", stored(site, "one", "a")), b"xxx")
-    same(stored(site, "one", "a")[5], 2)  # who keeps the key
+    same(stored(site, "one", "a")[5], 2)  # the provider of the key
     same(site.stop(), 0)
     site.start()
     same(site.knarr("read", ROOT + "a"), "xxx")
@@ -68,7 +68,7 @@ def what_openviking_made(site):
 
 
 def no_new_key(site):
-    """Whatever Vault says, files are never sealed with a key that it does not have."""
+    """No file is ever encrypted with a key that Vault lacks."""
     vault = VaultServer(2)
     configure(site, vault)
     vault.may_write = False
@@ -97,7 +97,7 @@ def no_new_key(site):
 
 
 def rotated(site):
-    """A new key, with the old one beside it in the same secret, until no file needs it."""
+    """Both keys are in the same secret."""
     vault = VaultServer(2)
     configure(site, vault)
     site.start()
@@ -119,7 +119,7 @@ def rotated(site):
 
 
 def told_nowhere(site):
-    """The token and the key are in no log, and Vault may be away while the server runs; a reload then changes nothing."""
+    """Vault may be down while the server runs. A reload then changes nothing."""
     vault = VaultServer(2)
     configure(site, vault)
     site.start()
@@ -135,9 +135,9 @@ def told_nowhere(site):
 
 main([
     ("the root key is made in Vault as OpenViking makes it, and read again", lambda site: made_and_kept(site, 2)),
-    ("where its KV engine has version 1, too", lambda site: made_and_kept(site, 1)),
+    ("the root key also works with version 1 of the KV engine", lambda site: made_and_kept(site, 1)),
     ("a root key that OpenViking made is used", what_openviking_made),
-    ("without the key that Vault has, nothing starts, and no other one is made", no_new_key),
-    ("a new root key takes over from one that is kept until nobody needs it", rotated),
-    ("Vault is needed at the start only, and no secret is told", told_nowhere),
+    ("without Vault's key, the server neither starts nor creates a key", no_new_key),
+    ("a new root key replaces the old key, which stays as a retired key", rotated),
+    ("the server runs without Vault after the start, and never stores or logs the token", told_nowhere),
 ])
