@@ -75,7 +75,7 @@ def bare_root(directory, release="bookworm"):
     return root
 
 
-def look_around():
+def check_host():
     if os.geteuid() != 0:
         raise Unable("only root can start a machine in namespaces")
     if not shutil.which("debootstrap"):
@@ -97,7 +97,7 @@ def name_of(process):
 
 class Machine:
     def __init__(self, directory, package, tools=""):
-        look_around()
+        check_host()
         self.cgroup = "knarr-test-%d" % os.getpid()
         self.log = open(os.path.join(directory, "log"), "w+")
         self.outer = subprocess.Popen(
@@ -144,7 +144,7 @@ class Machine:
         with open("/proc/%s/ns/net" % self.init()) as namespace:
             assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
 
-    def say(self, *words, code=0, user="root"):
+    def output_of(self, *words, code=0, user="root"):
         """Run a command, assert its exit status, and return its output."""
         done = self.run(*words, user=user)
         assert done.returncode == code, "%s: exit status %d, expected %d\n%s" % (
@@ -152,4 +152,4 @@ class Machine:
         return done.stdout
 
     def shell(self, script, **more):
-        return self.say("sh", "-euc", script, **more)
+        return self.output_of("sh", "-euc", script, **more)

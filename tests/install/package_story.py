@@ -71,7 +71,7 @@ def lines_of(commands):
     return re.split(r"; |\n", commands.strip())
 
 
-def say(shell, command):
+def run_ok(shell, command):
     status, output = shell.run(command)
     same(status, 0, command + "\n" + output)
     return output
@@ -84,22 +84,22 @@ def run_all(shell, commands):
             refusal = shell.run(command)[1]
             assert re.search("with sudo|run: sudo knarr", refusal), command + "\n" + refusal
             command = "sudo " + command
-        assert "with sudo" not in say(shell, command), command
+        assert "with sudo" not in run_ok(shell, command), command
 
 
 def every_command(_, shell):
     shell.compare(beginning)
     tried = [line.removeprefix("sudo ") + " " for line in (*lines_of(COMMANDS + WITHOUT_SERVER + WITH_KEY), *REFUSED)]
-    names = re.findall(r"^  ((?:[a-z][-a-z0-9]*\b ?)+)", say(shell, "knarr --help"), re.M)
+    names = re.findall(r"^  ((?:[a-z][-a-z0-9]*\b ?)+)", run_ok(shell, "knarr --help"), re.M)
     assert len(names) > 50, names
     same([name for name in names if not any(line.startswith(name.strip() + " ") for line in tried)], [])
     for command, reason in REFUSED.items():
         has(shell.run("knarr " + command)[1], reason, "[exit status 1]")
     run_all(shell, COMMANDS)
-    say(shell, "sudo systemctl stop knarr")
+    run_ok(shell, "sudo systemctl stop knarr")
     run_all(shell, WITHOUT_SERVER)
-    same(say(shell, "sudo find /var/lib/knarr /mnt/usb/knarr -user root"), "")
-    say(shell, "sudo systemctl start knarr")
+    same(run_ok(shell, "sudo find /var/lib/knarr /mnt/usb/knarr -user root"), "")
+    run_ok(shell, "sudo systemctl start knarr")
     run_all(shell, WITH_KEY)
 
 
@@ -110,7 +110,7 @@ def init_hides_nothing(machine, _):
 
 
 def gateways_are_confined(machine, shell):
-    say(shell, "sudo knarr access add app --bucket pictures")
+    run_ok(shell, "sudo knarr access add app --bucket pictures")
     for port in 1933, 9000:
         until(lambda port=port: shell.run("curl -s http://127.0.0.1:%d/" % port)[0] == 0, "a gateway answers")
     filters = [machine.shell("for p in $(pidof %s); do grep Seccomp_filters /proc/$p/status | cut -f2; done" % name).split()
@@ -126,24 +126,24 @@ def journal_has_priorities(machine, shell):
 
     shell.compare(beginning)
     logs("knarr", "info", "http_ready")
-    say(shell, "unplug usb; knarr write a --content a")
+    run_ok(shell, "unplug usb; knarr write a --content a")
     logs("knarr", "warning", "backup_down")
-    say(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
+    run_ok(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
     logs("knarr", "warning", "knarr: viking://resources/w")
-    say(shell, 'sudo knarr-worker join "$(sudo knarr backup add region eu --host localhost)" --dir /srv/eu')
-    say(shell, "knarr sync wait --on eu; sudo systemctl kill -s STOP knarr")
+    run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add region eu --host localhost)" --dir /srv/eu')
+    run_ok(shell, "knarr sync wait --on eu; sudo systemctl kill -s STOP knarr")
     logs("knarr-worker@eu", "warning", "server_lost")
-    say(shell, "sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
+    run_ok(shell, "sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
     logs("knarr", "err", "knarrd: ")
 
 
 def disk_is_ejected(_, shell):
     shell.compare(beginning)
-    say(shell, "knarr sync pause disk && sudo umount /mnt/usb && plug usb && knarr sync resume disk")
-    say(shell, "knarr write a --content a && knarr sync wait")
+    run_ok(shell, "knarr sync pause disk && sudo umount /mnt/usb && plug usb && knarr sync resume disk")
+    run_ok(shell, "knarr write a --content a && knarr sync wait")
 
 
-def told(name, text, before=""):
+def transcript_story(name, text, before=""):
     def story(_, shell):
         shell.compare(before)
         if "--record" not in sys.argv:
@@ -160,16 +160,16 @@ SENTENCES = [  # with the text that names the services of the sentence
     ("the unit lets the gateways confine themselves", gateways_are_confined, ""),
     ("the journal's lines have their priority", journal_has_priorities, ""),
     ("a paused disk can be ejected", disk_is_ejected, ""),
-    ("a first day", *told("docs/users/first-day.md", document("docs/users/first-day.md"))),
-    *(("recipe: " + recipe.split("\n")[0], *told("docs/users/recipes.md", recipe, beginning)) for recipe in recipes),
+    ("a first day", *transcript_story("docs/users/first-day.md", document("docs/users/first-day.md"))),
+    *(("recipe: " + recipe.split("\n")[0], *transcript_story("docs/users/recipes.md", recipe, beginning)) for recipe in recipes),
 ]
 
 
-def holds(machine, sentence, story, text):
+def run_story(machine, sentence, story, text):
     machine.shell(INSTALL)
     try:
         with services_for(text) as stand_ins, Shell(machine.inside("bash", user="ann"), stand_ins) as shell:
-            say(shell, LOGIN)
+            run_ok(shell, LOGIN)
             story(machine, shell)
     except AssertionError:
         print("FAILED", sentence, traceback.format_exc(-2), machine.output_of("journalctl", "-u", "knarr*", "-o", "cat", "-n", "10"),
@@ -182,15 +182,15 @@ def holds(machine, sentence, story, text):
 def main():
     build = os.path.abspath(sys.argv[1])
     parts = [word for word in sys.argv[2:] if word != "--record"] or [""]
-    kept = os.path.join(build, "machine")
-    os.makedirs(kept, exist_ok=True)
+    cache = os.path.join(build, "machine")
+    os.makedirs(cache, exist_ok=True)
     try:
         with (tempfile.TemporaryDirectory(prefix="knarr-package-") as directory,
-              Machine(kept, package_of(build, directory), "sudo curl rclone") as machine):
+              Machine(cache, package_of(build, directory), "sudo curl rclone") as machine):
             until(machine.has_booted, "the boot")
             machine.shell(USERS)
             machine.share_network()
-            results = [holds(machine, *row) for row in SENTENCES if any(part in row[0] for part in parts)]
+            results = [run_story(machine, *row) for row in SENTENCES if any(part in row[0] for part in parts)]
     except Unable as why:
         print("left out:", why)
         sys.exit(77)

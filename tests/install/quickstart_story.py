@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from machine import Unable, bare_root, look_around
+from machine import Unable, bare_root, check_host
 
 SOURCES = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 
@@ -47,7 +47,7 @@ echo "memcached is $(systemctl is-enabled memcached 2>/dev/null)"
 def main():
     build, release = sys.argv[1:]
     try:
-        look_around()
+        check_host()
         root = bare_root(os.path.join(build, "bare-" + release), release)
     except Unable as why:
         print("left out:", why)

@@ -21,7 +21,7 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 from machine import Machine, Unable
 from support import has, same, until
 
-MEMBER, STRANGER = "ann", "bob"
+MEMBER, NON_MEMBER = "ann", "bob"
 WAIT = ("--wait", "--timeout", "60")
 
 
@@ -34,55 +34,55 @@ def configure(machine, *items, **own):
     text = json.dumps({"storage": {"workspace": "/var/lib/knarr", "agfs": {
         "backups": {"retry_interval_ms": 50, "retry_backoff_base_ms": 10, "items": items},
         "knarr": {"breaker_max_ms": 200, **own}}}})
-    machine.say("sh", "-euc", 'echo "$1" >/etc/openviking/ov.conf', "sh", "// for a test\n" + text)
+    machine.output_of("sh", "-euc", 'echo "$1" >/etc/openviking/ov.conf', "sh", "// for a test\n" + text)
 
 
 def write(machine, name, *more):
-    machine.say("knarr", "write", "viking://resources/" + name, "--content", name, *more, user=MEMBER)
+    machine.output_of("knarr", "write", "viking://resources/" + name, "--content", name, *more, user=MEMBER)
 
 
 def process(machine, unit):
-    return machine.say("systemctl", "show", "--value", "-p", "MainPID", unit).strip()
+    return machine.output_of("systemctl", "show", "--value", "-p", "MainPID", unit).strip()
 
 
 def reason(machine, name):
-    found = json.loads(machine.say("knarr", "sync", "status", "--json", user=MEMBER))
+    found = json.loads(machine.output_of("knarr", "sync", "status", "--json", user=MEMBER))
     return next(backup for backup in found["backups"] if backup["name"] == name)["reason"]
 
 
 def serves_at_once(machine):
-    same(machine.say("systemctl", "is-active", "knarr"), "active\n")
-    same(machine.say("knarr", "tree", user=MEMBER), "viking://\n")
+    same(machine.output_of("systemctl", "is-active", "knarr"), "active\n")
+    same(machine.output_of("knarr", "tree", user=MEMBER), "viking://\n")
     write(machine, "first")
-    same(machine.say("knarr", "read", "viking://resources/first", user=MEMBER), "first")
-    has(machine.say("knarr", "grep", "fir", user=MEMBER), "first")
-    until(lambda: "http://127.0.0.1:1933 answers" in machine.say("knarr", "doctor", user="knarr"), "HTTP")
+    same(machine.output_of("knarr", "read", "viking://resources/first", user=MEMBER), "first")
+    has(machine.output_of("knarr", "grep", "fir", user=MEMBER), "first")
+    until(lambda: "http://127.0.0.1:1933 answers" in machine.output_of("knarr", "doctor", user="knarr"), "HTTP")
 
 
 def http(machine, user):
     """The status that HTTP answers to that user."""
-    return machine.say("bash", "-c", 'exec 3<>/dev/tcp/127.0.0.1/1933; printf "GET /api/v1/fs/ls?uri=viking:// HTTP/1.0\\r\\n\\r\\n" '
-                       '>&3; head -c 12 <&3', user=user)[-3:]
+    return machine.output_of("bash", "-c", 'exec 3<>/dev/tcp/127.0.0.1/1933; printf "GET /api/v1/fs/ls?uri=viking:// HTTP/1.0\\r\\n\\r\\n" '
+                             '>&3; head -c 12 <&3', user=user)[-3:]
 
 
 def names_the_group(machine):
     until(lambda: http(machine, MEMBER) == "200", "HTTP for a member who has joined after the start")
-    same(http(machine, STRANGER), "403")
-    said = machine.say("knarr", "ls", "viking://", code=2, user=STRANGER)
+    same(http(machine, NON_MEMBER), "403")
+    said = machine.output_of("knarr", "ls", "viking://", code=2, user=NON_MEMBER)
     command = re.search("run: sudo (usermod -aG knarr bob), and log in again", said)
     assert command, said
-    said = machine.say("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=STRANGER)
+    said = machine.output_of("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=NON_MEMBER)
     has(said, command.group(1))
     machine.shell(command.group(1))
-    machine.say("knarr", "ls", "viking://", user=STRANGER)
-    until(lambda: http(machine, STRANGER) == "200", "HTTP for the new member")
-    same(machine.run("cat", "/var/lib/knarr/.knarr/catalog.db", user=STRANGER).returncode, 1)
+    machine.output_of("knarr", "ls", "viking://", user=NON_MEMBER)
+    until(lambda: http(machine, NON_MEMBER) == "200", "HTTP for the new member")
+    same(machine.run("cat", "/var/lib/knarr/.knarr/catalog.db", user=NON_MEMBER).returncode, 1)
 
 
 def names_the_owner(machine):
-    machine.say("mkdir", "/mnt/backup")
+    machine.output_of("mkdir", "/mnt/backup")
     configure(machine, local("disk", "/mnt/backup"), local("new", "/srv/copies/new"))
-    machine.say("systemctl", "reload", "knarr")
+    machine.output_of("systemctl", "reload", "knarr")
     write(machine, "second")
     for name in ("disk", "new"):
         command = re.search("for the user knarr; run: sudo (.*)", until(lambda: reason(machine, name), "a reason"))
@@ -90,24 +90,24 @@ def names_the_owner(machine):
         machine.shell(command.group(1))
     write(machine, "third", *WAIT)
     for place in ("/mnt/backup", "/srv/copies/new"):
-        same(machine.say("cat", place + "/default/resources/third"), "third")
+        same(machine.output_of("cat", place + "/default/resources/third"), "third")
 
 
 def disk_comes_later(machine):
     """Mounted while the server runs, below a home."""
     machine.shell("mkdir -p /home/ann/usb; mount -t tmpfs none /home/ann/usb; chown knarr: /home/ann/usb; chmod o+x /home/ann")
     configure(machine, local("usb", "/home/ann/usb"))
-    machine.say("systemctl", "reload", "knarr")
+    machine.output_of("systemctl", "reload", "knarr")
     write(machine, "fourth", *WAIT)
-    same(machine.say("cat", "/home/ann/usb/default/resources/fourth"), "fourth")
+    same(machine.output_of("cat", "/home/ann/usb/default/resources/fourth"), "fourth")
 
 
 def watches_a_folder(machine):
     """A private folder, with the lines of docs/users/files.md."""
     machine.shell("install -d -m 700 -o ann /home/ann/docs; echo one >/home/ann/docs/a")
     configure(machine, folders=[{"path": "/home/ann/docs", "uri": "viking://resources/docs"}])
-    machine.say("systemctl", "reload", "knarr")
-    until(lambda: "Permission denied" in machine.say("knarr", "sync", "status"), "a finding")
+    machine.output_of("systemctl", "reload", "knarr")
+    until(lambda: "Permission denied" in machine.output_of("knarr", "sync", "status"), "a finding")
     extra = "/etc/systemd/system/knarr.service.d"
     machine.shell(f"mkdir -p {extra}; printf '%s\\n' '[Service]' CapabilityBoundingSet=CAP_DAC_READ_SEARCH "
                   f"AmbientCapabilities=CAP_DAC_READ_SEARCH >{extra}/read.conf; systemctl daemon-reload; systemctl restart knarr")
@@ -119,70 +119,70 @@ def watches_a_folder(machine):
 
 def serves_by_tcp(machine):
     configure(machine, endpoint="tcp://127.0.0.1:1934")
-    has(machine.say("systemctl", "reload", "knarr", code=1), "")
-    machine.say("systemctl", "restart", "knarr")
-    has(machine.say("knarr", "health", user=MEMBER), "tcp://127.0.0.1:1934")
+    has(machine.output_of("systemctl", "reload", "knarr", code=1), "")
+    machine.output_of("systemctl", "restart", "knarr")
+    has(machine.output_of("knarr", "health", user=MEMBER), "tcp://127.0.0.1:1934")
     write(machine, "fifth")
 
 
 def has_a_worker(machine):
     configure(machine, {"name": "far", "backend": "remote"})
-    machine.say("systemctl", "restart", "knarr")
+    machine.output_of("systemctl", "restart", "knarr")
     worker = {"server": "ipc:///var/lib/knarr/.knarr/workers.sock", "backup": local("far", "/srv/far")}
-    machine.say("sh", "-euc", 'install -d -o knarr /srv/far; echo "$1" >/etc/knarr/far.conf', "sh", json.dumps(worker))
-    machine.say("systemctl", "enable", "--now", "knarr-worker@far")
+    machine.output_of("sh", "-euc", 'install -d -o knarr /srv/far; echo "$1" >/etc/knarr/far.conf', "sh", json.dumps(worker))
+    machine.output_of("systemctl", "enable", "--now", "knarr-worker@far")
     write(machine, "sixth", *WAIT)
-    same(machine.say("cat", "/srv/far/default/resources/sixth"), "sixth")
+    same(machine.output_of("cat", "/srv/far/default/resources/sixth"), "sixth")
 
 
 def invites_a_worker(machine):
     """The machine is both server and worker.  The service began before the first invitation, and is only reloaded."""
     configure(machine)
-    machine.say("systemctl", "restart", "knarr")
+    machine.output_of("systemctl", "restart", "knarr")
     configure(machine, {"name": "eu-west", "backend": "remote"}, worker_endpoint="tcp://*:1935",
               worker_curve_dir="/etc/knarr/workers")
     line = machine.shell("knarr worker invite eu-west --host 127.0.0.1 2>/dev/null").strip()
-    machine.say("knarr", "reload")
-    has(machine.say("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
+    machine.output_of("knarr", "reload")
+    has(machine.output_of("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
     write(machine, "invited", *WAIT)
-    same(machine.say("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")
-    until(lambda: "connected" in machine.say("knarr", "worker", "list"), "the list shows the worker")
-    machine.say("systemctl", "disable", "--now", "knarr-worker@eu-west")
+    same(machine.output_of("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")
+    until(lambda: "connected" in machine.output_of("knarr", "worker", "list"), "the list shows the worker")
+    machine.output_of("systemctl", "disable", "--now", "knarr-worker@eu-west")
 
 
 def guides_example_works(machine):
     """Its paths are relative, and a client is called from anywhere."""
-    machine.say("cp", "/usr/share/doc/knarr/minimal.conf", "/etc/openviking/ov.conf")
-    machine.say("systemctl", "restart", "knarr")
+    machine.output_of("cp", "/usr/share/doc/knarr/minimal.conf", "/etc/openviking/ov.conf")
+    machine.output_of("systemctl", "restart", "knarr")
     write(machine, "guide", *WAIT)
-    same(machine.say("cat", "/var/lib/knarr/data/backup/default/resources/guide"), "guide")
+    same(machine.output_of("cat", "/var/lib/knarr/data/backup/default/resources/guide"), "guide")
 
 
 def upgrade_restarts(machine):
     before = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
-    machine.say("dpkg", "--install", "/knarr.deb")
+    machine.output_of("dpkg", "--install", "/knarr.deb")
     after = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
     assert "0" not in after and not set(before) & set(after), (before, after)
-    has(machine.say("cat", "/etc/openviking/ov.conf"), "for a test")
+    has(machine.output_of("cat", "/etc/openviking/ov.conf"), "for a test")
     write(machine, "seventh", *WAIT)
 
 
 def removal_keeps_data(machine):
-    machine.say("dpkg", "--remove", "knarr")
-    same(machine.say("systemctl", "list-units", "--no-legend", "knarr*"), "")
+    machine.output_of("dpkg", "--remove", "knarr")
+    same(machine.output_of("systemctl", "list-units", "--no-legend", "knarr*"), "")
     for place in ("/var/lib/knarr/viking", "/srv/far"):
-        same(machine.say("cat", place + "/default/resources/seventh"), "seventh")
-    machine.say("dpkg", "--install", "/knarr.deb")
+        same(machine.output_of("cat", place + "/default/resources/seventh"), "seventh")
+    machine.output_of("dpkg", "--install", "/knarr.deb")
     write(machine, "eighth", *WAIT)
 
 
 def purge_keeps_data(machine):
-    machine.say("dpkg", "--purge", "knarr")
-    same(machine.say("systemctl", "list-units", "--no-legend", "knarr*"), "")
-    machine.say("test", "!", "-e", "/etc/openviking/ov.conf")
+    machine.output_of("dpkg", "--purge", "knarr")
+    same(machine.output_of("systemctl", "list-units", "--no-legend", "knarr*"), "")
+    machine.output_of("test", "!", "-e", "/etc/openviking/ov.conf")
     for place in ("/var/lib/knarr/viking", "/srv/far"):
-        same(machine.say("cat", place + "/default/resources/eighth"), "eighth")
-    same(machine.say("find", "/etc/systemd", "-name", "knarr*"), "")
+        same(machine.output_of("cat", place + "/default/resources/eighth"), "eighth")
+    same(machine.output_of("find", "/etc/systemd", "-name", "knarr*"), "")
 
 
 SENTENCES = [
@@ -214,11 +214,11 @@ def passes_lintian(package):
     print("ok lintian finds no error", flush=True)
 
 
-def tell(machine):
+def run_stories(machine):
     until(machine.has_booted, "the boot")
-    for user in (MEMBER, STRANGER):
-        machine.say("useradd", "--create-home", user)
-    machine.say("usermod", "-aG", "knarr", MEMBER)
+    for user in (MEMBER, NON_MEMBER):
+        machine.output_of("useradd", "--create-home", user)
+    machine.output_of("usermod", "-aG", "knarr", MEMBER)
     for sentence, story in SENTENCES:
         try:
             story(machine)
@@ -231,14 +231,14 @@ def tell(machine):
 
 def main():
     build = os.path.abspath(sys.argv[1])
-    kept = os.path.join(build, "machine")
-    os.makedirs(kept, exist_ok=True)
+    cache = os.path.join(build, "machine")
+    os.makedirs(cache, exist_ok=True)
     try:
         with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
             package = package_of(build, directory)
             passes_lintian(package)
-            with Machine(kept, package) as machine:
-                tell(machine)
+            with Machine(cache, package) as machine:
+                run_stories(machine)
     except Unable as why:
         print("left out:", why)
         sys.exit(77)

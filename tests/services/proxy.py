@@ -133,11 +133,11 @@ class Proxy:
     @staticmethod
     def answer(client, status, headers, body, is_cut=False):
         client.send_response_only(status)
-        told = {name.lower() for name, _ in headers}
+        names = {name.lower() for name, _ in headers}
         for name, value in headers:
             if name.lower() not in ("transfer-encoding", "connection"):
                 client.send_header(name, value)
-        if "content-length" not in told:
+        if "content-length" not in names:
             client.send_header("Content-Length", str(len(body)))
         client.end_headers()
         if client.command != "HEAD":

@@ -90,23 +90,23 @@ class Service:
     def signed(self, method, path, query="", digest="UNSIGNED-PAYLOAD", **headers):
         """The headers of a request, with the signature. `digest` is the SHA-256 of the body."""
         now = datetime.datetime.utcnow().strftime("%Y%m%dT%H%M%SZ")
-        told = {name.replace("_", "-"): value for name, value in headers.items()}
-        told.update({"host": "127.0.0.1:%d" % self.port, "x-amz-content-sha256": digest, "x-amz-date": now})
-        names = ";".join(sorted(told))
-        canonical = "\n".join([method, path, query, *("%s:%s" % (n, told[n]) for n in sorted(told)), "", names, digest])
+        all_headers = {name.replace("_", "-"): value for name, value in headers.items()}
+        all_headers.update({"host": "127.0.0.1:%d" % self.port, "x-amz-content-sha256": digest, "x-amz-date": now})
+        names = ";".join(sorted(all_headers))
+        canonical = "\n".join([method, path, query, *("%s:%s" % (n, all_headers[n]) for n in sorted(all_headers)), "", names, digest])
         scope = "%s/us-east-1/s3/aws4_request" % now[:8]
         text = "AWS4-HMAC-SHA256\n%s\n%s\n%s" % (now, scope, hashlib.sha256(canonical.encode()).hexdigest())
         key = ("AWS4" + self.secret).encode()
         for part in [*scope.split("/"), text]:
             key = hmac.new(key, part.encode(), hashlib.sha256).digest()
-        told["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%s" % (
+        all_headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%s" % (
             self.key, scope, names, key.hex())
-        return told
+        return all_headers
 
     def ask(self, method, path, query="", body=b"", **headers):
         """Send a signed request. Return status, headers, body."""
-        told = self.signed(method, path, query, hashlib.sha256(body).hexdigest(), **headers)
-        request = urllib.request.Request(self.url + path + ("?" + query if query else ""), method=method, headers=told,
+        all_headers = self.signed(method, path, query, hashlib.sha256(body).hexdigest(), **headers)
+        request = urllib.request.Request(self.url + path + ("?" + query if query else ""), method=method, headers=all_headers,
                                          data=body if method in ("PUT", "POST") else None)
         try:
             with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as answer:
@@ -248,7 +248,7 @@ rgw run sync thread = false
         self.run("radosgw-admin", "-n", "client.rgw", "user", "create", "--uid=knarr", "--display-name=knarr",
                  "--access-key=" + self.key, "--secret=" + self.secret)
 
-    def act(self, name, **parameters):
+    def call_iam(self, name, **parameters):
         """Call an action of the gateway's IAM or STS, and return the response's body."""
         body = urllib.parse.urlencode({"Action": name, **parameters}, quote_via=urllib.parse.quote).encode()
         status, _, answer = self.ask("POST", "/", body=body, content_type="application/x-www-form-urlencoded")
@@ -260,9 +260,9 @@ rgw run sync thread = false
         """Return a temporary access key, its secret, and its session token."""
         allowed = {"Effect": "Allow", "Action": ["sts:GetSessionToken"], "Resource": ["*"]}
         self.run("radosgw-admin", "-n", "client.rgw", "caps", "add", "--uid=knarr", "--caps=user-policy=*")
-        self.act("PutUserPolicy", UserName="knarr", PolicyName="tokens",
-                 PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [allowed]}))
-        answer = self.act("GetSessionToken", DurationSeconds="900")
+        self.call_iam("PutUserPolicy", UserName="knarr", PolicyName="tokens",
+                      PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [allowed]}))
+        answer = self.call_iam("GetSessionToken", DurationSeconds="900")
         return [re.search("<%s>(.*?)</%s>" % (name, name), answer).group(1)
                 for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
 
@@ -293,14 +293,14 @@ class Swift(Service):
 
     def start(self):
         self.servers = []
-        self.port, account, container, things, cache = free_ports(5)
+        self.port, account, container, objects_port, cache = free_ports(5)
         os.makedirs(os.path.join(self.path, "srv/d1"))
-        self.make_rings({"account": account, "container": container, "object": things})
+        self.make_rings({"account": account, "container": container, "object": objects_port})
         common = "workers = 0\nuser = %s\nswift_dir = %s\nlog_level = ERROR\n" % (
             "root" if os.geteuid() == 0 else os.environ.get("USER", "nobody"), self.path)
         self.spawn("memcached", *(["-u", "root"] if os.geteuid() == 0 else []), "-l", "127.0.0.1", "-p", str(cache),
                    "-U", "0", "-m", "32")
-        for name, port in (("account", account), ("container", container), ("object", things)):
+        for name, port in (("account", account), ("container", container), ("object", objects_port)):
             self.spawn("swift-%s-server" % name, self.file(name + ".conf", """[DEFAULT]
 %sbind_ip = 127.0.0.1
 bind_port = %d

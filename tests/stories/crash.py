@@ -24,7 +24,7 @@ import rows
 # Only a hang takes this long, even on a busy machine.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 LAST_LINES = 20
-SETTLE_SECONDS = 20  # for the rows of changes that have failed
+ROWS_SECONDS = 20  # for the rows of changes that have failed
 
 
 class Broken(Exception):
@@ -119,13 +119,13 @@ class Lane:
         self.workload = None
         self.runs = 0
         self.seed = None  # of the last workload
-        self.shots = 0
+        self.snapshots = 0
         self.deaths = 0
 
     def program(self, name):
         return os.path.join(self.programs, name)
 
-    def tell(self, line):
+    def record(self, line):
         with open(self.history, "a") as file:
             file.write(line + "\n")
 
@@ -144,7 +144,7 @@ class Lane:
         self.log.write(b"---- start %s\n" % (fault or "").encode())
         self.log.flush()
         self.log_start = os.fstat(self.log.fileno()).st_size
-        self.tell("m %d start" % time.monotonic_ns())
+        self.record("m %d start" % time.monotonic_ns())
         self.server = subprocess.Popen(
             [*under, self.program("knarrd"), "--config", self.conf],
             stdin=subprocess.DEVNULL,
@@ -186,9 +186,9 @@ class Lane:
 
     def awaits_primary(self):
         """Return true if the primary has failed at least twice, and the server will retry."""
-        return self.times_said("primary_away") > 1
+        return self.times_logged("primary_away") > 1
 
-    def times_said(self, event):
+    def times_logged(self, event):
         """Count the event in the log since the last start."""
         with open(self.log.name, "rb") as file:
             file.seek(self.log_start)
@@ -216,7 +216,7 @@ class Lane:
                          % (TIMEOUT_SECONDS, how, self.log_tail()))
         finally:
             self.server.stdout.close()
-            self.tell("m %d %s" % (time.monotonic_ns(), mark))
+            self.record("m %d %s" % (time.monotonic_ns(), mark))
             self.end_workload()
             self.server = None
         self.deaths += 1
@@ -268,31 +268,31 @@ class Lane:
 
     # ---- snapshots ---------------------------------------------------------------
 
-    def see(self, places, letter="s"):
+    def snapshot(self, places, letter="s"):
         """Take a snapshot of each (name, directory), and record it in the history. A file counts as a finished
         snapshot."""
-        self.shots += 1
+        self.snapshots += 1
         command = [self.program("history_snapshot")]
         lines = []
         at = time.monotonic_ns()
-        for who, place in places:
-            file = place if os.path.isfile(place) else "shot-%d-%s" % (self.shots, who)
+        for name, place in places:
+            file = place if os.path.isfile(place) else "shot-%d-%s" % (self.snapshots, name)
             if file != place:
                 command += [place, os.path.join(self.records, file)]
-            lines.append("%s %d %s %s" % (letter, at, who, file))
+            lines.append("%s %d %s %s" % (letter, at, name, file))
         if subprocess.run(command, stdin=subprocess.DEVNULL, env=self.environment).returncode != 0:
             raise Broken("no snapshot of %s" % places)
-        self.tell("\n".join(lines))
+        self.record("\n".join(lines))
 
-    def see_primary(self):
+    def snapshot_primary(self):
         if not self.is_redirected or self._fetch_all():
-            self.see([("primary", self.primary)])
+            self.snapshot([("primary", self.primary)])
             self.check_rows()
 
     def check_rows(self):
         """Check that the catalog has the size, time and hash of every file, and no other file."""
         key_file = not self.is_redirected and self.environment.get("KNARR_SNAPSHOT_KEY")
-        deadline = time.monotonic() + SETTLE_SECONDS
+        deadline = time.monotonic() + ROWS_SECONDS
         key = key_file and bytes.fromhex(pathlib.Path(key_file).read_text())
         while self.is_durable:
             try:
@@ -316,14 +316,14 @@ class Lane:
         got = subprocess.run([*client, "get", "-r", "viking://resources",
                               os.path.join(self.primary, "default", "resources")],
                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        told = subprocess.run([*client, "tree", "--all", "--json", "viking://resources"],
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        if got.returncode == 0 and told.returncode == 0:
-            for one in json.loads(told.stdout):  # modes that the umask took away
+        listing = subprocess.run([*client, "tree", "--all", "--json", "viking://resources"],
+                                 stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        if got.returncode == 0 and listing.returncode == 0:
+            for one in json.loads(listing.stdout):  # modes that the umask took away
                 os.chmod(os.path.join(self.primary, "default", one["uri"][len("viking://"):]), one["mode"])
             return True
         if not (self.fired() or self.wait_for_death(0.1)):
-            raise Broken("a client cannot download the files: %s%s" % (got.stderr, told.stderr))
+            raise Broken("a client cannot download the files: %s%s" % (got.stderr, listing.stderr))
         return False
 
     def fetch_store(self):
@@ -338,13 +338,13 @@ class Lane:
         except OSError as error:
             raise Broken("the bucket's objects form no tree: %s" % error)
 
-    def see_backups(self, after_cut=False):
+    def snapshot_backups(self, after_cut=False):
         self.fetch_store()
         if not after_cut:
-            self.see(self.backups)
+            self.snapshot(self.backups)
             return
         redone = [(name, self._redone(place)) for name, place in self.backups]
-        self.see(redone, "p")
+        self.snapshot(redone, "p")
         for _, copy in redone:
             shutil.rmtree(copy, ignore_errors=True)
 
@@ -362,13 +362,13 @@ class Lane:
 
     # ---- the end -----------------------------------------------------------------------
 
-    def settle(self, may_be_torn=False):
+    def recover_and_sync(self, may_be_torn=False):
         """Start a server without faults, and wait until all backups are in sync."""
         if not self.start():
             raise Broken("the server does not start again: %s" % self.log_tail())
-        self.see_primary()
+        self.snapshot_primary()
         if may_be_torn:
-            self.look_for_damage()
+            self.check_for_torn_files()
         self.wait_until_in_sync()
         if self.is_redirected and not self._fetch_all():
             raise Broken("a client cannot download the files: %s" % self.log_tail())
@@ -380,7 +380,7 @@ class Lane:
             stdin=subprocess.DEVNULL, capture_output=True, text=True,
         )
 
-    def look_for_damage(self):
+    def check_for_torn_files(self):
         """Raise Broken if the primary has a torn file. No backup copies such a file, so a wait for the backups would
         hang."""
         for _ in range(TIMEOUT_SECONDS):

@@ -27,31 +27,31 @@ def account_of(path):
     return parts[0] if len(parts) > 1 else "_system"
 
 
-def seal(root, path, plain):
+def encrypt_v1(root, path, plain):
     file_key, wrap_nonce, nonce = os.urandom(32), os.urandom(12), os.urandom(12)
     wrapped = AESGCM(account_key(root, account_of(path))).encrypt(wrap_nonce, file_key, None)
     return (b"OVE1" + struct.pack(">BBHHH", 1, 1, 48, 12, 12) + wrapped + wrap_nonce + nonce +
             AESGCM(file_key).encrypt(nonce, plain, None))
 
 
-def unseal(root, path, sealed):
-    assert sealed[:4] == b"OVE1", sealed[:4]
+def decrypt(root, path, stored):
+    assert stored[:4] == b"OVE1", stored[:4]
     key = AESGCM(account_key(root, account_of(path)))
-    if sealed[4] == 1:
-        file_key = key.decrypt(sealed[60:72], sealed[12:60], None)
-        return AESGCM(file_key).decrypt(sealed[72:84], sealed[84:], None)
-    assert sealed[4] == 2 and sealed[8:16] == key_id(root), sealed[:16]
-    file_key = AESGCM(key.decrypt(sealed[24:36], sealed[36:84], sealed[:24]))
-    bound = b"OVE1" + bytes((2, 0, sealed[6], 0))
-    step = (1 << sealed[6]) + 16
-    parts = [sealed[at:at + step] for at in range(HEADER, len(sealed), step)]
-    return b"".join(file_key.decrypt(sealed[16:23] + struct.pack(">IB", i, i == len(parts) - 1), part, bound)
+    if stored[4] == 1:
+        file_key = key.decrypt(stored[60:72], stored[12:60], None)
+        return AESGCM(file_key).decrypt(stored[72:84], stored[84:], None)
+    assert stored[4] == 2 and stored[8:16] == key_id(root), stored[:16]
+    file_key = AESGCM(key.decrypt(stored[24:36], stored[36:84], stored[:24]))
+    bound = b"OVE1" + bytes((2, 0, stored[6], 0))
+    step = (1 << stored[6]) + 16
+    parts = [stored[at:at + step] for at in range(HEADER, len(stored), step)]
+    return b"".join(file_key.decrypt(stored[16:23] + struct.pack(">IB", i, i == len(parts) - 1), part, bound)
                     for i, part in enumerate(parts))
 
 
-def opens(root, path, sealed):
+def can_decrypt(root, path, stored):
     try:
-        unseal(root, path, sealed)
+        decrypt(root, path, stored)
         return True
     except (InvalidTag, AssertionError):
         return False

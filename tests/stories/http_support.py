@@ -37,9 +37,9 @@ def serve(site, server=None, **more):
     """Configure and start a server with its gateway. `server` has the settings of that section."""
     more["knarr"] = {"http": True, **(more.get("knarr") or {})}
     site.configure(server={"port": 0, **(server or {})}, **more)
-    told = len(addresses(site))
+    known = len(addresses(site))
     site.start()
-    until(lambda: len(addresses(site)) > told, "the gateway is ready")
+    until(lambda: len(addresses(site)) > known, "the gateway is ready")
     await_gateway(site)
 
 

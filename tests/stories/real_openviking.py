@@ -27,8 +27,8 @@ def keywords(text):
 
 
 def embedding(text):
-    places = {zlib.crc32(word.encode()) % DIMENSION for word in keywords(text)} or {0}
-    return [(i in places) / len(places) ** 0.5 for i in range(DIMENSION)]
+    axes = {zlib.crc32(word.encode()) % DIMENSION for word in keywords(text)} or {0}
+    return [(i in axes) / len(axes) ** 0.5 for i in range(DIMENSION)]
 
 
 def reply(asked):
@@ -116,6 +116,6 @@ def listed(server, uri):
     return sorted(entry["name"] for entry in when_free(server, "GET", "fs/ls", uri=uri, output="original"))
 
 
-def settle(*servers):
+def await_idle(*servers):
     for server in servers:
         when_free(server, "POST", "system/wait", {})

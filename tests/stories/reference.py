@@ -129,8 +129,8 @@ class Tree:
             return self._fits(path) or "not_found", None
         if not self.is_directory(path):
             return "not_a_directory", None
-        return None, {below: self.told(below) for below in self.below(path) if below != path}
+        return None, {below: self.stat(below) for below in self.below(path) if below != path}
 
-    def told(self, path):
+    def stat(self, path):
         mode, content = self.entries[path]
         return mode, len(content or b""), content is None

@@ -8,7 +8,7 @@ import os
 import msgpack
 import zmq
 
-from envelope import unseal
+from envelope import decrypt
 from support import tree
 
 Row = collections.namedtuple("Row", "size sha256 mtime_ns")
@@ -48,7 +48,7 @@ def on_disk(directory, key=None):
     for name, content in tree(directory).items():
         path = "/" + os.fsdecode(name)
         if content is not None:
-            content = unseal(key, path, content) if key else content
+            content = decrypt(key, path, content) if key else content
             rows[path] = Row(len(content), hashlib.sha256(content).hexdigest(), os.stat(directory + path).st_mtime_ns % 2 ** 64)
     return rows
 

@@ -153,9 +153,9 @@ def after(site, act):
     def addresses():
         return re.findall(r"s3_ready url=(\S+)", site.logged())
 
-    told = len(addresses())
+    known = len(addresses())
     act()
-    return Client(until(lambda: addresses()[told:], "the S3 gateway is ready")[-1])
+    return Client(until(lambda: addresses()[known:], "the S3 gateway is ready")[-1])
 
 
 def serve(site, s3_api=None, top=None, **more):

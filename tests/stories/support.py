@@ -462,5 +462,5 @@ def main(stories):
     chosen = [(sentence, story) for sentence, story in stories if part in sentence]
     if not chosen:
         sys.exit("no sentence has '%s' in it" % part)
-    told = [run_story(programs, sentence, story) for sentence, story in chosen]
-    sys.exit(0 if all(told) else 1)
+    results = [run_story(programs, sentence, story) for sentence, story in chosen]
+    sys.exit(0 if all(results) else 1)

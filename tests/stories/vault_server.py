@@ -53,13 +53,13 @@ class VaultServer:
             def answer(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
                 with server.lock:
-                    status, told = server.heard(self.command, self.path, self.headers, body)
-                told = b"" if told is None else json.dumps(told).encode()
+                    status, reply = server.handle_request(self.command, self.path, self.headers, body)
+                reply = b"" if reply is None else json.dumps(reply).encode()
                 self.send_response(status)
                 self.send_header("Content-Type", "application/json")
-                self.send_header("Content-Length", str(len(told)))
+                self.send_header("Content-Length", str(len(reply)))
                 self.end_headers()
-                self.wfile.write(told)
+                self.wfile.write(reply)
 
             do_GET = do_POST = do_PUT = do_DELETE = answer
 
@@ -74,7 +74,7 @@ class VaultServer:
         self.http.shutdown()
         self.http.server_close()
 
-    def heard(self, method, path, headers, body):
+    def handle_request(self, method, path, headers, body):
         self.calls.append(method + " " + path)
         try:
             if not path.startswith("/v1/"):
@@ -86,8 +86,8 @@ class VaultServer:
             sent = json.loads(body) if body else {}
             if method == "GET" and body:
                 raise Refused(400, "a body with GET")
-            told = self.route(method, path[len("/v1/"):].split("/"), sent)
-            return (204, None) if told is None else (200, {"request_id": "1", "data": told})
+            reply = self.route(method, path[len("/v1/"):].split("/"), sent)
+            return (204, None) if reply is None else (200, {"request_id": "1", "data": reply})
         except Refused as refused:
             return refused.status, refused.body
 

@@ -36,8 +36,8 @@ def client(site):
     return knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS)
 
 
-def put(store, uri, content=b"x", **wish):
-    return store.put(io.BytesIO(content), uri, **wish)
+def put(store, uri, content=b"x", **options):
+    return store.put(io.BytesIO(content), uri, **options)
 
 
 def cause_of(function, *arguments):
@@ -186,8 +186,8 @@ def uploads_stay(site):
 # ---- s3:// as a name -----------------------------------------------------------------------------
 
 # Names on the disk, by URI.
-ODD = {"a/b": "a/b", "%=a": "%=a", "d/%": "d/%", "%%2E.": "%%2E.", "%x": "%%25x", ".sync_log.json": "%%2Esync_log.json",
-       "%7Bcalendar:day}": "{calendar:day}", "a%20b#?": "a%20b#?"}
+SPECIAL_NAMES = {"a/b": "a/b", "%=a": "%=a", "d/%": "d/%", "%%2E.": "%%2E.", "%x": "%%25x", ".sync_log.json": "%%2Esync_log.json",
+                 "%7Bcalendar:day}": "{calendar:day}", "a%20b#?": "a%20b#?"}
 
 
 def with_s3(site, **s3_api):
@@ -196,10 +196,10 @@ def with_s3(site, **s3_api):
     site.write_conf(json.dumps({**conf, "s3_api": {"listen": "127.0.0.1:0", "keys": keys, **s3_api}}))
 
 
-def put_odd(store):
-    for name in ODD:
+def put_special_names(store):
+    for name in SPECIAL_NAMES:
         put(store, "s3://pics/" + name, name.encode())
-    return {os.fsencode(path): name.encode() for name, path in ODD.items()}
+    return {os.fsencode(path): name.encode() for name, path in SPECIAL_NAMES.items()}
 
 
 def files(site, *parts):
@@ -207,7 +207,7 @@ def files(site, *parts):
 
 
 def commands(site):
-    expected = put_odd(started(site))
+    expected = put_special_names(started(site))
     site.write("note", "text")
     site.knarr("sync", "wait", "s3://pics/a")
     same((files(site, PRIMARY, "pics"), site.knarr("ls"), site.knarr("ls", "s3://")), (expected, "resources/\n", "pics/\n"))
@@ -240,7 +240,7 @@ def commands(site):
 
 
 def restores(site):
-    expected = put_odd(started(site, items=[backup("b1", site.path("b1"), keep_days=1)]))
+    expected = put_special_names(started(site, items=[backup("b1", site.path("b1"), keep_days=1)]))
     site.in_sync()
     time.sleep(0.05)  # longer than a tick of the kernel's clock
     before = datetime.datetime.now(datetime.timezone.utc).isoformat()

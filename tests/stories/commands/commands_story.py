@@ -125,7 +125,7 @@ SERVER = [
 ]
 
 
-def ask(site, commands, name="knarr"):
+def check_statuses(site, commands, name="knarr"):
     wrong = []
     for code, *words in commands:
         done = site.run(*words, name=name)
@@ -147,21 +147,21 @@ def serving(site):
     prepare(site)
     site.start()
     for commands in (FILES, TRANSFERS, LISTS, NAMES, REPLICATION):
-        ask(site, commands)
-    ask(site, [(0, "doctor")])
+        check_statuses(site, commands)
+    check_statuses(site, [(0, "doctor")])
     same(site.stop(), 0)
 
 
 def alone(site):
     prepare(site)
-    ask(site, WITHOUT_A_SERVER)
+    check_statuses(site, WITHOUT_A_SERVER)
 
 
 def server_words(site):
     prepare(site)
     site.start()
     same(site.stop(), 0)
-    ask(site, SERVER, "knarrd")
+    check_statuses(site, SERVER, "knarrd")
 
 
 def server_is_killed(site):

@@ -292,7 +292,7 @@ def small_backup(site):
 
 def not_mounted(site):
     """Doctor runs in a mount namespace with an empty /mnt."""
-    def look(conf, before):
+    def checks_for(conf, before):
         site.configure([backup("b1", conf)])
         done = subprocess.run(
             ["unshare", "-m", "sh", "-ec", "mount -t tmpfs none /mnt; mkdir /mnt/disk; %s; exec "
@@ -301,12 +301,12 @@ def not_mounted(site):
         same(done.returncode, 0, done.stdout + done.stderr)
         return {check["label"]: check for check in json.loads(done.stdout)["checks"]}
 
-    has(look("/mnt/disk/copies", "true")["Backup b1 mount"]["detail"], "nothing is mounted at /mnt/disk")
-    assert "Backup b1 mount" not in look("/mnt/disk/copies", "mount -t tmpfs none /mnt/disk")
-    assert "Backup b1 mount" not in look("/mnt/disk/copies", "touch /mnt/disk/file")
+    has(checks_for("/mnt/disk/copies", "true")["Backup b1 mount"]["detail"], "nothing is mounted at /mnt/disk")
+    assert "Backup b1 mount" not in checks_for("/mnt/disk/copies", "mount -t tmpfs none /mnt/disk")
+    assert "Backup b1 mount" not in checks_for("/mnt/disk/copies", "touch /mnt/disk/file")
     if os.path.exists("/etc/fstab"):
         table = site.steer("fstab", "/dev/sdz1 %s ext4 defaults 0 2" % site.path("disk"))
-        checks = look(site.path("disk/copies"), "mount --bind %s /etc/fstab" % table)
+        checks = checks_for(site.path("disk/copies"), "mount --bind %s /etc/fstab" % table)
         has(checks["Backup b1 mount"]["detail"], "disk is in /etc/fstab, and nothing is mounted there")
 
 
@@ -429,10 +429,10 @@ def stale_temporaries(site):
         with open(site.path(name), "w"):
             pass
     # Trash that could not be moved to the root.
-    aside = "data/viking/default/resources/.knarr~187aa8b5c0ffee00/sub"
-    os.makedirs(site.path(aside))
+    trash = "data/viking/default/resources/.knarr~187aa8b5c0ffee00/sub"
+    os.makedirs(site.path(trash))
     for name in ("file", ".knarr~3"):
-        with open(site.path(aside, name), "w"):
+        with open(site.path(trash, name), "w"):
             pass
     checks = finds(site, "Primary leftovers", "WARN", "temporaries: 3", "stages: 1")
     same(checks["Backup b1 leftovers"]["status"], "PASS")
@@ -445,7 +445,7 @@ def stale_temporaries(site):
     finds(site, "Primary leftovers", "PASS", "none in")
 
 
-def set_aside(site):
+def leftover_trash(site):
     site.configure()
     fill(site)
     os.makedirs(site.path("b1/.knarr~187aa8b5c0ffee00/sub"))
@@ -504,7 +504,7 @@ stories = [
     ("a backup with another marker is a failure", wrong_marker),
     ("an encrypted place under a plain configuration is a failure", encrypted),
     ("temporary files from a crash are a warning", stale_temporaries),
-    ("doctor reports trash, and the server's start deletes it", set_aside),
+    ("doctor reports trash, and the server's start deletes it", leftover_trash),
     ("a world-writable place is a warning", world_writable),
     ("too few open files fail, as the start does", few_files),
 ]

@@ -84,7 +84,7 @@ def services_for(text):
         yield more
 
 
-def told(text):
+def transcript_story(text):
     def story(site):
         with services_for(text) as more, new_machine(site, more) as shell:
             if "sudo " in text and "$ knarr init" not in text:
@@ -199,10 +199,10 @@ beginning, *recipes = document("docs/users/recipes.md").split("\n## ")
 stories = [("the comparison ignores only the parts that vary", comparison),
            ("README: a minimal configuration", readme), ("the status shows an unplugged disk", unplugged),
            ("the last lines of quickstart protect a user's own folder", after_quickstart),
-           ("the start of the S3 API", told(document("docs/reference/s3.md").split("\n## Settings")[0])),
+           ("the start of the S3 API", transcript_story(document("docs/reference/s3.md").split("\n## Settings")[0])),
            ("the programs understand every command of the reference", reference),
-           ("a newcomer's day", told(document("docs/users/first-day.md").split("\n## A copy on another machine")[0]))]
-stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes
+           ("a newcomer's day", transcript_story(document("docs/users/first-day.md").split("\n## A copy on another machine")[0]))]
+stories += [("recipe: " + recipe.split("\n")[0], transcript_story(beginning + "\n" + recipe)) for recipe in recipes
             if not NEEDS_PACKAGE.search(recipe)]
 
 if __name__ == "__main__":

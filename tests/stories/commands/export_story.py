@@ -6,7 +6,7 @@ import os
 import signal
 
 import paths  # noqa: F401
-from envelope import opens, seal
+from envelope import can_decrypt, encrypt_v1
 from support import backup, content_of, flaky, has, main, same, tree, until
 
 ROOT = "viking://resources/"
@@ -38,7 +38,7 @@ def exported(site):
     return done.stderr.decode()
 
 
-def the_next_start_takes_over(site):
+def the_next_start_imports(site):
     """Also after an OpenViking without backups, which leaves no sign."""
     put(in_primary(site, "_system/accounts.json"), ACCOUNTS)
     site.configure([portable(site)])
@@ -115,7 +115,7 @@ def backups_must_be_idle(site):
     has(site.refused("export"), "Start knarr")
 
 
-def findings_are_mended_first(site):
+def findings_are_repaired_first(site):
     site.configure()
     run_knarr(site, ("write", "a", "--content", "a"))
     for name, directory in ("primary", "data/viking"), ("b1", "b1"):
@@ -167,7 +167,7 @@ def openviking_reads(site, *names):
     for name in names:
         for root in ("data/viking", "b1")[:1 if name.startswith("/_system") else 2]:
             stored = content_of(site.path(root + name))
-            same((stored[:5], opens(key_of(site), name, stored)), (b"OVE1\1", True), root + name)
+            same((stored[:5], can_decrypt(key_of(site), name, stored)), (b"OVE1\1", True), root + name)
 
 
 APPLY = ("plan", "--apply", "--wait")
@@ -202,7 +202,7 @@ def retired_keys_are_replaced(site):
     """Also in OpenViking's own files, which the server does not change."""
     configure(site)
     run_knarr(site, ("write", ROOT + "a.txt", "--content", "a"))
-    put(in_primary(site, "_system/accounts.json"), seal(key_of(site), "/_system/accounts.json", ACCOUNTS.encode()))
+    put(in_primary(site, "_system/accounts.json"), encrypt_v1(key_of(site), "/_system/accounts.json", ACCOUNTS.encode()))
     site.knarr("key", "rotate")
     has(site.refused("export"), ROOT + "a.txt is encrypted with a retired key", "knarr plan --apply --wait")
     run_knarr(site, APPLY)
@@ -236,12 +236,12 @@ def names_must_be_text(site):
 
 
 main([
-    ("the start after an export imports the files", the_next_start_takes_over),
+    ("the start after an export imports the files", the_next_start_imports),
     ("redirected files come back first", redirected_files_come_back_first),
     ("only a clean stop is exported", only_a_clean_stop_is_exported),
     ("an unknown redirect stops the export", an_unknown_redirect_stops_the_export),
     ("backups must be idle", backups_must_be_idle),
-    ("findings are repaired first", findings_are_mended_first),
+    ("findings are repaired first", findings_are_repaired_first),
     ("risks are named", risks_are_named),
     ("large encrypted files are converted first", large_encrypted_files_are_converted),
     ("a redirected file is converted, too", a_redirected_file_is_converted_in_place),

@@ -10,7 +10,7 @@ import socket
 import subprocess
 
 import paths  # noqa: F401
-from envelope import seal
+from envelope import encrypt_v1
 from support import backup, content_of, flaky, has, main, same, tree, until
 
 QUICK = {"checkpoint_interval_ms": 100}
@@ -181,7 +181,7 @@ def params_were_ignored(site):
     put(site.path("data/_backups/b1/default/resources/a.zip"), "the only copy")
     put_map(site, "a.zip")
     path = in_primary(site, "default/resources/.redirect.json")
-    put(path, seal(root, "/default/resources/.redirect.json", content_of(path)))
+    put(path, encrypt_v1(root, "/default/resources/.redirect.json", content_of(path)))
     site.configure([{"name": "b1", "backend": "local", "params": {"workspace": site.path("b1")},
                      "encryption": {"enabled": False}}], agfs=ZIP)
     site.write_conf(json.dumps({**json.loads(content_of(site.conf)),

@@ -57,7 +57,7 @@ class Journey:
         self.server.headers = {"X-API-Key": self.user_key}
 
     def stop_openviking(self):
-        openviking.settle(self.server)
+        openviking.await_idle(self.server)
         openviking.stop(self.server)
 
     def openviking_writes(self, files):

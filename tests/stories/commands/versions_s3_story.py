@@ -12,7 +12,7 @@ from restore_story import lose
 from s3_story import on, store
 from services import Ceph
 from support import content_of, has, main, same, tree, until
-from versions_story import ROOT, files, moment, round_trip, seen
+from versions_story import ROOT, files, moment, round_trip, browse_the_past
 
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
@@ -80,7 +80,7 @@ def versioned(site, service):
     until(lambda: "enable versioning" in site.knarr("sync", "status"), "the backup is down, with the reason")
     set_up(service, service.bucket, "versioning", VERSIONING)
     round_trip(site)
-    seen(site)
+    browse_the_past(site)
     long_history(site, service)
     has(site.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
     has(site.refused("prune", "b", "--versions-before", "1d", "--yes"), "lifecycle rule")
@@ -107,7 +107,7 @@ def locked(site, service):
     encrypt(site, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
     site.start()
     round_trip(site)
-    seen(site, envelope=100)
+    browse_the_past(site, envelope=100)
     site.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
     same(site.stop(), 0)
     has(site.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")

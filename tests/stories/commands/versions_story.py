@@ -91,7 +91,7 @@ def now():
     return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
 
-def seen(site, name="b", envelope=0):
+def browse_the_past(site, name="b", envelope=0):
     """A version counts from its change, not from the file's time or from the time of its copy."""
     for path, mtime in ("old", 1577836800), ("sub/future", 4102444800):
         os.makedirs(site.path("in/sub"), exist_ok=True)
@@ -140,7 +140,7 @@ def on_a_disk(site):
     site.configure([keeping(site)])
     site.start()
     round_trip(site)
-    seen(site)
+    browse_the_past(site)
     same([content_of(path) for path in glob.glob(site.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))],
          [b"precious"])
     same(os.stat(site.path("b/.knarr-versions")).st_mode & 0o777, 0o700)
@@ -161,7 +161,7 @@ def encrypted(site):
     encrypt(site, keeping(site))
     site.start()
     round_trip(site)
-    seen(site, envelope=100)
+    browse_the_past(site, envelope=100)
     (kept,) = glob.glob(site.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))
     assert b"precious" not in content_of(kept)
 
@@ -171,7 +171,7 @@ def at_a_worker(site):
     site.start()
     worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
     round_trip(site, "far")
-    seen(site, "far")
+    browse_the_past(site, "far")
     has(site.refused("prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config FILE --versions-before")
     for more, left in ([], 4), (["--yes"], 1):
         subprocess.run([worker.process.args[0], "--config", worker.conf, "--versions-before", "0s", *more], check=True)
@@ -199,7 +199,7 @@ def on_exfat(site):
     site.configure([backup("b", site.path("disk/b"), keep_days=7)])
     site.start()
     round_trip(site)
-    seen(site)
+    browse_the_past(site)
 
 
 def redirected(site):
@@ -462,7 +462,7 @@ def pruned(site):
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
-def who_frees(site):
+def permission_to_prune(site):
     def prune(user, *more):
         return site.run("prune", "b", "--versions-before", "0s", *more, user=user, group=65534, extra_groups=[])
 
@@ -526,7 +526,7 @@ stories = [
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
-    ("only root and the server's user free versions, and the log names the user", who_frees),
+    ("only root and the server's user free versions, and the log names the user", permission_to_prune),
 ]
 
 if __name__ == "__main__":

@@ -196,7 +196,7 @@ def no_plain_hash_of_a_backup(site):
     same(files_with_hashes(site, contents), [])
 
 
-def taken_over(site):
+def imported(site):
     for name in "read", "repaired":
         create(at(site, PRIMARY, name), b"pay 100")
     begin(site)
@@ -320,7 +320,7 @@ def parts_of_a_damaged_file(site):
         same(content_of(at(site, "b1", name)) == content, True, name)
 
 
-def former_keeper(site):
+def former_holder(site):
     begin(site, agfs=pdf_to("b1", "b2"))
     put(site, "a.pdf", b"pay 100")
     site.knarr("plan", "--apply", "--wait")
@@ -449,7 +449,7 @@ def outdated_by_a_map(site):
 # ---- set aside -----------------------------------------------------------------------------------
 
 
-def edits_are_kept(site):
+def edits_are_set_aside(site):
     if os.geteuid() == 0:
         site.run_as_nobody()
     begin(site)
@@ -482,7 +482,7 @@ stories = [
     ("every change leaves the SHA-256 of an encrypted file, and a new key keeps the hash", encrypted_hashes),
     ("an encrypted workspace shows no hash, not even an older one", no_plain_hash),
     ("after encryption, a backup's manifest and index show no plain hash", no_plain_hash_of_a_backup),
-    ("existing files get rows and hashes, and can be repaired", taken_over),
+    ("existing files get rows and hashes, and can be repaired", imported),
     ("the scan after a restore does not record damage", scan_after_a_restore),
     ("an encrypted copy of another file is neither served nor used", swapped),
     ("a right copy is used while its mode or name is pending", pending_mode_and_name),
@@ -490,7 +490,7 @@ stories = [
     ("no append builds on damage, also without checksums", no_change_builds_on_damage),
     ("a huge file is verified, too", huge_file),
     ("a change of a part first repairs a damaged file", parts_of_a_damaged_file),
-    ("a former target keeps the content until the remaining copy is verified", former_keeper),
+    ("a former target keeps the content until the remaining copy is verified", former_holder),
     ("an exclude removes a copy only after the primary's file is verified", excluded),
     ("a new time alone is no damage, and is recorded", touched),
     ("a refused change leaves true rows", refused_changes),
@@ -499,7 +499,7 @@ stories = [
     ("a comparison keeps right copies, and sets wrong copies aside", comparison),
     ("a directory on a backup is not replaced by a comparison", directory_in_the_way),
     ("a file that a map of OpenViking outdates is set aside", outdated_by_a_map),
-    ("bytes that a repair replaces are set aside, counted, listed and pruned", edits_are_kept),
+    ("bytes that a repair replaces are set aside, counted, listed and pruned", edits_are_set_aside),
 ]
 
 if __name__ == "__main__":

@@ -18,26 +18,26 @@ JUMPS = ("-1h", "+1h", "-10y", "+10y", "2001-01-01 00:00:00")  # the last one st
 JUMPS_UNDER_LOAD = 200
 
 
-def turn(site, to):
+def set_clock(site, to):
     with open(site.path("clock.new"), "w") as file:
         file.write(to + "\n")
     os.rename(site.path("clock.new"), site.path("clock"))
 
 
 def start(site, at="+0"):
-    site.server_environment = turned(site, at)
+    site.server_environment = fake_clock_environment(site, at)
     return site.start()
 
 
-def turned(site, at="+0"):
+def fake_clock_environment(site, at="+0"):
     """Return the environment for a program whose wall clock comes from the file "clock"."""
-    turn(site, at)
+    set_clock(site, at)
     return {
         "LD_PRELOAD": LIBRARIES[0], "FAKETIME_TIMESTAMP_FILE": site.path("clock"),
         "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
 
 
-class Turning:
+class JumpingClock:
     """Makes the clock jump all the time, inside a `with`."""
 
     def __init__(self, site, jumps=1 << 30):
@@ -49,7 +49,7 @@ class Turning:
         chance = random.Random(1)
         while self.left > 0:
             self.left -= 1
-            turn(self.site, chance.choice(JUMPS))
+            set_clock(self.site, chance.choice(JUMPS))
             time.sleep(0.02)
 
     def __enter__(self):
@@ -66,7 +66,7 @@ def one_flaky(site, line="", knarr=None, **backups):
     site.configure([flaky("b1", site.path("b1"), control)], knarr=knarr, **backups)
 
 
-def is_really_turned(site):
+def clock_is_faked(site):
     """Otherwise the stories below would show nothing."""
     site.configure()
     start(site, "2001-01-01 00:00:00")
@@ -78,9 +78,9 @@ def is_really_turned(site):
 def under_load(site):
     site.configure(sync_type="sync", write_ack_count=1)
     start(site)
-    with Turning(site, JUMPS_UNDER_LOAD) as turning:
+    with JumpingClock(site, JUMPS_UNDER_LOAD) as clock:
         clients = site.workload("--acks", "1")
-        until(lambda: turning.left <= 0, "all jumps")
+        until(lambda: clock.left <= 0, "all jumps")
     site.check_history(clients)
 
 
@@ -101,7 +101,7 @@ def waits_are_exact(site):
         assert took > 0.55, took
         return took < 2
 
-    with Turning(site):
+    with JumpingClock(site):
         for i in range(5):
             until(lambda: is_in_time(i), "a wait that ends in its time")
     site.steer("control", "")
@@ -127,7 +127,7 @@ def no_retry_storm(site):
     site.write("viking://resources/bad", "bad")
     until(lambda: site.status()["quarantined"] == 1, "one path in quarantine")
     time.sleep(1)  # until the waits have grown to 400 ms
-    with Turning(site):
+    with JumpingClock(site):
         failures, seconds = failures_in(site, 2)
     assert 1 <= failures <= seconds / 0.4 + 1, (failures, seconds)
     site.steer("control", "change down")
@@ -135,7 +135,7 @@ def no_retry_storm(site):
         site.write("viking://resources/f%d" % i, "b")
     until(lambda: site.status()["state"] == "down", "down")
     time.sleep(1)  # until the waits have grown to 400 ms
-    with Turning(site):
+    with JumpingClock(site):
         failures, seconds = failures_in(site, 3)
     assert 2 <= failures <= seconds / 0.4 * 2 + 1, (failures, seconds)
 
@@ -177,7 +177,7 @@ def turned_between_starts(site):
 
 
 stories = [
-    ("libfaketime really changes the server's clock", is_really_turned),
+    ("libfaketime really changes the server's clock", clock_is_faked),
     ("200 jumps under load break no promise", under_load),
     ("a wait ends in its time however the clock jumps", waits_are_exact),
     ("a clock that jumps makes no retry storm", no_retry_storm),

@@ -31,7 +31,7 @@ systemctl() { (set -a; . %(EnvironmentFile)s; exec %(ExecStart)s) >>rclone.log 2
 """ % UNIT
 SSHD = "/usr/sbin/sshd"
 LARGE = 20 << 20  # three parts
-ODD_NAMES = "a b", "é+%20&<x>.txt", "100%", "q?#=;", "'$(x)\"", " edge ", "dot.", "日本語", "n" * 200
+SPECIAL_NAMES = "a b", "é+%20&<x>.txt", "100%", "q?#=;", "'$(x)\"", " edge ", "dot.", "日本語", "n" * 200
 DOWNLOADS = tempfile.TemporaryDirectory(prefix="knarr-story-")
 find_rclone = functools.cache(lambda: registries.rclone(DOWNLOADS.name))
 
@@ -128,7 +128,7 @@ def change(site, *commands):
 def fill(site):
     os.makedirs(site.path("in/odd"))
     os.makedirs(site.path("in/many"))
-    sizes = {"empty": 0, "small": 100, "medium": 600000, "large": LARGE, **{"odd/" + name: 10 for name in ODD_NAMES},
+    sizes = {"empty": 0, "small": 100, "medium": 600000, "large": LARGE, **{"odd/" + name: 10 for name in SPECIAL_NAMES},
              **{"many/%d" % number: number for number in range(50)}}
     for name, size in sizes.items():
         with open(site.path("in", name), "wb") as file:
@@ -159,7 +159,7 @@ def lose_and_restore(site, cloud):
     same(seen_by_client(site), before)
 
 
-def life(site, cloud):
+def change_and_restore(site, cloud):
     fill(site)
     change(site, "mv a/large a/moved", "mv a b", "chmod 600 b/small", "chmod 600 b/moved", "rm -r b/many",
            "write b/many --content file", "rm b/medium", "write b/medium/x --content directory")
@@ -182,16 +182,16 @@ def life(site, cloud):
 
 def plain(site):
     with served(site) as cloud:
-        stranger = http.client.HTTPConnection("127.0.0.1", cloud.s3_port, timeout=10)
-        stranger.request("GET", "/knarr/.knarr-place")
-        assert stranger.getresponse().status in (400, 403)
-        life(site, cloud)
+        anonymous = http.client.HTTPConnection("127.0.0.1", cloud.s3_port, timeout=10)
+        anonymous.request("GET", "/knarr/.knarr-place")
+        assert anonymous.getresponse().status in (400, 403)
+        change_and_restore(site, cloud)
         same(cloud.files(), seen_by_client(site))
 
 
 def encrypted(site):
     with served(site, "encryption.enabled", "true", "encryption.local.key_file", site.path("master.key")) as cloud:
-        life(site, cloud)
+        change_and_restore(site, cloud)
         same(cloud.files().keys(), seen_by_client(site).keys())
         assert content_of(site.path("in/large"))[:32] not in content_of(cloud.root + "/default/resources/c/moved")
 

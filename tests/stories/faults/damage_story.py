@@ -100,7 +100,7 @@ def wrong(reads, clients):
     return [read.name for read in reads if not read.is_right(clients)]
 
 
-def await_mended(site, reads, where):
+def await_repaired(site, reads, where):
     until(lambda: all(content_of(read.at(site, where)) == read.content for read in reads), "the files are written again")
 
 
@@ -111,7 +111,7 @@ def on_the_primary(site):
         rot(read.at(site, PRIMARY), read.middle)
         rot(read.at(site, FIRST), read.middle)
     same(wrong(reads, clients), [])
-    await_mended(site, reads, PRIMARY)
+    await_repaired(site, reads, PRIMARY)
     has(site.logged(), "file_damaged", "mending")
 
 
@@ -122,7 +122,7 @@ def unchecked_on_the_primary(site):
         rot(without_checksums(read.at(site, PRIMARY)), read.middle)
         rot(without_checksums(read.at(site, FIRST)), read.middle)
     same(wrong(reads, clients), [])
-    await_mended(site, reads, PRIMARY)
+    await_repaired(site, reads, PRIMARY)
 
 
 def on_a_backup(site):
@@ -139,7 +139,7 @@ def on_a_backup(site):
         until(lambda: read.is_right(clients) and hits() > before, "the backup answers")
         rot(read.at(site, FIRST), read.middle)
         same(wrong([read], clients), [])
-        await_mended(site, [read], FIRST)
+        await_repaired(site, [read], FIRST)
 
 
 def redirected(site):
@@ -161,7 +161,7 @@ def cut(site):
     for read in reads:
         shorten(read.at(site, PRIMARY), read.middle if read.part else 0)
     same(wrong(reads, clients), [])
-    await_mended(site, reads, PRIMARY)
+    await_repaired(site, reads, PRIMARY)
 
 
 def repaired_meanwhile(site):
@@ -241,7 +241,7 @@ def appended(site):
     same(site.run("read", ROOT + "log", "--offset", str(len(LARGE) - 1)).stdout, LARGE[-1:] + b"ab")
 
 
-def wrong_lender(site):
+def wrong_source(site):
     site.configure(two(site))
     site.start()
     files = {"short": SMALL, "other": SMALL, "large": LARGE}
@@ -340,7 +340,7 @@ stories = [
     ("no download replaces a file with damaged bytes", good_file_stays),
     ("damage is not copied", not_copied),
     ("an append does not make damage right", appended),
-    ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
+    ("a wrong copy without checksums does not replace a damaged file", wrong_source),
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
     ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),

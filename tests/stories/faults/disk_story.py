@@ -167,7 +167,7 @@ def small_ext4(site, *options):
         subprocess.run(["umount", path], check=True)
 
 
-def goes_on(site, name):
+def serves_without_space(site, name):
     """Assert that writes fail, but that reads, removals and a reload work. The reload waits for a checkpoint."""
     has(site.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
     has(site.refused("put", site.path("large"), ROOT + "new"), "space")
@@ -188,12 +188,12 @@ def filled_by_another_program(what, *options, survives_crash=True):
                 site.write(ROOT + name + "/a", "kept")
                 site.write(ROOT + name + "/b/c", "kept", "--wait")
             use_up(other, what)
-            goes_on(site, "running")
+            serves_without_space(site, "running")
             use_up(other, what)
             same(site.stop(), 0)
             use_up(other, what)
             site.start()
-            goes_on(site, "stopped")
+            serves_without_space(site, "stopped")
             shutil.rmtree(other)
             site.write(ROOT + "last", "x" * 60000)
             if survives_crash:
@@ -201,7 +201,7 @@ def filled_by_another_program(what, *options, survives_crash=True):
                 use_up(other, what)
                 site.start()
                 use_up(other, what)
-                goes_on(site, "killed")
+                serves_without_space(site, "killed")
             same(len(site.knarr("read", ROOT + "last")), 60000)
             site.in_sync()
             same(replica(site, "b1"), tree(site.path("data/viking/default/resources")))

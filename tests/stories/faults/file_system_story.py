@@ -13,7 +13,7 @@ from repair_story import rot
 from support import backup, content_of, has, main, needs_no_worker, same, tree, until
 
 OLD_NS = 1  # as a Nix store has it; exFAT begins in 1980
-ODD_NS = 1234567891987654321
+PRECISE_NS = 1234567891987654321
 
 
 def on_disk(site, file_system):
@@ -23,7 +23,7 @@ def on_disk(site, file_system):
 
 def older_files(site, directory):
     os.makedirs(directory)
-    for name, mtime_ns in (("old", OLD_NS), ("odd", ODD_NS), ("1930", -ODD_NS)):
+    for name, mtime_ns in (("old", OLD_NS), ("odd", PRECISE_NS), ("1930", -PRECISE_NS)):
         path = os.path.join(directory, name)
         with open(path, "w") as file:
             file.write(name)
@@ -79,7 +79,7 @@ def primary_on(file_system):
     return story
 
 
-def mended_from_exfat(site):
+def repaired_from_exfat(site):
     on_disk(site, "exfat")
     site.start()
     site.write("viking://resources/a", "good", "--wait")
@@ -102,7 +102,7 @@ def names_that_collide(site):
     same(content_of(site.path("disk/usb/default/resources/notes")), b"lower")
 
 
-def names_that_cannot_be(site):
+def invalid_names(site):
     on_disk(site, "exfat")
     site.start()
     site.write("viking://resources/report", "precious", "--wait")
@@ -118,7 +118,7 @@ def names_that_cannot_be(site):
          {b"report 10.30": b"precious", b"other": b"goes on"})
 
 
-def closed_directories(site):
+def read_only_directories(site):
     site.run_as_nobody()
     site.configure()
     os.makedirs(site.path("source/module/sub"))
@@ -135,8 +135,8 @@ def closed_directories(site):
     same(len(tree(stored)), 5)
     site.knarr("rm", "-r", "viking://resources/source", "--wait")
     same(site.stop(), 0)  # a stop removes the intake logs
-    for kept in ("b1", "data/viking"):
-        for here, _, files in os.walk(site.path(kept)):
+    for root in ("b1", "data/viking"):
+        for here, _, files in os.walk(site.path(root)):
             for name in files:
                 assert b"private" not in content_of(os.path.join(here, name)), (here, name)
 
@@ -173,11 +173,11 @@ stories = [
     ("an exFAT disk of root gets the advice to mount it for the user", mounted_for_root),
     ("a primary may be on exFAT", primary_on("exfat")),
     ("a primary may be on NTFS", primary_on("ntfs")),
-    ("a copy with a coarse time replaces damaged bytes", mended_from_exfat),
+    ("a copy with a coarse time replaces damaged bytes", repaired_from_exfat),
     ("a case-insensitive backup refuses the second of two names that collide", names_that_collide),
     ("a renamed file keeps its old name on a disk that refuses the new name",
-     names_that_cannot_be),
-    ("read-only directories are copied and removed completely", closed_directories),
+     invalid_names),
+    ("read-only directories are copied and removed completely", read_only_directories),
     ("a disk that comes back is used again", disk_that_comes_back),
     ("a primary whose directory is gone refuses writes, and the server goes on", primary_that_goes),
 ]

@@ -44,10 +44,10 @@ def grew_little(server, before, what, virtual=GROWTH_VIRTUAL, resident=GROWTH_RE
 # ---- peers and clients -------------------------------------------------------------------------
 
 
-def raw(site, *said):
+def raw(site, *pieces):
     peer = socket.socket(socket.AF_UNIX)
     peer.connect(site.path("data/.knarr/knarr.sock"))
-    peer.sendall(b"".join(said))
+    peer.sendall(b"".join(pieces))
     return peer
 
 
@@ -72,22 +72,22 @@ class Client:
         self.socket.rcvhwm = 1
         self.socket.rcvbuf = 4096
         self.socket.connect(site.endpoint())
-        self.say("GREET", 1, "hostile", "", "")
-        same(self.hear()[0], "WELCOME")
+        self.send_message("GREET", 1, "hostile", "", "")
+        same(self.receive()[0], "WELCOME")
 
-    def say(self, *fields, body=None):
+    def send_message(self, *fields, body=None):
         frames = [msgpack.packb(fields)] + ([body] if body is not None else [])
         self.socket.send_multipart(frames)
 
-    def hear(self):
+    def receive(self):
         assert self.socket.poll(TIMEOUT_SECONDS * 1000), "no answer"
         header = self.socket.recv_multipart()[0]
         return msgpack.unpackb(header)
 
     def ping(self):
         begun = time.monotonic()
-        self.say("PING", 1)
-        same(self.hear()[:3], ["ANSWER", 1, 0])
+        self.send_message("PING", 1)
+        same(self.receive()[:3], ["ANSWER", 1, 0])
         return time.monotonic() - begun
 
     def is_served(self):
@@ -234,18 +234,18 @@ def an_open_connection_does_not_delay_the_end(site):
     server, client = begin(site)
     peers = [raw(site, GREETING[:i]) for i in range(PEERS)]
     for i in range(500):
-        client.say("READ", 10 + i, "viking://resources/large", 0, MIB, 0, 0, 0, 0)
+        client.send_message("READ", 10 + i, "viking://resources/large", 0, MIB, 0, 0, 0, 0)
     same(site.stop(), 0)
     for peer in peers:
         peer.close()
 
 
-def reads_that_nobody_reads(site):
+def unread_contents(site):
     server, client = begin(site)
     greedy = Client(site)
     before = memory(server)
     for i in range(10000):
-        greedy.say("READ", 10 + i, "viking://resources/large", i % 3 * MIB, MIB, 0, 0, 0, 0)
+        greedy.send_message("READ", 10 + i, "viking://resources/large", i % 3 * MIB, MIB, 0, 0, 0, 0)
     pings = []
     end = time.monotonic() + 3
     while time.monotonic() < end:
@@ -257,7 +257,7 @@ def reads_that_nobody_reads(site):
     site.write("viking://resources/b.txt", "b")
     contents = set()
     while len(contents) < 1024:  # the client now reads, and gets the answers within its limit
-        tag, number, *_ = greedy.hear()
+        tag, number, *_ = greedy.receive()
         if tag == "CONTENT":
             contents.add(number)
     same(contents, set(range(10, 1034)))
@@ -266,27 +266,27 @@ def reads_that_nobody_reads(site):
     same(site.stop(), 0)
 
 
-def answers_that_nobody_reads(site):
+def unread_answers(site):
     server, client = begin(site)
     mute = Client(site)
     before = memory(server)
     for i in range(100000):
-        mute.say("PING", 10 + i)
+        mute.send_message("PING", 10 + i)
     client.is_served()
     grew_little(server, before, "100,000 unread PINGs", resident=8 * MIB)
     mute.close()
     same(site.stop(), 0)
 
 
-def credit_that_nobody_reads(site):
+def unread_credit(site):
     server, client = begin(site)
     mute = Client(site)
     unknown = default = 2 ** 64 - 1
-    mute.say("WRITE", 5, "viking://resources/slow", 0, 0, unknown, 0, default, 0, 0, body=b"x")
+    mute.send_message("WRITE", 5, "viking://resources/slow", 0, 0, unknown, 0, default, 0, 0, body=b"x")
     before = memory(server)
     for i in range(1, 50000):
-        mute.say("DATA", 5, i, 0, body=b"x")
-    mute.say("DATA", 5, 50000, 1, body=b"x")
+        mute.send_message("DATA", 5, i, 0, body=b"x")
+    mute.send_message("DATA", 5, 50000, 1, body=b"x")
     until(lambda: os.path.exists(site.path("b1/default/resources/slow")), "the replica")
     same(os.path.getsize(site.path("b1/default/resources/slow")), 50001)
     grew_little(server, before, "50,000 pieces", resident=16 * MIB)
@@ -303,7 +303,7 @@ main([
     ("connections above the limit are closed until other connections end", more_than_may_connect),
     ("a connection left open does not delay the end", an_open_connection_does_not_delay_the_end),
     ("10,000 unread READs cost at most 64 MiB, and delay no other client",
-     reads_that_nobody_reads),
-    ("unread answers take bounded memory", answers_that_nobody_reads),
-    ("unread credit takes bounded memory", credit_that_nobody_reads),
+     unread_contents),
+    ("unread answers take bounded memory", unread_answers),
+    ("unread credit takes bounded memory", unread_credit),
 ])

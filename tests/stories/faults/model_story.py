@@ -48,7 +48,7 @@ def configure(site):
         knarr={"durability": "process", "checkpoint_interval_ms": 300, "breaker_max_ms": 50})
 
 
-def holders(path, content):
+def places_of(path, content):
     if path.lower().endswith(".zip"):
         return ("one", "two")
     if len(content) > MIB:
@@ -96,9 +96,9 @@ class Lane:
 
     def change(self, tag, cause, *fields, body=b""):
         """Return a request that changes the tree. `cause` is the model's answer."""
-        def judge(answer, answered, _):
+        def check(answer, answered, _):
             same((answer, answered[2]), ("ANSWER", cause or "none"), answered[3])
-        return tag, (*fields, 2**64 - 1, 0, 0), body, judge
+        return tag, (*fields, 2**64 - 1, 0, 0), body, check
 
     def write(self, path):
         how, offset, data = self.chance.choice(list(HOW)), self.chance.choice((0, 5, 4000)), self.bytes()
@@ -133,36 +133,36 @@ class Lane:
         offset, length = self.chance.choice((0, 0, 3, 9000)), self.chance.choice((10, 1 << 17))
         cause, content = self.tree.read(path, offset, length)
 
-        def judge(answer, answered, body):
+        def check(answer, answered, body):
             if cause:
                 same((answer, answered[2]), ("ANSWER", cause))
             else:
                 same((answer, body), ("CONTENT", content))
                 same(answered[2], len(self.tree.content(path)), "size")
-        return "READ", (self.uri(path), offset, length, 0, 0, 0, 0), b"", judge
+        return "READ", (self.uri(path), offset, length, 0, 0, 0, 0), b"", check
 
     def stat(self, path):
-        def judge(answer, answered, body):
+        def check(answer, answered, body):
             if self.tree.is_there(path):
-                same(self.told(body), {path: self.tree.stat(path)})
+                same(self.parse_entries(body), {path: self.tree.stat(path)})
             else:
                 same((answer, answered[2]), ("ANSWER", "not_found"))
-        return "STAT", (self.uri(path),), b"", judge
+        return "STAT", (self.uri(path),), b"", check
 
     def list(self, path):
         path = "" if self.chance.random() < 0.7 else path
         cause, found = self.tree.list(path)
 
-        def judge(answer, answered, body):
+        def check(answer, answered, body):
             if cause:
                 same((answer, answered[2]), ("ANSWER", cause))
             elif answered[2]:  # a busy server ends a page early
-                assert self.told(body).items() <= found.items(), "%s is no part of %s" % (self.told(body), found)
+                assert self.parse_entries(body).items() <= found.items(), "%s is no part of %s" % (self.parse_entries(body), found)
             else:
-                same(self.told(body), found)
-        return "LIST", (self.uri(path), "", 10000, 0, 1), b"", judge
+                same(self.parse_entries(body), found)
+        return "LIST", (self.uri(path), "", 10000, 0, 1), b"", check
 
-    def told(self, body):
+    def parse_entries(self, body):
         found, unpacker = {}, msgpack.Unpacker()
         unpacker.feed(body)
         for _, uri, is_directory, mode, size, _ in unpacker:
@@ -195,7 +195,7 @@ class Clients:
             self.knarr.send("DATA", id, offset, int(offset + len(piece) == len(body)), body=piece)
         self.asked[id] = lane
 
-    def hear(self):
+    def receive(self):
         """Check the next answer. Return its lane, or None if the request was sent again."""
         while True:
             until(lambda: self.knarr.socket.poll(1000) or self.site.servers[-1].poll() is not None,
@@ -223,11 +223,11 @@ class Clients:
         return lane
 
 
-def begin_trouble(site, chance):
-    trouble = chance.choice(("", "all down", "change fail retry io", "flush lose retry io", "all slow 3"))
+def begin_fault(site, chance):
+    fault = chance.choice(("", "all down", "change fail retry io", "flush lose retry io", "all slow 3"))
     for name in ("one", "two"):
         site.steer(name + ".control", "")
-    site.steer(chance.choice(("one", "two")) + ".control", trouble)
+    site.steer(chance.choice(("one", "two")) + ".control", fault)
 
 
 def found_in(clients, lane):
@@ -241,7 +241,7 @@ def found_in(clients, lane):
             assert failure.cause == "not_found", failure
             return {}
         body += page
-    for path, (mode, size, is_directory) in lane.told(body).items():
+    for path, (mode, size, is_directory) in lane.parse_entries(body).items():
         content = None if is_directory else b""
         while content is not None and len(content) < size:
             knarr.request("READ", lane.uri(path), len(content), knarr.chunk, 0, 0, 0, 0)
@@ -257,7 +257,7 @@ def brief(contents, path):
         "%d bytes %r" % (len(content), content[:8])
 
 
-def unlike(found, wanted):
+def differences(found, wanted):
     """{path: (found, wanted)}"""
     modes = [{path: mode for path, (mode, _) in entries.items()} for entries in (found, wanted)]
     contents = [{path: content for path, (_, content) in entries.items()} for entries in (found, wanted)]
@@ -280,7 +280,7 @@ def kill(site, clients):
         found = found_in(clients, lane)
         before, after = without_top(lane.tree), without_top(lane.next)
         assert found in (before, after), "%s after a kill in %s %s: not as before: %s, nor as after: %s" % (
-            lane.name, *lane.request[:2], unlike(found, before), unlike(found, after))
+            lane.name, *lane.request[:2], differences(found, before), differences(found, after))
         if found != before:
             lane.tree = lane.next
 
@@ -299,7 +299,7 @@ def places_are_right(site, lanes):
             full = (lane.name + ("/" + path if path else "")).encode()
             if content is None:
                 directories.add(full)
-            for where in holders(path, content) if content is not None else ():
+            for where in places_of(path, content) if content is not None else ():
                 wanted[where][full] = content
     for where, files in wanted.items():
         root = site.path("data/viking" if where == "primary" else where, "default/resources")
@@ -330,12 +330,12 @@ def as_the_model_says(site):
             lane.choose()
             clients.ask(lane)
         while done < next_kill:
-            lane = clients.hear()
+            lane = clients.receive()
             if not lane:
                 continue
             done += 1
             if done % 500 == 0:
-                begin_trouble(site, chance)
+                begin_fault(site, chance)
             lane.choose()
             clients.ask(lane)
         kill(site, clients)

@@ -79,8 +79,8 @@ def flickers(site, receiver):
     os.mkdir(site.path("bin"))
     for name in "knarrd", "knarr-worker":
         shutil.copy(os.path.join(site.programs, name), site.path("bin"))
-    site.steer("results", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if look == "+" else [{**problem, "text": str(n)}]})
-                                  for n, look in enumerate(results, 1)))
+    site.steer("results", "\n".join(json.dumps({"backups": 1, "pending": n, "items": [] if result == "+" else [{**problem, "text": str(n)}]})
+                                  for n, result in enumerate(results, 1)))
     os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 results; sed -i 1d results"), 0o755)
     site.programs = site.path("bin")
     start(site, receiver.url)
@@ -162,7 +162,7 @@ def travels(pauses):
         clock_story.start(site, "-30d")
         site.write("viking://resources/a", "a")
         becomes(site, "idle")
-        clock_story.turn(site, "+0")
+        clock_story.set_clock(site, "+0")
         if pauses:
             site.knarr("sync", "pause", "b1")
         os.rename(site.path("usb"), site.path("bag"))
@@ -175,7 +175,7 @@ def travels(pauses):
         has(site.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
             'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
-        clock_story.turn(site, "+8d")
+        clock_story.set_clock(site, "+8d")
         has(site.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
         os.rename(site.path("bag"), site.path("usb"))
         site.knarr("sync", "resume", "b1")

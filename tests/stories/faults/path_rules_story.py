@@ -39,10 +39,10 @@ def lies_on(site, folder, wanted):
           "%s is on '%s'" % (folder, wanted))
 
 
-def settles(site, folder, wanted):
-    keepers = [] if "primary" in wanted else wanted.split()
-    until(lambda: all(len(glob.glob(site.path(name, ".knarr-kept/*"))) == len(FILES) * (name in keepers) for name in "ab"),
-          "only %s keep %s" % (keepers, folder))
+def await_placement(site, folder, wanted):
+    holders = [] if "primary" in wanted else wanted.split()
+    until(lambda: all(len(glob.glob(site.path(name, ".knarr-kept/*"))) == len(FILES) * (name in holders) for name in "ab"),
+          "only %s keep %s" % (holders, folder))
     lies_on(site, folder, wanted)
     is_readable(site, folder)
 
@@ -57,7 +57,7 @@ def begin(site, folder, wanted=None, **more):
     site.start()
     for file, content in FILES.items():
         site.knarr("put", "-", "%s%s/%s" % (ROOT, folder, file), stdin=content)
-    settles(site, folder, wanted or WANTED[folder])
+    await_placement(site, folder, wanted or WANTED[folder])
 
 
 def move(site, old, new):
@@ -78,7 +78,7 @@ def tour(*names):
             for name in names:
                 move(site, old + name, new + name)
             is_readable(site, new)
-            settles(site, new, WANTED[new])
+            await_placement(site, new, WANTED[new])
             lies_on(site, old, "")
         site.in_sync()
         site.knarr("verify", "--content")
@@ -89,9 +89,9 @@ def tour(*names):
 def parent(site):
     begin(site, "other/at-a", "primary a b")
     move(site, "other", "above")
-    settles(site, "above/at-a", "a")
+    await_placement(site, "above/at-a", "a")
     move(site, "above", "other")
-    settles(site, "other/at-a", "primary a b")
+    await_placement(site, "other/at-a", "primary a b")
 
 
 def crash(site):
@@ -105,7 +105,7 @@ def crash(site):
     move(site, "at-b", "twice")
     lies_on(site, "twice", "primary a")
     site.knarr("sync", "resume", "b")
-    settles(site, "twice", "primary a b")
+    await_placement(site, "twice", "primary a b")
 
 
 def new_target_lags(site):
@@ -127,7 +127,7 @@ def only_taker_is_paused(site):
     move(site, "at-b", "once")
     has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
     site.knarr("sync", "resume", "a")
-    settles(site, "once", WANTED["once"])
+    await_placement(site, "once", WANTED["once"])
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
@@ -161,15 +161,15 @@ def unconfirmed(site):
 
 
 def explained(site):
-    def getters(uri, *more):
-        return "".join(fate["name"] for fate in json.loads(site.knarr(*more, "explain", uri, "--json"))["backups"] if fate["gets"])
+    def receivers(uri, *more):
+        return "".join(entry["name"] for entry in json.loads(site.knarr(*more, "explain", uri, "--json"))["backups"] if entry["gets"])
 
     begin(site, "once")
     has(site.knarr("explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
     has(site.knarr("explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
-    same([getters(ROOT + name) for name in ("", "once/x", "once-more/x", "Once/x", "x/once/x", "theirs/x", "at-b")],
+    same([receivers(ROOT + name) for name in ("", "once/x", "once-more/x", "Once/x", "x/once/x", "theirs/x", "at-b")],
          ["ab", "a", "ab", "ab", "ab", "ab", "b"])
-    same((getters("s3://scratch/x"), getters(ROOT + "theirs/x", "--account", "other")), ("a", "a"))
+    same((receivers("s3://scratch/x"), receivers(ROOT + "theirs/x", "--account", "other")), ("a", "a"))
     site.in_sync()
     same(site.stop(), 0)
     has(site.knarr("export"), "Remove each FilePathPolicy")
@@ -199,7 +199,7 @@ def planned(site):
         has(site.knarr("--config", "old.conf", "plan", site.conf, name="knarrd"), "drop 2 files")
         has(site.knarr("reload"), "FilePathPolicy 'viking://resources/twice'")
         site.knarr("plan", "--apply", "--wait")
-        settles(site, "twice", wanted)
+        await_placement(site, "twice", wanted)
 
 
 def contradictions(site):

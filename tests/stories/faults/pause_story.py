@@ -24,7 +24,7 @@ def answers(site):
     return content_of(history).count(b"\ne ") if os.path.exists(history) else 0
 
 
-def go_on(site):
+def await_answers(site):
     before = answers(site)
     until(lambda: answers(site) > before + 50, "answers")
 
@@ -41,15 +41,15 @@ def short_pauses(site):
     site.check_history(clients)
 
 
-def beyond_patience(site):
+def beyond_the_timeout(site):
     """A request that timed out may still be executed, at most once."""
     site.configure()
     server = site.start()
     clients = site.workload("--timeout", "300")
     for _ in range(3):
-        go_on(site)
+        await_answers(site)
         pause(server, 1.5)
-    go_on(site)
+    await_answers(site)
     site.check_history(clients)
 
 
@@ -117,7 +117,7 @@ def keeps_its_workspace(site):
 
 stories = [
     ("100 pauses under load break no promise", short_pauses),
-    ("clients that gave up find the server again", beyond_patience),
+    ("clients that gave up find the server again", beyond_the_timeout),
     ("a wait whose deadline passes during a pause gets a true answer", late_acks),
     ("a client that is stopped in a transfer completes it", paused_client),
     ("a stopped server keeps its workspace", keeps_its_workspace),

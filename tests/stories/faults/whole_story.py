@@ -144,7 +144,7 @@ def full_for_a_while(site):
         same(content_of(on(site, "data/viking", "b")), b"old")
 
 
-def taken_over(site):
+def imported(site):
     """A file from before the first start has no seq, and encryption changes its hash."""
     items = [steered(site)]
     os.makedirs(on(site, "data/viking", ""))
@@ -337,7 +337,7 @@ if __name__ == "__main__":
         ("whole points come under constant overwrites", overwritten),
         ("a full backup gives its whole point up", full),
         ("a backup that has space again keeps its whole point", full_for_a_while),
-        ("encryption of files without a seq keeps the whole point", taken_over),
+        ("encryption of files without a seq keeps the whole point", imported),
         ("verify rewrites a lost segment, also without --content", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),

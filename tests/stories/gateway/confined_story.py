@@ -11,7 +11,7 @@ import shutil
 import signal
 
 import paths  # noqa: F401
-from envelope import seal
+from envelope import encrypt_v1
 from http_support import ask, await_gateway, gateway_of
 from s3_api_support import ALL, serve
 from services import free_ports
@@ -122,7 +122,7 @@ def encrypted_users(site):
     key = ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in (b"team", b"carl", b"5" * 64))
     os.makedirs(site.path("data/viking/team/_system"))
     with open(site.path("data/viking/team/_system/users.json"), "wb") as users:
-        users.write(seal(KEY, "team/_system/users.json", json.dumps({"users": {"carl": {"key": key}}}).encode()))
+        users.write(encrypt_v1(KEY, "team/_system/users.json", json.dumps({"users": {"carl": {"key": key}}}).encode()))
     serve(site, None, encrypted(site), server={"port": 0, "root_api_key": ROOT}, knarr={"http": True})
     for shown, status in ((key, 201), (key[:-2] + "Ng", 401)):
         same(ask(await_gateway(site), "PUT", "/webdav/resources/a", b"x", headers={"X-API-Key": shown}).status, status)

@@ -9,7 +9,7 @@ import paths  # noqa: F401
 import registries
 from http_support import ask
 from moved import Installation
-from real_openviking import log_tail, listed, models, settle, when_free
+from real_openviking import log_tail, listed, models, await_idle, when_free
 from support import LeftOut, backup, content_of, has, main, same, until
 
 TOP = "viking://resources/"
@@ -39,7 +39,7 @@ def work(it, word):
     when_free(it, "POST", "sessions/%s/messages" % word, {"role": "user", "content": "I like zq" + word})
     task = when_free(it, "POST", "sessions/%s/commit" % word, {})["task_id"]
     until(lambda: when_free(it, "GET", "tasks/" + task)["status"] in ("completed", "failed"), "the memories are extracted")
-    settle(it)
+    await_idle(it)
     when_free(it, "POST", "snapshot/commit", {"message": word, "paths": [TOP + word]})
 
 
@@ -65,7 +65,7 @@ def waits_for_the_backup(it):
     same(content_of(it.site.path("b/_knarr/default/buckets/openviking/default/resources/safe+@é.md"))[:4], b"OVE1")
     when_free(it, "POST", "fs/mv", {"from_uri": TOP + "safe+@é.md", "to_uri": TOP + "moved.md"})
     assert "moved.md" in listed(it, TOP)
-    settle(it)
+    await_idle(it)
     it.knarr("sync", "pause", "b")
     wish = {"uri": TOP + "unsafe.md", "content": "x", "mode": "create", "wait": True}
     assert ask(it, "POST", "/api/v1/content/write", wish, headers=it.headers).status >= 500

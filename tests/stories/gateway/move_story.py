@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import paths  # noqa: F401
-from envelope import seal, unseal
+from envelope import encrypt_v1, decrypt
 from moved import Installation
 from s3_endpoint import Endpoint
 from support import backup, content_of, has, main, same, tree, until
@@ -53,8 +53,8 @@ def installed(site):
     put(it.home + "/master.key", KEY.hex().encode())
     entries = json.dumps({"version": 1, "entries": {"book.pdf": {"targets": ["b"]}}}).encode()
     for name, content in {**FILES, "default/resources/.redirect.json": entries, "default/.path.ovlock": b"x"}.items():
-        put(it.data + "/viking/" + name, seal(KEY, name, content))
-    put(it.data + "/_backups/b/" + REDIRECTED, seal(KEY, REDIRECTED, b"book"))
+        put(it.data + "/viking/" + name, encrypt_v1(KEY, name, content))
+    put(it.data + "/_backups/b/" + REDIRECTED, encrypt_v1(KEY, REDIRECTED, b"book"))
     put(it.data + INDEX, os.urandom(600000))
     put(it.data + "/_system/queue/queue.db", b"")
     put(it.home + "/openviking-server", SERVER, 0o755)
@@ -75,7 +75,7 @@ def there_and_back(site):
         assert tree(it.data + "/viking") == old
         copies = "/_knarr/default/buckets/openviking/"
         same(content_of(site.path("plain") + copies + "_system/accounts.json"), b"{}")
-        same(unseal(KEY, REDIRECTED, content_of(site.path("b") + copies + REDIRECTED)), b"book")
+        same(decrypt(KEY, REDIRECTED, content_of(site.path("b") + copies + REDIRECTED)), b"book")
         assert not os.path.exists(site.path("plain") + copies + REDIRECTED)
 
         it.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
@@ -84,7 +84,7 @@ def there_and_back(site):
         same(it.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
         same((content_of(it.home + "/ready"), it.settings()["encryption"]["enabled"]), (b"local", True))
         for name, content in {**FILES, REDIRECTED: b"book", "acme/new.md": b"new"}.items():
-            assert unseal(KEY, name, content_of(it.data + "/viking/" + name)) == content, name
+            assert decrypt(KEY, name, content_of(it.data + "/viking/" + name)) == content, name
         same(os.listdir(it.data + "/viking/default/hollow"), [])
         has(it.init("--undo", code=1), "nothing to undo")
         has(it.init(), "earlier move", "verified 6 files")

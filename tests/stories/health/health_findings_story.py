@@ -148,7 +148,7 @@ def overdue(site):
     clock_story.start(site, "+0")
     ends_ok(site)
     site.knarr("sync", "pause", "b1")
-    clock_story.turn(site, "+15d")
+    clock_story.set_clock(site, "+15d")
     remedy = expect(site, "scan_overdue", "b1")
     follow(site, expect(site, "backup_paused", "b1"), "knarr sync resume b1")
     follow(site, remedy, "knarr verify --content")

@@ -7,7 +7,7 @@ import shutil
 import signal
 
 import paths  # noqa: F401
-from envelope import opens, seal, unseal
+from envelope import can_decrypt, encrypt_v1, decrypt
 from redirect_story import ROOT, ZIP, files, has_only, put
 from support import backup, content_of, flaky, has, main, needs_no_worker, replace, same, until
 
@@ -66,7 +66,7 @@ def encrypted_once(site):
         put(site, name, size, "x", "--wait")
         same(stored(site, "primary", name), stored(site, "sealed", name))
         same(stored(site, "plain", name), b"x" * size)
-        same(unseal(key_of(site), "/default/resources/" + name, stored(site, "sealed", name)), b"x" * size)
+        same(decrypt(key_of(site), "/default/resources/" + name, stored(site, "sealed", name)), b"x" * size)
     same(files(site), {"small": 5, "empty": 0, "staged": 200000, "large": 9 * MIB})
     same(site.knarr("read", ROOT + "large", "--offset", str(9 * MIB - 3), "--limit", "9"), "xxx")
 
@@ -100,7 +100,7 @@ def with_redirects(site):
     site.in_sync()
     same(site.knarr("read", ROOT + "a.zip"), "xxx")
     same(stored(site, "two", "a.zip"), b"xxx")
-    same(unseal(key_of(site), "/default/resources/a.zip", stored(site, "one", "a.zip")), b"xxx")
+    same(decrypt(key_of(site), "/default/resources/a.zip", stored(site, "one", "a.zip")), b"xxx")
     put(site, "a.zip", 1, "z", "--mode", "append")
     same(site.knarr("read", ROOT + "a.zip"), "xxxz")
     same(site.knarr("read", ROOT + "b.zip", "--offset", str(8 * MIB), "--limit", "4"), "yyyy")
@@ -128,7 +128,7 @@ def planted(site):
     with open(os.path.join(root, "a"), "wb") as file:
         file.write(b"y" * 200)
     with open(os.path.join(root, "b"), "wb") as file:
-        file.write(seal(key_of(site), "/other/resources/b", b"y" * 100))
+        file.write(encrypt_v1(key_of(site), "/other/resources/b", b"y" * 100))
     with open(os.path.join(root, "c"), "r+b") as file:
         file.seek(-1, os.SEEK_END)
         file.write(b"!")
@@ -203,7 +203,7 @@ def from_plain(site):
     same(files(site), {"old": 3, "new": 4})
     same(site.knarr("read", ROOT + "old"), "xxx")
     put(site, "old", 1, "y", "--mode", "append", "--wait")
-    same(unseal(key_of(site), "/default/resources/old", stored(site, "sealed", "old")), b"xxxy")
+    same(decrypt(key_of(site), "/default/resources/old", stored(site, "sealed", "old")), b"xxxy")
 
 
 def whole_workspace(site):
@@ -308,7 +308,7 @@ def maps_rotated(site):
     site.knarr("plan", "--apply", "--wait")
     until(lambda: "retired" not in site.knarr("key", "audit"), "what is kept needs the new key only")
     same(site.stop(), 0)
-    same(opens(key_of(site), path, content_of(site.path("data/viking" + path))), True)
+    same(can_decrypt(key_of(site), path, content_of(site.path("data/viking" + path))), True)
 
 
 def damage(path, *offsets):
@@ -329,7 +329,7 @@ def is_repaired_by_a_read(site, name, size):
     path = "/default/resources/" + name
     site.knarr("get", ROOT + name, site.path("got"))
     same(content_of(site.path("got")), b"x" * size)
-    return opens(key_of(site), path, content_of(site.path("data/viking" + path)))
+    return can_decrypt(key_of(site), path, content_of(site.path("data/viking" + path)))
 
 
 def primary_repaired(site, is_encrypted):
@@ -366,7 +366,7 @@ def from_openviking(site):
         name = site.path("data/viking" + path)
         os.makedirs(os.path.dirname(name), exist_ok=True)
         with open(name, "wb") as file:
-            file.write(seal(root, path, plain))
+            file.write(encrypt_v1(root, path, plain))
 
     write("/default/resources/a", b"as it was")
     write("/default/resources/large", b"z" * 20 * MIB)
@@ -381,7 +381,7 @@ def from_openviking(site):
     site.knarr("get", ROOT + "large", site.path("got"))
     same(content_of(site.path("got")), b"z" * 20 * MIB)
     same(site.stop(), 0)
-    same(opens(root, "/backend_meta.json", content_of(site.path("data/viking/backend_meta.json"))), True)
+    same(can_decrypt(root, "/backend_meta.json", content_of(site.path("data/viking/backend_meta.json"))), True)
 
 
 def checked(site):

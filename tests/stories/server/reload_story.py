@@ -369,13 +369,13 @@ def killed_in_a_reload(site):
     try:
         for number in range(KILLS):
             assert lane.start(), lane.log_tail()
-            lane.see_primary()
+            lane.snapshot_primary()
             lane.begin_workload(seed=number, threads=3)
             time.sleep(0.05)
             lane.server.send_signal(signal.SIGHUP)
             time.sleep(0.004 * number)
             lane.kill()
-        lane.settle()
+        lane.recover_and_sync()
         lane.kill(signal.SIGTERM, "stop")
         same(lane.check()[1], [])
     finally:

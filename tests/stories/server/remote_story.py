@@ -17,10 +17,10 @@ import zmq.auth
 from zmq.utils.monitor import recv_monitor_message
 
 import paths  # noqa: F401
-from clock_story import Turning, turned
+from clock_story import JumpingClock, fake_clock_environment
 from disk_story import Mounted
 from encryption_story import configure, damage, key_of, put
-from envelope import unseal
+from envelope import decrypt
 from regions import Regions
 from services import free_ports
 from repair_story import ask
@@ -206,7 +206,7 @@ def encrypted(site):
     Worker(site)
     for name, size in (("small", 5), ("staged", 200000), ("large", 20 * MIB)):
         put(site, name, size, "x", "--wait")
-        same(unseal(key_of(site), "/default/resources/" + name, content_of(site.path("far/default/resources", name))),
+        same(decrypt(key_of(site), "/default/resources/" + name, content_of(site.path("far/default/resources", name))),
              b"x" * size)
         site.in_sync()  # the backup has the parent directories, too
         damage(site.path("data/viking/default/resources", name), 100)
@@ -804,12 +804,12 @@ def jumping_clock(site, net):
     """The worker's wall clock jumps. Sessions use the monotonic clock."""
     with net.inside("far"):
         Worker(site, "tcp://%s:%d" % (net.address("home"), PORT), key=site.path("far-key"),
-               server_key=site.path("keys/server"), environment=turned(site))
+               server_key=site.path("keys/server"), environment=fake_clock_environment(site))
     site.write(ROOT + "a", "1", "--wait")
     site.knarr("rm", ROOT + "a", "--wait")  # the clients' history does not have this file
     failures = failures_of(site)
     clients = site.workload("--threads", "2")
-    with Turning(site):
+    with JumpingClock(site):
         time.sleep(3)
         site.in_sync()
     same(failures_of(site), failures)

@@ -585,7 +585,7 @@ def abandoned(site, service):
         until(only_new, "only the new one is left")
         until(lambda: not objects(service, "openviking/.knarr-uploads/"), "nor is there a note")
         begin("old3")
-        clock_story.turn(site, "+7h")
+        clock_story.set_clock(site, "+7h")
         site.write(ROOT + "a", "y", "--wait")
         until(only_new, "it is alone again")
 
@@ -612,7 +612,7 @@ def complete_long_ago(site, service):
         same(len(notes()), 1)
         proxy.choose_fault = lambda method, path: long_ago if method == "GET" and (
             "uploadId" in path or "prefix=openviking%2F.knarr-uploads" in path) else None
-        clock_story.turn(site, "+7h")
+        clock_story.set_clock(site, "+7h")
         site.write(ROOT + "a", "x", "--wait")
         until(lambda: not notes(), "the note is gone")
         same([request for request in proxy.asked if request.startswith("DELETE") and "uploadId" in request], [])
@@ -635,7 +635,7 @@ def hashes_left(site, service):
         site.write(ROOT + "replaced", "small")
         for i in range(1, 29):
             proxy.count()
-            clock_story.turn(site, "+%dh" % (6 * i))
+            clock_story.set_clock(site, "+%dh" % (6 * i))
             site.write(ROOT + "a", str(i), "--wait")
             until(lambda: any("uploads=" in request for request in proxy.count()), "somebody has looked")
         until(lambda: len(objects(service, NOTES)) == 1, "one is left")

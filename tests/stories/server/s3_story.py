@@ -17,7 +17,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import paths  # noqa: F401
 from encryption_story import configure, damage, key_of, put
-from envelope import unseal
+from envelope import decrypt
 from proxy import FAULTS, Proxy
 from services import Ceph, Swift, free_ports
 from support import SEED, backup, content_of, has, main, same, tree, until
@@ -111,7 +111,7 @@ def encrypted(site, service):
     site.start()
     for name, size in (("small", 5), ("staged", 200000), ("large", 20 * MIB)):
         put(site, name, size, "x", "--wait")
-        same(unseal(key_of(site), "/default/resources/" + name, content(service, name)), b"x" * size)
+        same(decrypt(key_of(site), "/default/resources/" + name, content(service, name)), b"x" * size)
         same(content(service, name, "plain/default/resources/"), b"x" * size)
         damage(site.path("data/viking/default/resources", name), 100)
         site.knarr("get", ROOT + name, site.path("got"))

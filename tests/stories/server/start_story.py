@@ -77,7 +77,7 @@ def guide_history(site):
     same(tree(site.path("b1/default/resources")), {b"old": b"old", b"new": b"new"})
 
 
-def guide_recovers(site):
+def guide_other_examples(site):
     """The configuration examples of the guide for sync mode and for a cache load as printed."""
     conf = json.loads(GUIDE)
     backups = conf["storage"]["agfs"]["backups"]
@@ -183,7 +183,7 @@ def renamed_while_down(site):
     until(lambda: tree(site.path("b/default/resources")) == {b"a": b"one"}, "it has all")
 
 
-def catalog_set_aside(site):
+def catalog_moved_away(site):
     """Doctor and the server give this advice for a damaged catalog. A comparison finds the changes that backups
     lack."""
     control = site.steer("control", "")
@@ -431,7 +431,7 @@ def way_of_a_write(site):
     assert any(traced() == documented for _ in range(100)), traced()
 
 
-def tells_json(site):
+def json_log(site):
     site.configure(knarr={"log_format": "json", "log_level": "debug"})
     site.start()
     site.write("viking://resources/a", "a content that no log may show", "--wait")
@@ -461,14 +461,14 @@ def restarts_unnoticed(site):
 stories = [
     ("the guide's text works word by word", guide),
     ("files from before the backup are replicated, too", guide_history),
-    ("the guide's other examples load", guide_recovers),
+    ("the guide's other examples load", guide_other_examples),
     ("a broken configuration is status 2 with every problem, and creates no directory", all_problems),
     ("a missing configuration is status 2", no_file),
     ("a problem names the file that it is in", other_file),
     ("a second server on a workspace is refused", second_instance),
     ("backup rename gives a backup a new name", renamed),
     ("a backup that was renamed while it was down catches up", renamed_while_down),
-    ("a catalog that was moved away is rebuilt", catalog_set_aside),
+    ("a catalog that was moved away is rebuilt", catalog_moved_away),
     ("a backup that returns to the configuration catches up", left_out),
     ("mistakes in backup commands are explained", rename_mistakes),
     ("an unknown command points to the valid commands", no_such_command),
@@ -485,7 +485,7 @@ stories = [
     ("one line says that the server is ready, and only its user can reach it", says_ready),
     ("without backups the server is a plain store", without_backups),
     ("a write takes the documented way", way_of_a_write),
-    ("the log can be JSON, and shows no content", tells_json),
+    ("the log can be JSON, and shows no content", json_log),
 ]
 
 if __name__ == "__main__":

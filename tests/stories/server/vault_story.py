@@ -6,7 +6,7 @@ import json
 
 import paths  # noqa: F401
 from encryption_story import finds_nothing, stored
-from envelope import unseal
+from envelope import decrypt
 from redirect_story import ROOT, put
 from support import backup, has, main, same
 from vault_server import VaultServer
@@ -23,7 +23,7 @@ def configure(site, vault, **more):
     site.write_conf(json.dumps(conf))
 
 
-def refuses(site, *parts):
+def start_is_refused(site, *parts):
     done = site.run(name="knarrd")
     same(done.returncode, 1)
     has(done.stderr.decode(), *parts)
@@ -35,14 +35,14 @@ def root_of(vault, kept):
     return base64.b64decode(vault.transit("POST", "decrypt", "openviking-root-key", {"ciphertext": text})["plaintext"])
 
 
-def made_and_kept(site, kv_version):
+def created_and_read(site, kv_version):
     """The first start creates the engine, its key, and the secret. Later starts read the secret."""
     vault = VaultServer(kv_version)
     configure(site, vault)
     site.start()
     put(site, "a", 3, "x", "--wait")
     key = root_of(vault, vault.secrets[SECRET][-1]["encrypted_root_key"])
-    same(unseal(key, "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(decrypt(key, "/default/resources/a", stored(site, "one", "a")), b"xxx")
     same(stored(site, "one", "a")[5], 2)  # the provider of the key
     same(site.stop(), 0)
     site.start()
@@ -52,7 +52,7 @@ def made_and_kept(site, kv_version):
     vault.stop()
 
 
-def what_openviking_made(site):
+def key_from_openviking(site):
     """A secret that is there is used, and nothing is written."""
     vault = VaultServer(1, has_transit=True)
     root = bytes(range(32))
@@ -62,7 +62,7 @@ def what_openviking_made(site):
     configure(site, vault)
     site.start()
     put(site, "a", 3, "x", "--wait")
-    same(unseal(root, "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(decrypt(root, "/default/resources/a", stored(site, "one", "a")), b"xxx")
     same(site.stop(), 0)
     vault.stop()
 
@@ -72,27 +72,27 @@ def no_new_key(site):
     vault = VaultServer(2)
     configure(site, vault)
     vault.may_write = False
-    refuses(site, "answers 403 to /v1/secret/data/" + SECRET, "permission denied")
+    start_is_refused(site, "answers 403 to /v1/secret/data/" + SECRET, "permission denied")
     vault.may_write = True
     site.start()
     put(site, "a", 3, "x", "--wait")
     same(site.stop(), 0)
     vault.is_sealed = True
-    refuses(site, "answers 503", "Vault is sealed")
+    start_is_refused(site, "answers 503", "Vault is sealed")
     vault.is_sealed = False
     kept = vault.secrets[SECRET]
     vault.secrets[SECRET] = kept + [None]  # deleted
-    refuses(site, "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "is missing, and what is stored at", "is encrypted")
     has(site.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
     vault.secrets[SECRET] = kept + [{"encrypted_root_key": "!"}]
-    refuses(site, "there is no encrypted root key in secret/" + SECRET)
+    start_is_refused(site, "there is no encrypted root key in secret/" + SECRET)
     vault.secrets[SECRET] = kept
     vault.keys = {}
-    refuses(site, "answers 400 to /v1/transit/decrypt/openviking-root-key", "encryption key not found")
+    start_is_refused(site, "answers 400 to /v1/transit/decrypt/openviking-root-key", "encryption key not found")
     configure(site, vault, token="hvs.wrong")
-    refuses(site, "answers 403", "permission denied")
+    start_is_refused(site, "answers 403", "permission denied")
     vault.stop()
-    refuses(site, vault.url, "connect")
+    start_is_refused(site, vault.url, "connect")
     same(len(kept), 1)
 
 
@@ -113,12 +113,12 @@ def rotated(site):
     has(site.knarr("key", "audit"), "1 files", "(retired)")
     site.knarr("plan", "--apply", "--wait")
     assert "retired" not in site.knarr("key", "audit")
-    same(unseal(root_of(vault, now["encrypted_root_key"]), "/default/resources/a", stored(site, "one", "a")), b"xxx")
+    same(decrypt(root_of(vault, now["encrypted_root_key"]), "/default/resources/a", stored(site, "one", "a")), b"xxx")
     same(site.stop(), 0)
     vault.stop()
 
 
-def told_nowhere(site):
+def token_stays_secret(site):
     """Vault may be down while the server runs. A reload then changes nothing."""
     vault = VaultServer(2)
     configure(site, vault)
@@ -134,10 +134,10 @@ def told_nowhere(site):
 
 
 main([
-    ("the root key is made in Vault as OpenViking makes it, and read again", lambda site: made_and_kept(site, 2)),
-    ("the root key also works with version 1 of the KV engine", lambda site: made_and_kept(site, 1)),
-    ("a root key that OpenViking made is used", what_openviking_made),
+    ("the root key is made in Vault as OpenViking makes it, and read again", lambda site: created_and_read(site, 2)),
+    ("the root key also works with version 1 of the KV engine", lambda site: created_and_read(site, 1)),
+    ("a root key that OpenViking made is used", key_from_openviking),
     ("without Vault's key, the server neither starts nor creates a key", no_new_key),
     ("a new root key replaces the old key, which stays as a retired key", rotated),
-    ("the server runs without Vault after the start, and never stores or logs the token", told_nowhere),
+    ("the server runs without Vault after the start, and never stores or logs the token", token_stays_secret),
 ])
