@@ -1,4 +1,4 @@
-# What bench/run measures with: the baselines, and the load on a server.
+# The programs of bench/run: the baselines, and the load on a server.
 option(KNARR_BENCH "Build the benchmarks" OFF)
 if(NOT KNARR_BENCH)
   return()
@@ -18,7 +18,7 @@ bench(baseline SOURCES bench/baseline.c bench/files.c bench/append.c bench/reads
       bench/roundtrip.c bench/upstream.c bench/upstream_log.c ${measuring}
       LIBRARIES PkgConfig::ZMQ PkgConfig::XXHASH)
 bench(load SOURCES bench/load.c ${measuring} LIBRARIES knarr_client)
-# Loaded before a server, to count what it copies; it must not call what it stands in for.
+# Preloaded into a server, to count copied bytes.  The library must not call the functions that it replaces.
 add_library(bench_copies SHARED bench/copies.c)
 target_compile_options(bench_copies PRIVATE -fno-builtin
   $<$<C_COMPILER_ID:GNU>:-fno-tree-loop-distribute-patterns>)

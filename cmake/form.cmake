@@ -1,4 +1,4 @@
-# What the tree itself must be: formatted, current, installable.
+# Tests of the source tree itself: formatted, current, installable.
 find_program(CLANG_FORMAT clang-format)
 find_program(MANDOC mandoc)
 

@@ -24,7 +24,7 @@ install(CODE "
        DESTINATION \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/zsh/\${directory}\")
 ")
 
-# libknarr: the client with what it needs of those below, showing only knarr_*.
+# libknarr: the client with its lower layers.  Only knarr_* is exported.
 add_library(knarr_shared SHARED $<TARGET_OBJECTS:knarr_client>)
 target_link_libraries(knarr_shared PRIVATE knarr_transport knarr_base)
 target_link_options(knarr_shared PRIVATE LINKER:--as-needed
@@ -35,7 +35,7 @@ set_target_properties(knarr_shared PROPERTIES OUTPUT_NAME knarr LINKER_LANGUAGE 
 install(TARGETS knarr_shared LIBRARY)
 install(FILES client/knarr.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 
-# What names the prefix is filled in at install time, when the prefix is known.
+# Installs a template.  The variables are filled in at install time, when the prefix is known.
 function(install_filled from directory)
   cmake_path(GET from STEM LAST_ONLY name)
   install(CODE "
@@ -56,7 +56,7 @@ install_filled(packaging/knarr.service.in ${unit_directory})
 install_filled(packaging/knarr-worker@.service.in ${unit_directory})
 install_filled(packaging/knarr.conf.in ${sysusers_directory})
 
-# Only a package knows whether somebody has changed the configuration.
+# Only a package installs the configuration, because only dpkg protects an edited file.
 install(CODE "
   if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
     file(INSTALL \"${CMAKE_SOURCE_DIR}/packaging/ov.conf\" DESTINATION /etc/openviking)

@@ -1,4 +1,4 @@
-# packages.sh - what Debian must have installed, said once; sourced, not run.
+# packages.sh - the lists of Debian packages, and their installation.  Source this file.
 #
 #     . cmake/packages.sh
 #     packages_install $packages_build $packages_test
@@ -101,11 +101,11 @@ packages_install()
     echo "These Debian packages will be installed, with their dependencies:"
     echo $missing | fold -s -w 96 | sed 's/^/    /'
     echo "No service of these packages will be started or stay enabled."
-    # Ask for the password where there is somebody to ask.
+    # Ask for the password only on a terminal.
     if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && command -v sudo >/dev/null 2>&1; then
         sudo -v
     fi
-    # With the last two variables, systemd and System V's init ignore a package's wish to start.
+    # With the last two variables, systemd and System V's init ignore a package's request to start.
     apt="env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 RUNLEVEL=1"
     apt="$apt apt-get -qq -o Dpkg::Use-Pty=0 -o Acquire::Retries=3"
     log=$(mktemp)

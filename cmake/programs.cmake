@@ -1,5 +1,5 @@
-# The programs, and the names OpenViking's users know them by, if they do.  All of a program but
-# its main() is the library `parts`, which tests link, too.
+# Builds a program, with an optional alias for OpenViking's users.  All sources but main.c form the library `parts`,
+# which tests link, too.
 function(program name alias parts)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS cli/${name}/*.c)
   list(FILTER sources EXCLUDE REGEX /main\\.c$)

@@ -1,9 +1,9 @@
-# docker/rig: the whole of it in containers, regions apart from each other.
+# docker/rig: a server and its backups in containers, in three regions.
 add_executable(wan docker/wan.c tests/services/links/link.c)
 target_link_libraries(wan PRIVATE knarr_base m)
 
 if(NOT KNARR_STORIES OR KNARR_SANITIZE)
-  return() # its images are built from the sources, however this build is
+  return() # the rig builds its own images, so one build is enough
 endif()
 add_test(NAME ${KNARR_TEST_PREFIX}rig COMMAND ${CMAKE_SOURCE_DIR}/docker/rig --quick)
 test_in_part(${KNARR_TEST_PREFIX}rig rig rig)

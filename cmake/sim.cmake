@@ -14,14 +14,14 @@ function(simulation name part)
 endfunction()
 
 set(tests ${CMAKE_SOURCE_DIR}/tests/sim)
-# A build with sanitizers gives the worlds of the plain one, where that is there.
+# A build with sanitizers must give the same worlds as the plain build, if that build exists.
 set(plain ${CMAKE_SOURCE_DIR}/build/dev/bin/knarr-sim)
 if(NOT KNARR_TEST_PREFIX OR NOT EXISTS ${plain})
   set(plain)
 endif()
 simulation(same_again quick ${tests}/same_again.sh $<TARGET_FILE:knarr-sim> ${plain})
 if(KNARR_SANITIZE MATCHES thread)
-  return() # a world has one
+  return() # a world has only one thread
 endif()
 simulation(logs sim knarr-sim --scenario logs --seeds 150 --from 1)
 simulation(paths sim knarr-sim --scenario paths --seeds 300 --from 1)

@@ -12,7 +12,7 @@ file(GLOB sources CONFIGURE_DEPENDS tests/services/links/*.c) # for tests/servic
 add_executable(links ${sources})
 target_link_libraries(links PRIVATE knarr_base m)
 
-# knarrd, and beside it a thread that sees what is in memory.
+# knarrd, with a thread that takes snapshots of memory backups.
 add_executable(knarrd_watched cli/knarrd/main.c tests/stories/watch/watch.c)
 target_link_libraries(knarrd_watched PRIVATE knarr_server knarr_history)
 
@@ -23,7 +23,7 @@ set(stories ${CMAKE_SOURCE_DIR}/tests/stories)
 set(programs ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 # story(NAME PART [PROGRAM ARGUMENTS...]): tests/stories/*/NAME_story.py, if no program is given.
-# No story judges by time what is not promised by time, so any may run beside another.
+# A story checks a duration only if knarr promises that duration, so stories may run in parallel.
 function(story name part)
   set(test ${KNARR_TEST_PREFIX}stories/${name})
   set(command ${ARGN})
@@ -51,7 +51,7 @@ if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmi
 endif()
 busy_story(soak server ${stories}/faults/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
-  return() # the others would say nothing more in a build with sanitizers
+  return() # the other stories would find nothing more in a build with sanitizers
 endif()
 
 story(start quick)

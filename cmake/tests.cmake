@@ -1,5 +1,5 @@
 # The unit tests, and then all other tests.  Each test names its part: cmake/parts.cmake.
-set(KNARR_TEST_PREFIX "" CACHE STRING "In front of every test's name: which build it speaks for")
+set(KNARR_TEST_PREFIX "" CACHE STRING "The prefix of every test's name, which names the build")
 set(KNARR_TEST_NAMES "_test$" CACHE STRING "Only those unit tests whose names match this")
 set(KNARR_TEST_PART "" CACHE STRING "The part of all tests of this build, in place of their own")
 set(KNARR_QUICK_NAMES "^$" CACHE STRING "Tests whose names match this stay quick in spite of KNARR_TEST_PART")
@@ -30,12 +30,12 @@ foreach(layer base conf transport backends actors client gateway)
     endif()
     set(target ${layer}_${name})
     add_executable(${target} ${source})
-    if(name STREQUAL "http_test") # first, because the helpers have services in place of it
+    if(name STREQUAL "http_test") # first, because the helpers replace the HTTP client
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
     target_link_libraries(${target} PRIVATE ${beneath})
     set(test ${KNARR_TEST_PREFIX}${layer}/${name})
-    if(name STREQUAL "s3_test") # two real services, each of its own
+    if(name STREQUAL "s3_test") # against two real services
       foreach(service ceph swift)
         add_test(NAME ${test}_${service}
                  COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with ${service} $<TARGET_FILE:${target}>)
@@ -48,7 +48,7 @@ foreach(layer base conf transport backends actors client gateway)
       test_in_part(${test}_swift unit buckets) # takes minutes
       continue()
     endif()
-    if(name STREQUAL "local_disks_test") # disks that keep less of a file than others
+    if(name STREQUAL "local_disks_test") # on file systems with less metadata
       foreach(file_system exfat ntfs)
         add_test(NAME ${test}_${file_system} COMMAND ${CMAKE_SOURCE_DIR}/tests/services/disk
                  ${file_system} run $<TARGET_FILE:${target}>)

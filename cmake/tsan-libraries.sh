@@ -2,7 +2,7 @@
 # cmake/tsan-libraries.sh DIRECTORY - libzmq and czmq, built there from Debian's
 # source with the thread sanitizer (about a minute).
 #
-# With the packaged libraries it reports races that are none, and suppressing
+# With the packaged libraries it reports false races, and suppressing
 # them hides real ones: the stack of every actor runs through libczmq.  Then
 #     cmake --preset tsan && cmake --build --preset tsan && ctest --preset tsan
 set -eu
@@ -13,9 +13,9 @@ prefix=$(cd "$1" && pwd)
 [ ! -f "$prefix/complete" ] || exit 0
 packages_install $packages_build $packages_tsan
 
-place=$(mktemp -d)
-trap 'rm -rf "$place"' EXIT
-cd "$place"
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+cd "$scratch"
 packages_unpack zeromq3 czmq
 
 build()

@@ -26,8 +26,8 @@ ENV HOME=/var/lib/knarr PATH=/usr/bin KNARR_ROOT_KEY=
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["knarr", "health"]
 CMD ["knarrd"]
 
-# What docker/rig needs around it: the ways between regions, an object store, clients and a judge.  The sources are to be at
-# /src, where the scripts are.
+# The tools of docker/rig: the links between regions, an object store, clients and a checker.  The scripts expect the
+# sources at /src.
 FROM build AS build-tools
 RUN cmake --preset dev -DKNARR_STORIES=OFF && cmake --build --preset dev --target workload history_check wan
 
@@ -39,5 +39,5 @@ RUN tar -C /knarr -c usr lib | tar -C / -x --keep-directory-symlink --skip-old-f
 COPY --from=build-tools /src/build/dev/bin/workload /src/build/dev/bin/history_check /src/build/dev/bin/wan /usr/bin/
 ENV PATH=$PATH:/src/docker/parts PYTHONPATH=/src/tests/services:/src/tests/stories PYTHONDONTWRITEBYTECODE=1
 
-# The last one is what is built if none is named.
+# The last stage is the default target.
 FROM program AS knarr

@@ -1,4 +1,4 @@
-# knarr over three regions, with the long ways between them, on one machine.
+# knarr in three distant regions, on one machine.
 #
 #     docker-compose -f docker/compose.yaml up -d        or docker compose; then
 #     docker exec knarr-rig-client knarr ls viking://resources
@@ -7,9 +7,9 @@
 #     region B   worker-b            on a volume, small enough to be filled
 #     region C   store-c             an S3 server that the server drives, without files of more than 1 MiB
 #
-# A region is a container that holds a network, and those who live there share it.  `wan` is the
-# router between them: it delays, loses and holds back packets as conf/ways says, until it is told otherwise.  docker/rig
-# starts all this, breaks it in every way it knows, and looks whether anything was lost.
+# A region is a container with a network, which the region's services share.  `wan` routes between the regions, and
+# delays and drops packets as conf/links says.  docker/rig starts these services, injects faults, and checks that no
+# change is lost.
 
 x-knarr: &knarr
   image: ${KNARR_IMAGE:-knarr}
@@ -17,7 +17,7 @@ x-knarr: &knarr
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   environment: &environment
-    LD_PRELOAD: ${KNARR_PRELOAD:-} # docker/rig turns their clocks with it
+    LD_PRELOAD: ${KNARR_PRELOAD:-} # docker/rig preloads libfaketime
     FAKETIME_TIMESTAMP_FILE: /clock/now
     FAKETIME_NO_CACHE: "1"
     FAKETIME_DONT_FAKE_MONOTONIC: "1"
@@ -58,13 +58,13 @@ services:
     <<: *region
     container_name: knarr-rig-region-b
     networks: { b: { ipv4_address: 198.18.2.10 } }
-    volumes: ["..:/src:ro", "b:/b"] # what is in memory lasts as long as somebody holds it
+    volumes: ["..:/src:ro", "b:/b"] # keeps the tmpfs mounted while the worker restarts
   region-c:
     <<: *region
     container_name: knarr-rig-region-c
     networks: { c: { ipv4_address: 198.18.3.10 } }
 
-  keys: # makes them once, for all, and ends
+  keys: # creates all keys once, and ends
     <<: *tools
     container_name: knarr-rig-keys
     command: make-keys
@@ -104,9 +104,9 @@ services:
     volumes: ["..:/src:ro", "history:/history", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock"]
     depends_on: [region-a]
 
-  judge: # sees what each region has
+  checker: # can read the files of each region
     <<: *tools
-    container_name: knarr-rig-judge
+    container_name: knarr-rig-checker
     network_mode: service:region-c
     volumes: ["..:/src:ro", "history:/history", "a:/a:ro", "b:/b:ro"]
     depends_on: [region-c]

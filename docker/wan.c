@@ -62,7 +62,7 @@ take(int device)
     }
 }
 
-/* Returns the time when the next packet is due. */
+/* Deliver the packets that are due. Return the time when the next packet is due. */
 static uint64_t
 give(int device)
 {
@@ -82,7 +82,7 @@ give(int device)
     return next_ns;
 }
 
-/* False at the end of the commands. */
+/* Read and apply one command. Return false at the end of the input. */
 static bool
 obey(void)
 {
@@ -96,7 +96,7 @@ obey(void)
     if (sscanf(line, "%u %u %d %lf %lf %lf %lf", &one, &other, &is_cut, &told.delay_ms,
             &told.jitter_ms, &told.loss, &told.rate_mbit) != 7 ||
         one >= REGIONS || other >= REGIONS)
-        errx(1, "this is no way: %s", line);
+        errx(1, "not a link: %s", line);
     told.is_cut = is_cut;
     link_change(&links[one][other], &told);
     link_change(&links[other][one], &told);

@@ -61,7 +61,7 @@ class Cluster:
         self.secret("cluster.key")
 
     def secret(self, name):
-        """The first call makes the file."""
+        """Return a secret. The first call creates its file."""
         if not os.path.exists(self.path(name)):
             with open(os.open(self.path(name), os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
                 print(secrets.token_hex(32), file=file)
@@ -89,7 +89,7 @@ class Cluster:
         return self.first_port + 10 * BALANCER + PORTS[purpose]
 
     def start_balancer(self):
-        """haproxy.cfg with the addresses of this cluster. The nodes need with_gateways()."""
+        """Start HAProxy with haproxy.cfg and the addresses of this cluster. The nodes need with_gateways()."""
         with open(os.path.join(HERE, "haproxy.cfg")) as file:
             text = file.read()
         for purpose, port in ("http", 1933), ("s3", 9000):
@@ -129,7 +129,7 @@ def with_gateways(cluster, name, conf):
 
 
 class Trial(Cluster):
-    """For a person at a terminal."""
+    """A cluster for a person at a terminal."""
 
     def conf_of(self, name):
         return with_gateways(self, name, super().conf_of(name))

@@ -1,7 +1,7 @@
 """engine - Docker, and images in it.
 
-A running engine is used.  Where there is none, one is started with all that it has in a directory of its own, and
-without rules of its own in this machine's network; it ends with the `with`.  Where no registry can be reached, the
+A running engine is used.  Otherwise the `with` runs a private engine in a temporary directory, without
+changes to this machine's firewall.  Where no registry can be reached, the
 base image is made by debootstrap.
 """
 
@@ -9,7 +9,6 @@ import contextlib
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 
@@ -23,7 +22,7 @@ PULL_SECONDS = 60
 
 
 class Unable(Exception):
-    """This machine cannot run it; the text says why."""
+    """This machine cannot run the rig. The message has the reason."""
 
 
 def run(*words, **more):
@@ -85,7 +84,7 @@ def has_image(name):
 
 
 def pull():
-    """Under a name of ours, by which it is removed again."""
+    """Pull the base image under the rig's own name, so that the cleanup removes the image. Return true on success."""
     try:
         return run("docker", "pull", BASE, timeout=PULL_SECONDS).returncode == 0 and \
             run("docker", "tag", BASE, OWN_BASE).returncode == 0 and \
@@ -95,7 +94,7 @@ def pull():
 
 
 def base():
-    """Its name."""
+    """Return the name of the base image. Pull or build the image if necessary."""
     for name in (BASE, OWN_BASE):
         if has_image(name):
             return name
@@ -108,7 +107,7 @@ def base():
 
 
 def bootstrap():
-    """In memory, because dpkg waits for the disk with each file; the mount ends with its namespace."""
+    """Build the base image with debootstrap, on a tmpfs: dpkg syncs each file."""
     mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Codename: bookworm",
                  "Origin: Debian").stdout.split("\n")[0]
     with tempfile.TemporaryDirectory(prefix="knarr-rig-") as directory:
@@ -129,7 +128,7 @@ def build_stage(stage, image):
 
 
 def build():
-    """Each stage has a name, so that it can be removed again."""
+    """Build all stages. Each stage gets a name, so that the cleanup can remove its image."""
     for stage, image in STAGES.items():
         print("   ", stage, flush=True)
         build_stage(stage, image)

@@ -1,4 +1,4 @@
-"""scenarios - what happens to the rig.  Each begins and ends in a world where all is well.
+"""scenarios - the faults of the rig.  Each scenario begins and ends in a world where all is well.
 
 After each, every acknowledged write is on every backup that policy names, by content: world.verify().
 """
@@ -16,7 +16,7 @@ IMAGE_MAX_MB = 40  # docs/users/install.md has it, too
 
 
 def imaged(world, pace):
-    """As docs/users/install.md has it: the image is small, and its own health check finds the server well."""
+    """docs/users/install.md promises both."""
     size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.image))
     assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
     until(lambda: world.docker("inspect", "server", "-f", "{{.State.Health.Status}}").strip() == "healthy",
@@ -53,7 +53,7 @@ def killed(world, pace):
 
 
 def paused(world, pace):
-    """Longer than the server waits for a worker, and than clients notice."""
+    """The worker's pause outlasts its session. The server's pause stays below the clients' timeout."""
     world.load()
     for part in PARTS:
         world.docker("pause", part)
@@ -107,7 +107,7 @@ def turned(world, pace):
 
 
 SCENARIOS = [
-    ("the image is small, and tells that it is well", imaged),
+    ("the image is small, and passes its health check", imaged),
     ("the image runs with one command, and with the short compose file", single),
     ("a compose file of 25 lines has a server, a worker and a bucket", with_backups),
     ("the cluster's compose file survives the leader", cluster),
@@ -115,7 +115,7 @@ SCENARIOS = [
     ("both regions are cut off, and come back", partitioned),
     ("kill -9 of each part", killed),
     ("each part is paused", paused),
-    ("slow and lossy ways", slow),
+    ("slow and lossy links", slow),
     ("a rolling restart fails no client", restarted),
     ("the disk is full in region B", full),
     ("the clock jumps", turned),

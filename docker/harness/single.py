@@ -35,7 +35,7 @@ def one_command(image):
 
 
 def status_of(port, key):
-    """Of a request for the file; None without an answer."""
+    """Return the HTTP status of a request for the file, or None without an answer."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
     try:
         connection.request("GET", "/api/v1/fs/stat?uri=" + URI, headers={"X-API-Key": key})

@@ -14,9 +14,9 @@ TIMEOUT_SECONDS = 120
 
 
 def usual_ways():
-    """From region to region, when all is well: {(1, 3): {"cut": 0, "delay_ms": 40, ...}}."""
+    """Return the normal conditions of each link: {(1, 3): {"cut": 0, "delay_ms": 40, ...}}."""
     names = ("cut", "delay_ms", "jitter_ms", "loss", "rate_mbit")
-    with open(os.path.join(ROOT, "docker/conf/ways")) as file:
+    with open(os.path.join(ROOT, "docker/conf/links")) as file:
         rows = [line.split() for line in file]
     return {(int(one), int(other)): dict(zip(names, told)) for one, other, *told in rows}
 
@@ -47,7 +47,7 @@ class World:
                     env={**os.environ, **self.environment})
 
     def docker(self, verb, part, *words):
-        """A verb of docker's, done to a part: the name of a service in compose.yaml."""
+        """Run a docker command on a part, which is a service in compose.yaml."""
         return must("docker", verb, *words, "%s-%s" % (PROJECT, part))
 
     def inside(self, part, *words):
@@ -75,13 +75,13 @@ class World:
     def down(self):
         self.compose("down", "--volumes", "--timeout", "1")
 
-    # ---- what may happen ------------------------------------------------------------------------------
+    # ---- faults ------------------------------------------------------------------------------
 
     def way(self, one, other, **conditions):
-        """Between two regions, in both directions; what is not told is as usual."""
+        """Set the link between two regions, in both directions. Other conditions return to normal."""
         ends = tuple("abc".index(region) + 1 for region in (one, other))
         told = {**usual_ways()[ends], **conditions}
-        self.inside("wan", "sh", "-c", "echo %s >/run/ways" % " ".join(map(str, [*ends, *told.values()])))
+        self.inside("wan", "sh", "-c", "echo %s >/run/links" % " ".join(map(str, [*ends, *told.values()])))
 
     def kill(self, part):
         self.docker("kill", part)
@@ -89,12 +89,12 @@ class World:
             self.mark("kill")
 
     def mark(self, what):
-        """For the history: the server has ended, so what it was asked cannot happen any more."""
+        """Record the server's end in the history. No unanswered request can take effect afterwards."""
         self.inside("client", "python3", "-c",
                     "import time; print('m', time.monotonic_ns(), '%s', file=open('/history/all', 'a'))" % what)
 
     def replace(self, *parts, **environment):
-        """By containers with other settings, one after the other."""
+        """Recreate these containers with other variables, one after the other."""
         self.environment.update(environment)
         for part in parts:
             self.compose("up", "-d", "--no-build", "--no-deps", "--force-recreate", "--timeout", "20", part)
@@ -102,7 +102,7 @@ class World:
     # ---- clients ------------------------------------------------------------------------------------------
 
     def load(self, *more):
-        """Clients at work, until verify()."""
+        """Start clients, which run until verify()."""
         self.runs += 1
         self.clients = subprocess.Popen(
             ["docker", "exec", PROJECT + "-client", "load", str(self.runs), "--threads", "4", "--rest", "80",
@@ -121,18 +121,18 @@ class World:
                     if backup["name"] == region)
 
     def verify(self, *wishes):
-        """End the clients, wait until each region has all, and compare.  Returns what the judge counted."""
+        """End the clients, wait until each region has all, and compare.  Returns the checker's summary."""
         assert self.clients.poll() is None, "the clients ended by themselves: " + self.clients.stdout.read()
         self.inside("client", "load", "stop")
         self.clients.communicate()
         self.clients = None
         self.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
-        judged = run("docker", "exec", PROJECT + "-judge", "judge", str(self.runs), *wishes)
+        judged = run("docker", "exec", PROJECT + "-checker", "check-regions", str(self.runs), *wishes)
         assert judged.returncode == 0, judged.stdout
         return judged.stdout.strip().splitlines()[-1]
 
     def last_words(self):
-        """Of each part, without what is routine."""
+        """Yield the end of each part's log."""
         for part in ("server", "worker-b", "store-c", "wan"):
             log = run("docker", "logs", "--tail", "15", "%s-%s" % (PROJECT, part)).stdout
             yield "%s:\n%s" % (part, re.sub("(?m)^", "    ", log.rstrip()))

@@ -61,7 +61,7 @@ takes(const struct rule *rule, const char *name, uint64_t size)
 
 /* ---- a trial --------------------------------------------------------------------------------- */
 
-/* For Python, "[:" starts a set. PCRE2 expects the name of a class. */
+/* Return true if PCRE2 would parse the pattern unlike Python, for which "[:" starts a set. */
 static bool
 pcre2_reads_otherwise(const char *text)
 {

@@ -137,7 +137,7 @@ open_log(struct wal **wal, uint32_t epoch, struct digest *digest, struct wal_fou
     return outcome;
 }
 
-/* The test can only continue with an epoch that the log accepts. */
+/* Append a record, and check that the next open finds all records. `epoch` must be higher. */
 static void
 go_on(struct wal **wal, struct digest before, uint32_t epoch)
 {

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Regions are as far from each other, and their links as bad, as told."""
+"""The links between regions have the configured delays and faults."""
 
 import os
 import socket
@@ -25,7 +25,7 @@ def listen(net, name, version=4):
 
 
 def connect(net, name, server):
-    """Both ends of a connection from there."""
+    """Connect from this region to the server, and return both ends."""
     with net.inside(name):
         here = socket.create_connection(server.getsockname()[:2])
     there = server.accept()[0]
@@ -35,7 +35,7 @@ def connect(net, name, server):
 
 
 def mailbox(net, name):
-    """For datagrams; it has room for all that a test sends."""
+    """Return a datagram socket whose buffer holds all packets of a test."""
     with net.inside(name):
         box = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     box.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
@@ -61,12 +61,12 @@ def seconds_to(source, target):
 
 
 def takes(seconds, source, target):
-    """Never less; and not more, as soon as the machine has time."""
+    """Assert the one-way delay: never shorter, and longer only on a busy machine."""
     def is_so():
         took = seconds_to(source, target)
         assert took >= seconds, "%g s, expected %g" % (took, seconds)
         return took < seconds + 0.01
-    until(is_so, "a way of %g s" % seconds)
+    until(is_so, "a delay of %g s" % seconds)
 
 
 def far_as_told(site):
@@ -85,7 +85,7 @@ def far_as_told(site):
 
 
 def arrivals(site, seed=1, **conditions):
-    """The numbers of those of PACKETS datagrams that arrive, as they do."""
+    """Send PACKETS datagrams, and return their numbers in the order of arrival."""
     with Regions("home", "far", seed=seed, programs=site.programs) as net:
         home, far = mailbox(net, "home"), mailbox(net, "far")
         net.link("home", "far", **conditions)
@@ -175,13 +175,13 @@ with Regions("home", "far", programs=sys.argv[1]) as net:
 
 
 def inhabited(site, *before):
-    """Another test, whose region has a process that left its parent."""
+    """Start a second test, whose region has a daemon."""
     return subprocess.Popen([*before, sys.executable, "-c", INHABITED, site.programs], cwd=HERE, text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
 def namespaces():
-    """Of all processes."""
+    """Return the network namespaces of all processes."""
     found = set()
     for process in filter(str.isdigit, os.listdir("/proc")):
         try:
@@ -196,7 +196,7 @@ def ends_with_its_processes(site):
         namespace = os.readlink("/proc/thread-self/ns/net")
         subprocess.run(["setsid", "--fork", "sleep", "3600"], check=True)
         assert namespace in namespaces()
-    assert namespace not in namespaces(), "somebody still lives there"
+    assert namespace not in namespaces(), "a process is left in the region"
 
 
 def killed(site):
@@ -215,15 +215,15 @@ def says_what_is_missing(site):
 
 
 main([
-    ("the way takes as long as told, in each direction", far_as_told),
-    ("packets are lost as told, the same ones with the same seed", loses),
-    ("packets arrive twice as told", duplicates),
-    ("packets are overtaken as told, and jitter alone keeps their order", reorders),
+    ("each direction has its configured delay", far_as_told),
+    ("the configured share of packets is lost, and a seed repeats the losses", loses),
+    ("the configured share of packets arrives twice", duplicates),
+    ("packets can be reordered, and jitter alone keeps their order", reorders),
     ("a cut link answers nothing, and heals with its connections", cut_and_healed),
     ("a link can be cut in one direction", cut_one_way),
-    ("no link is faster than told", no_faster_than_told),
-    ("IPv6 takes the same way", speaks_ipv6),
-    ("a region ends with all that lives there", ends_with_its_processes),
+    ("no link is faster than its rate", no_faster_than_told),
+    ("IPv6 uses the same links", speaks_ipv6),
+    ("a region ends with all its processes", ends_with_its_processes),
     ("a test that is killed leaves nothing behind", killed),
     ("without permission a test fails, and says why", says_what_is_missing),
 ])

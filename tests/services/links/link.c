@@ -21,7 +21,7 @@ link_init(struct link *self, unsigned seed)
     *self = (struct link){ .chance = { 0, (unsigned short) seed, (unsigned short) (seed >> 16) } };
 }
 
-/* Packets in transit keep their due time. New packets with a shorter delay may arrive first. */
+/* Set new conditions. Packets in transit keep their due time, so new packets may arrive first. */
 void
 link_change(struct link *self, const struct conditions *conditions)
 {
@@ -49,7 +49,7 @@ sending_ns(const struct link *self, size_t size)
     return rate_mbit > 0 ? (uint64_t) ((double) size * 8 * 1000 / rate_mbit) : 0;
 }
 
-/* False if the queue is full. */
+/* Reserve the time to send a packet. Return false if the queue is full. */
 static bool
 take_turn(struct link *self, size_t size, uint64_t now_ns)
 {
@@ -64,7 +64,7 @@ take_turn(struct link *self, size_t size, uint64_t now_ns)
     return true;
 }
 
-/* A new packet is nearly always due last, so the search starts at the end. */
+/* Insert a packet by due time. The search starts at the end, where most packets belong. */
 static void
 hold(struct link *self, const void *bytes, size_t size, uint64_t due_ns)
 {

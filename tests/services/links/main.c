@@ -35,7 +35,10 @@ static struct region regions[REGIONS_MAX + 1]; /* numbered from 1, like the addr
 static struct link links[REGIONS_MAX + 1][REGIONS_MAX + 1];
 static size_t count;
 
-/* Joined packets would be lost together. */
+/*
+ * Let a region join packets, unless a link has random faults: joined packets would be lost
+ * together.
+ */
 static void
 join_packets(size_t from)
 {
@@ -78,7 +81,10 @@ take_from(size_t from, size_t most)
     }
 }
 
-/* False at the end of input. The sender waits for the answer, so no second line is buffered. */
+/*
+ * Read and apply one command. Return false at the end of the input. The sender waits for the
+ * answer, so no second line is buffered.
+ */
 static bool
 obey(void)
 {
@@ -101,7 +107,7 @@ obey(void)
     return true;
 }
 
-/* Returns the time when the next packet is due. */
+/* Deliver the packets that are due. Return the time when the next packet is due. */
 static uint64_t
 give_what_is_due(void)
 {

@@ -176,7 +176,7 @@ lives_in(const char *process, const struct stat *namespace)
         its.st_ino == namespace->st_ino;
 }
 
-/* Returns the number of killed processes. */
+/* Kill the processes in the namespace, and return their number. */
 static size_t
 kill_inhabitants(const struct stat *namespace)
 {

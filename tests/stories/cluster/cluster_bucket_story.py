@@ -146,5 +146,5 @@ def takeover(rig, service, proxies):
 
 if __name__ == "__main__":
     main([("a woken leader changes no bucket", with_bucket(woken)),
-          ("the new leader mends a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
-          ("a takeover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(takeover))])
+          ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
+          ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(takeover))])

@@ -34,7 +34,7 @@ def make_large(path, mebibytes):
 
 
 def begin(rig, command):
-    """A shell command outside of the nodes. $S3 and $HTTP lead to HAProxy."""
+    """Start a shell command outside of the nodes. $S3 and $HTTP lead to HAProxy."""
     variables = {"PATH": rig.programs + ":/usr/bin:/bin", "HOME": rig.directory, "OPENVIKING_CONFIG_FILE": rig.path("a/ov.conf"),
                  "AWS_ACCESS_KEY_ID": "knarr", "AWS_SECRET_ACCESS_KEY": rig.secret("client.key"),
                  "AWS_DEFAULT_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
@@ -54,7 +54,7 @@ def shell(rig, command):
 
 
 def start_balancer(rig):
-    """HAProxy believes in each node until its first check."""
+    """Start HAProxy, and wait for its first checks. Until then, HAProxy sends requests to every node."""
     rig.whole()
     rig.start_balancer()
     until(lambda: content_of(rig.path("out/haproxy.log")).count(b"is DOWN") >= 4, "HAProxy knows the standbys")
@@ -166,7 +166,7 @@ def with_tls(rig, name, conf):
 @in_cluster(with_tls, starts=False)
 def etcd_with_tls(rig):
     signed = "-CA ca.crt -CAkey ca.key -addext subjectAltName=IP:" + rig.host("a")
-    for name, more in ("ca", ""), ("stranger", ""), ("etcd", signed), ("node", signed):
+    for name, more in ("ca", ""), ("untrusted", ""), ("etcd", signed), ("node", signed):
         shell(rig, f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
                    f"-keyout {name}.key -out {name}.crt {more}")
     rig.configure()
@@ -180,7 +180,7 @@ def etcd_with_tls(rig):
     rig.write("file", b"x")
     conf = content_of(rig.path(old, "ov.conf")).decode()
     for file, reason in ("/ca.", "certificate"), ("/node.", url):
-        replace(rig.path(old, "ov.conf"), conf.replace(file, "/stranger."))
+        replace(rig.path(old, "ov.conf"), conf.replace(file, "/untrusted."))
         has(rig.knarr("cluster", at=old, code=1), reason)
 
 
@@ -221,7 +221,7 @@ def invited_worker(rig):
 def newcomer(site):
     """Runs the commands that the script prints."""
     def said():
-        return content_of(site.path("said")).decode()
+        return content_of(site.path("output")).decode()
 
     def follow():
         commands = "\n".join(re.findall(r"^    (.*)", said(), re.M))
@@ -230,7 +230,7 @@ def newcomer(site):
         return done.stdout + done.stderr
 
     needs_root()
-    with Regions("home", "unused", programs=site.programs) as net, net.inside("home"), open(site.path("said"), "w") as out:
+    with Regions("home", "unused", programs=site.programs) as net, net.inside("home"), open(site.path("output"), "w") as out:
         script = net.run("home", [one_machine.__file__, site.path("trial"), "--programs", site.programs], stdout=out)
         until(lambda: follow().count("standby  complete") == 2, "the cluster is whole")
         script.send_signal(signal.SIGSTOP)  # or the script may restart the node before slow commands end
@@ -247,7 +247,7 @@ if __name__ == "__main__":
         ("HAProxy leaves a dead or frozen leader, and a signed link stays valid", balancer),
         ("a large put and get go on at the next leader", in_cluster()(large_files)),
         ("a large put and get go on with encryption, too", in_cluster(with_encryption)(large_files)),
-        ("a takeover during the move of 10,000 files leaves one whole tree", large_move),
+        ("a failover during the move of 10,000 files leaves one whole tree", large_move),
         ("etcd may demand TLS and a certificate", etcd_with_tls),
         ("an invited worker follows the leader over tcp", invited_worker),
         ("a newcomer starts the script, and kills the leader", newcomer),

@@ -67,7 +67,7 @@ def one_link(rig, name):
 
 
 def strike(rig, load, chance, leader):
-    """One fault, or a second fault soon after the first. Returns their description."""
+    """Inject one fault, or two faults in a row. Return their descriptions."""
     victims = [leader, chance.choice(rig.others(leader))]
     victims = chance.choice([victims[:1], victims[:1], victims[1:], victims, victims[::-1]])
     faults = [(chance.choice([kill, kill, power_cut, power_cut, freeze, mute, deaf, partition, one_link]), name) for name in victims]

@@ -20,7 +20,7 @@ DAV = "/webdav/resources/"
 
 
 class Gateway(Service):
-    """Of one node. `purpose` is "http" or "s3"."""
+    """A client of one node's gateway. `purpose` is "http" or "s3"."""
 
     key = "knarr"
 
@@ -143,7 +143,7 @@ def unfinished_work(rig):
     s3.expect(204, "DELETE", "/photos/absent")
     for name in set(rig.running()) - {leader}:
         rig.stop(name)
-    for _ in range(2):  # the second request finds no object, but a takeover would bring the object back
+    for _ in range(2):  # the second request finds no object, but a failover would bring the object back
         s3.expect(503, "DELETE", "/photos/large")
 
 

@@ -21,7 +21,7 @@ LARGE = 3 << 20
 
 
 def alone(rig, name):
-    """A single server on the workspace of the node."""
+    """Start a single server on the node's workspace."""
     conf = rig.conf_of(name)
     del conf["storage"]["agfs"]["knarr"]["cluster"]
     rig.site.conf = rig.path("single.conf")
@@ -246,9 +246,9 @@ if __name__ == "__main__":
     main([
         ("a server with files becomes the first leader, and each node can serve alone", from_a_single_server),
         ("a switch fails no client, and the backup goes on from its cursor", switch),
-        ("a backup's failed path stays pending after a takeover", failed_path),
+        ("a backup's failed path stays pending after a failover", failed_path),
         ("a node that returns catches up", catching_up),
-        ("the nodes mend each other, and a lost file stops no node", damage),
+        ("the nodes repair each other, and a lost file stops no node", damage),
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", strangers),

@@ -370,19 +370,19 @@ def closed(site):
 
 stories = [
     ("all clients print a finding in the same words, also after kill -9", same_words),
-    ("a member of the server's group sees and mends findings", group_member),
+    ("a member of the server's group sees and repairs findings", group_member),
     ("a backup that has lost its files is not OK until the repair", emptied_backup),
     ("damage stays a finding through a rename and a scan without content", damage_stays),
     ("a read makes a finding; a write or a scan ends it", reads),
     ("the lost only copy of a redirected file is a finding until the file is removed", redirected),
     ("adopt takes the files of another program as changes", adopted),
     ("adopt leaves a file that the server cannot read", plain_not_adopted),
-    ("the scheduled scan mends damage, leaves an edit, and can be overdue", scheduled),
+    ("the scheduled scan repairs damage, leaves an edit, and can be overdue", scheduled),
     ("the scheduled scan goes on after a restart", continued),
-    ("a paused backup is not seen, and two clients take turns", paused),
-    ("kept versions and their keys are scanned", versions),
-    ("an audit tells of kept versions from before the encryption", plain_versions),
-    ("an audit tells that a bucket may keep such versions", versions_in_a_bucket),
+    ("a paused backup is not scanned, and two clients take turns", paused),
+    ("versions and their keys are scanned", versions),
+    ("an audit reports versions from before the encryption", plain_versions),
+    ("an audit warns that a bucket may keep unencrypted versions", versions_in_a_bucket),
     ("an object that is replaced in the second of its upload is different", replaced_at_once),
     ("adopt takes a longer file with the same time, and needs no backup", longer_with_same_time),
     ("an unknown file on a backup is a finding until the prune", unknown_file),
@@ -391,7 +391,7 @@ stories = [
     ("a manifest or marker that fails a drill is repaired, or shows in the status", drilled_manifest),
     ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
-    ("a closed directory is a finding", closed),
+    ("an unreadable directory is a finding", closed),
 ]
 
 if __name__ == "__main__":

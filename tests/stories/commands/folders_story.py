@@ -402,7 +402,7 @@ stories = [
 
 slow_stories = [
     ("removals and changes of kind follow", removals),
-    ("a slow removal of much is held, across a restart, until it is confirmed", slow_removal),
+    ("a slow removal of many files is held, across a restart, until it is confirmed", slow_removal),
     ("small removals add up, and the finding ends when the files return", piece_by_piece),
     ("with delete off, a loss is a finding, and a confirmation removes nothing", without_delete),
     ("a folder that becomes empty is a finding, also beside many other files", emptied),
@@ -410,7 +410,7 @@ slow_stories = [
     ("an overflow, a killed server and an open file lose nothing; a killed watcher is a finding", lost_events),
     ("a killed watcher starts again, and unreadable paths are a finding", unreadable),
     ("after random writes, renames and removals, the backup equals the folder", random_work),
-    ("too few inotify watches are a finding, and comparisons take over", few_watches),
+    ("too few inotify watches are a finding, and the watcher polls instead", few_watches),
 ]
 
 if __name__ == "__main__":

@@ -196,7 +196,7 @@ def names(site):
     same(tree(on(site, "primary")), {})
 
 
-# ---- no claim without a look ---------------------------------------------------------------------------
+# ---- files that change ---------------------------------------------------------------------------
 
 
 def hidden_edits(site):
@@ -234,7 +234,7 @@ def reads_once(site):
     same([reads_the_file(), reads_the_file()], [(1, b"1"), (0, b"0")])
     os.link(site.path("source/large"), site.path("second name"))
     same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
-    make(site, {name: b"damaged proofs" for name in os.listdir(site.path(".cache/.knarr-proofs"))}, ".cache/.knarr-proofs")
+    make(site, {name: b"a damaged cache" for name in os.listdir(site.path(".cache/.knarr-proofs"))}, ".cache/.knarr-proofs")
     same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
 
 
@@ -288,7 +288,7 @@ def own_places(site):
     same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
         has(site.refused("import", top, URI), "is in a directory of knarr")
-    has(site.knarr("import", on(site, "b1", "data"), "rescued"), "1 sent")
+    has(site.knarr("import", on(site, "b1", "data"), "recovered"), "1 sent")
 
 
 def links_in(top):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""knarr takes a workspace of OpenViking over.  real_openviking_story.py has the same with OpenViking itself."""
+"""knarr imports a workspace of OpenViking.  real_openviking_story.py has the same with OpenViking itself."""
 
 import glob
 import json
@@ -49,8 +49,8 @@ def restart(site):
 
 
 def an_openviking_workspace(site):
-    """b1 is behind."""
-    for name in ("had", "lagging", "unheard"):
+    """Create a workspace of OpenViking whose backup b1 is behind."""
+    for name in ("had", "lagging", "unsent"):
         put(in_primary(site, "default/resources", name + ".txt"), name)
     put(site.path("b1/default/resources/had.txt"), "had")
     put(site.path("b1/default/resources/lagging.txt"), "older")
@@ -67,7 +67,7 @@ def it_starts_as_it_is(site):
     same(site.knarr("read", ROOT + "had.txt"), "had")
     site.in_sync()
     same(tree(site.path("b1/default/resources")),
-         {b"had.txt": b"had", b"lagging.txt": b"lagging", b"unheard.txt": b"unheard", b"removed.txt": b"b1's"})
+         {b"had.txt": b"had", b"lagging.txt": b"lagging", b"unsent.txt": b"unsent", b"removed.txt": b"b1's"})
     same(site.status()["held"], 1)
     restart(site)
     same(site.logged().count("adopted directories"), 1)
@@ -86,7 +86,7 @@ def the_comparison_outlives_a_crash(site):
 
 
 def what_openviking_did_meanwhile_is_taken_over(site):
-    """Its record of pending changes is removed: knarr's changes would make that record wrong."""
+    """OpenViking's record of pending changes is removed: knarr's changes would make that record wrong."""
     put(in_primary(site, "default/_system/users.json"), "{}")
     site.configure(knarr=QUICK)
     site.start()
@@ -174,7 +174,7 @@ def an_old_time_does_not_bring_the_former_file_back(site):
 
 
 def params_were_ignored(site):
-    """By OpenViking 0.5.0.  The backup is plain, and the primary is encrypted."""
+    """OpenViking 0.5.0 ignores "params".  The backup is plain, and the primary is encrypted."""
     root = os.urandom(32)
     put(site.path("master.key"), root.hex())
     os.chmod(site.path("master.key"), 0o600)
@@ -232,11 +232,11 @@ def a_target_that_is_not_configured_is_reported(site):
     same(os.path.exists(in_primary(site, "default/resources/.knarr-lost.redirect.json")), False)
 
 
-# ---- what cannot be read ---------------------------------------------------------------------------
+# ---- unreadable state ---------------------------------------------------------------------------
 
 
 def plant_hostile(site, where, name):
-    """Directories, each with something of that name that nobody can read, and a file "a.txt"."""
+    """Create directories with a file "a.txt" and an unreadable entry of this name. Return the directories."""
     rows = {"torn": '{"entries":{"a.txt":{"latest_seq":7,"prim', "alien": "PK\3\4", "array": "[]",
             "deep": "[" * 100000, "number": '{"entries":{"a.txt":{"latest_seq":1e99}}}'}
     for directory, text in rows.items():
@@ -267,7 +267,7 @@ def hostile_logs_stop_nothing(site):
 
 
 def hostile_maps_stop_nothing(site):
-    """Of redirects: what they say is not believed, and all that is there stays."""
+    """The maps are ignored, and all files stay."""
     directories = plant_hostile(site, "default/resources", ".redirect.json")
     site.configure(knarr=QUICK, agfs={"redirects": [
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]})
@@ -317,7 +317,7 @@ def nobody_sees_the_bookkeeping(site):
                       ["mv", uri, "viking://resources/stolen"], ["mv", inside + "a.txt", uri],
                       ["mkdir", uri], ["put", site.conf, uri], ["get", uri, site.path("stolen")]):
             done = site.run(*words)
-            # Of what a name like %2e means no more is there than of any other.
+            # A name with %2e is an ordinary name, so a command may succeed.
             assert done.returncode != 0 or b"latest_seq" not in done.stdout, (words, done.stdout)
             assert b"next_seq" not in done.stdout + done.stderr, (words, done)
     for words in (["ls", "-a", inside], ["tree", "-a", "viking://"], ["glob", "**", "-u", "viking://"],
@@ -346,15 +346,15 @@ def nothing_internal_is_put_or_sent(site):
 main([
     ("a workspace of OpenViking starts as it is", it_starts_as_it_is),
     ("the comparison outlives a crash", the_comparison_outlives_a_crash),
-    ("what OpenViking did meanwhile is taken over", what_openviking_did_meanwhile_is_taken_over),
-    ("what is lacked is known without our own files", what_is_lacked_is_known_without_our_own_files),
+    ("OpenViking's changes between two runs of knarr are imported", what_openviking_did_meanwhile_is_taken_over),
+    ("pending changes reach the backup after the loss of .knarr", what_is_lacked_is_known_without_our_own_files),
     ("redirected files are found although OpenViking ignored local_dir", local_dir_was_ignored),
     ("a client's file with an old time stays", an_old_time_does_not_bring_the_former_file_back),
     ("redirected files are found although OpenViking ignored params", params_were_ignored),
     ("a redirect without content is reported", a_redirect_without_content_is_reported),
     ("a target that is not configured is reported", a_target_that_is_not_configured_is_reported),
     ("hostile logs stop nothing", hostile_logs_stop_nothing),
-    ("nor do hostile maps of redirects", hostile_maps_stop_nothing),
-    ("nobody sees the bookkeeping", nobody_sees_the_bookkeeping),
+    ("hostile redirect maps stop nothing", hostile_maps_stop_nothing),
+    ("no command shows or changes OpenViking's internal files", nobody_sees_the_bookkeeping),
     ("nothing internal is put or sent", nothing_internal_is_put_or_sent),
 ])

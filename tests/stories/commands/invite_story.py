@@ -32,7 +32,7 @@ def invite(site, name="far", *more):
 
 
 def join(site, line, machine="one", code=0, stdin=None):
-    """Both outputs.  A machine is a directory."""
+    """Run `knarr-worker join`, and return stdout and stderr.  A machine is a directory."""
     done = site.run("join", line, "--config", machine + "/worker.conf", "--dir", machine + "/files", name="knarr-worker",
                     stdin=stdin)
     same(done.returncode, code, done.stderr)
@@ -40,7 +40,7 @@ def join(site, line, machine="one", code=0, stdin=None):
 
 
 def start_worker(site, said):
-    """With the command in the last line of a join."""
+    """Start a worker with the command in the last line of a join's output."""
     worker = subprocess.Popen(shlex.split(said.splitlines()[-1]), env=site.environment(), stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=site.log)
     site.servers.insert(0, worker)
@@ -193,10 +193,10 @@ def without_keys(site):
 
 
 main([
-    ("two commands make a worker, and the list shows address, version and last sign of life", two_commands),
-    ("a used, replaced, revoked or expired line is refused", worthless_lines),
-    ("a line allows a single new key for its backup, and nothing else", thief_with_a_program),
-    ("mistakes are explained, and keep the line valid", mistakes),
+    ("two commands make a worker, and the list shows address, version and last contact", two_commands),
+    ("a used, replaced, revoked or expired invitation is refused", worthless_lines),
+    ("an invitation allows a single new key for its backup, and nothing else", thief_with_a_program),
+    ("mistakes are explained, and keep the invitation valid", mistakes),
     ("the first worker needs only a reload, also after a busy port", first_worker),
     ("the list shows workers without keys", without_keys),
 ])

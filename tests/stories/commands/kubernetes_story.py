@@ -33,7 +33,7 @@ kubectl() # create secret generic NAME [--from-file PATH]...
 
 
 def make_secrets(site, number=1):
-    """By the commands of the README's paragraph on keys."""
+    """Run the commands of the README's paragraph on keys."""
     with open(os.path.join(EXAMPLE, "README.md")) as file:
         paragraph = file.read().split("**Keys**")[number].split("**Run**")[0]
     commands = [line for line in paragraph.splitlines() if line.startswith("    ")]
@@ -43,7 +43,7 @@ def make_secrets(site, number=1):
 
 
 class Pod:
-    """A pod of a manifest's set; `elsewhere` says what stands here for what."""
+    """A pod of a manifest's StatefulSet. `stand_ins` maps the manifest's addresses to local addresses."""
 
     def __init__(self, site, manifest, elsewhere, number=0):
         self.site, self.elsewhere = site, elsewhere
@@ -60,7 +60,7 @@ class Pod:
         self.container, = self.spec["containers"]
 
     def directory(self, name):
-        """Of a volume, which is made when it is first asked for."""
+        """Return the directory of a volume. The first call creates the directory."""
         volume, path = self.volumes[name], os.path.join(self.path, name)
         if "secret" in volume:
             return self.site.path("secrets", volume["secret"]["secretName"])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The manners of the command line: short paths, several sources, help, suggestions, colours, completion."""
+"""The usability of the command line: short paths, several sources, help, suggestions, colours, completion."""
 
 import datetime
 import json
@@ -14,7 +14,7 @@ R = "viking://resources/"
 
 
 def prepare(site, files=None):
-    """A running server, and local files."""
+    """Start a server, and create these local files."""
     site.configure()
     site.start()
     for name, content in (files or {}).items():

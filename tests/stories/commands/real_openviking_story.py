@@ -41,7 +41,7 @@ class Journey:
         self.server = self.user_key = None
 
     def configure(self, item, agfs=None, **knarr):
-        """Both servers get this configuration."""
+        """Write the configuration of both servers."""
         self.site.configure([item], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr},
                             server={"root_api_key": ROOT_KEY})
         self.conf = json.loads(content_of(self.site.conf))
@@ -99,7 +99,7 @@ class Journey:
         self.site.in_sync()
 
     def knarr_exports(self, item):
-        """With a new key, and by the steps that the export names."""
+        """Rotate the key, and export by the steps that the export's refusal names."""
         same(self.site.stop(), 0)
         self.site.knarr("key", "rotate")
         has(self.site.refused("export"), "knarr plan --apply --wait")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr verify --repair` mends wrong copies from a right one, and reads avoid a damaged copy."""
+"""`knarr verify --repair` repairs wrong copies from a right copy, and reads avoid a damaged copy."""
 
 import json
 import os
@@ -31,7 +31,7 @@ def put(site, name, content):
 
 
 def settle(site):
-    """After a restart, no log of a backup can write a file again."""
+    """Wait for the backups, and restart the server. Then no intake log can write a file again."""
     site.in_sync()
     same(site.stop(), 0)
     site.start()
@@ -39,7 +39,7 @@ def settle(site):
 
 
 def rot(path, offset=0):
-    """One other byte; size and time stay."""
+    """Flip a bit of the file. Size and time stay."""
     before = os.stat(path)
     with open(path, "r+b") as file:
         file.seek(offset, os.SEEK_END if offset < 0 else os.SEEK_SET)
@@ -50,7 +50,7 @@ def rot(path, offset=0):
 
 
 def edit(path, content):
-    """As another program would, an hour later."""
+    """Overwrite the file as another program would, an hour later."""
     later = os.stat(path).st_mtime_ns + 3600 * 10 ** 9
     with open(path, "wb") as file:
         file.write(content)
@@ -62,7 +62,7 @@ def faults(listed):
 
 
 def verify(site, *options):
-    """{(name, place): kind}.  The exit status must agree."""
+    """Run `verify`, and return {(name, place): kind}.  The exit status must agree."""
     done = site.run("verify", "--json", *options)
     found = faults(json.loads(done.stdout)["found"])
     same(done.returncode, int(bool(found)), done.stdout)
@@ -70,7 +70,7 @@ def verify(site, *options):
 
 
 def repair(site, left=None):
-    """{(name, place): kind} of the mended files."""
+    """Run `verify --repair`, and return {(name, place): kind} of the repaired files."""
     told = json.loads(site.knarr("verify", "--repair", "--json", code=int(bool(left))))
     same(faults(told["left"]), left or {})
     return dict(faults(told["found"]).items() - faults(told["left"]).items())
@@ -85,7 +85,7 @@ def await_keepers(site, name, keepers=("b1", "b2")):
 
 
 def ask(site, tag, *fields, body=None):
-    """The answer to one request, and its body."""
+    """Send one raw request, and return the answer and its body."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger, socket.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
         socket.connect(site.endpoint())
@@ -246,10 +246,10 @@ def redirected_download(site):
 
 stories = [
     ("damaged and missing copies are repaired, and unknown files stay", backups_mended),
-    ("the primary is mended from the backup with the recorded hash", primary_mended),
+    ("the primary is repaired from the backup with the recorded hash", primary_mended),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
-    ("encrypted files are mended", encrypted),
-    ("redirected files are mended", redirected),
+    ("encrypted files are repaired", encrypted),
+    ("redirected files are repaired", redirected),
     ("a damaged copy without checksums on a backup is not served", not_served),
     ("without checksums, a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
     ("without checksums, a download of a large redirected file takes the right copy", redirected_download),

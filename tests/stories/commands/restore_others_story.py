@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""The primary's disk is dead, and the backups differ: a restore brings the last files back, or says what lacks."""
+"""The primary's disk is dead, and the backups differ: a restore brings the newest files back, or names the missing
+files."""
 
 import hashlib
 import json
@@ -502,25 +503,25 @@ stories = [
     ("a newer directory replaces an older file", other_kind),
     ("newer files come from a worker", from_worker),
     ("an older backup brings no removed file back", removed),
-    ("a backup that was not seen is named, and keeps its newer files", lambda site: unseen(site, True)),
-    ("and keeps them with the catalog, too", lambda site: unseen(site, False)),
+    ("an unreachable backup is named, and keeps its newer files", lambda site: unseen(site, True)),
+    ("an unreachable backup also keeps its newer files if the catalog survived", lambda site: unseen(site, False)),
     ("before the first start, the same command adds a late backup", seen_late),
     ("a backup that missed a restore brings nothing back unasked", missed_restore),
     ("a backup in mid-work gives all writes, or exactly its whole point", in_mid_work),
-    ("also with encryption and a retired key", lambda site: in_mid_work(site, True)),
+    ("an encrypted backup in mid-work restores with a retired key", lambda site: in_mid_work(site, True)),
     ("a wrong copy never reaches the primary, and no prune takes the last copy", damaged_last_copy),
     ("a backup that fills or pauses passes no drill", still_filling),
     ("a forged manifest neither outranks the catalog nor leaves the root", forged),
     ("a drill finds what a restore would lack, with and without a server", drill),
     ("a restored file stays in the manifest, though the positions begin lower", lower_positions),
     ("a drill beside busy clients raises no alarm", busy_drill),
-    ("a backup that was not seen, and is older, goes on", unseen_but_older),
+    ("an older backup that was unreachable during the restore catches up", unseen_but_older),
     ("the backup of another server is not merged", foreign),
     ("an old copy of a redirected file is not served", redirected),
     ("the modes and times of exFAT are no other version", on_exfat),
     ("a backup without history names the files that it lacks", lambda site: kept_out(site, history=False)),
-    ("and so does a backup with excludes", lambda site: kept_out(site, excludes=[extensions("zip")])),
-    ("a higher change does not make a backup newer", overtaken),
+    ("a backup with excludes names the files that it lacks", lambda site: kept_out(site, excludes=[extensions("zip")])),
+    ("a higher seq does not make all files of a backup newer", overtaken),
     ("a pending rename takes no file from the only backup", pending_rename),
     ("the journal's older changes destroy no restored file", after_the_checkpoint),
     ("an old pending removal keeps no new file away", written_again),

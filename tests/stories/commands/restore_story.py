@@ -28,7 +28,7 @@ def two(site):
 
 
 def fill(site):
-    """Files of all kinds; the server has ended, and each backup has all of them."""
+    """Write files of all kinds, wait for the backups, and stop the server."""
     site.start()
     site.write(ROOT + "a", SECRET)
     site.knarr("put", "-", ROOT + "d/empty", stdin=b"")
@@ -39,7 +39,7 @@ def fill(site):
 
 
 def lose(site, *, catalog=False):
-    """Another, empty disk is where the primary was."""
+    """Replace the primary with an empty directory. With `catalog`, also remove .knarr."""
     shutil.rmtree(site.path("data/viking"))
     os.mkdir(site.path("data/viking"))
     if catalog:
@@ -56,7 +56,7 @@ def metadata(directory):
 
 
 def goes_on(site, *backups):
-    """The server starts with all files, each backup gets what is new, and none loses a file."""
+    """Assert that the server starts, that each backup gets a new file, and that no backup loses a file."""
     whole = tree(site.path("data/viking"))
     site.start()
     site.in_sync()
@@ -191,7 +191,7 @@ def not_empty(site):
 
 
 def while_serving(site):
-    """Files that somebody removed from the primary's disk come back, and clients go on."""
+    """Another program has removed the files from the primary's disk."""
     two(site)
     fill(site)
     acme = ("--account", "acme", "--wait")
@@ -302,7 +302,7 @@ def snapshot_with_writes(site):
 
 
 def only_the_backup_has(site, *names):
-    """The primary never had these files; the server has noticed, and runs."""
+    """Plant these files on the backup, start the server, and wait until the files are held."""
     for name in names:
         path = site.path("b/default/resources", name)
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -357,7 +357,7 @@ def pruned_with_care(site):
 
 
 def comes_back(site, name):
-    """A file that somebody removed from the primary's disk; the server runs, and stops at the end."""
+    """Remove a file from the primary's disk, and restore the file from this backup while the server runs."""
     lost = site.path("data/viking/default/resources/a")
     content, time_ns = content_of(lost), os.stat(lost).st_mtime_ns
     os.remove(lost)
@@ -371,7 +371,7 @@ def comes_back(site, name):
 
 
 def beside_photos(site):
-    """The backup shares its directory with somebody's files, and no catalog knows the accounts."""
+    """The backup shares its directory with foreign files, and no catalog knows the accounts."""
     two(site)
     fill(site)
     site.start()
@@ -441,7 +441,6 @@ def too_small(site):
 
 
 def no_backup(site):
-    """A name or a place that is wrong gets a sentence, and nothing is made or changed there."""
     site.configure([backup("b", site.path("b"))])
     fill(site)
     lose(site, catalog=True)
@@ -458,7 +457,7 @@ def no_backup(site):
 
 
 def two_that_fail(site):
-    """Backups that can be told to take no more changes."""
+    """Start a server with two flaky backups that have all files."""
     site.configure([flaky("b", site.path("b"), site.steer("b.control", "")),
                     flaky("c", site.path("c"), site.steer("c.control", ""))])
     fill(site)
@@ -467,7 +466,7 @@ def two_that_fail(site):
 
 
 def has_last(site, **files):
-    """The server starts, and each place has these files."""
+    """Assert that each place has these files after a start."""
     site.steer("b.control", "")
     site.steer("c.control", "")
     site.start()
@@ -511,7 +510,6 @@ def in_the_journal(site):
 
 
 def after_a_power_cut(site):
-    """What a power cut took from the backup is in the log of its place."""
     site.configure([backup("b", site.path("b"))])
     site.start()
     site.write(ROOT + "a", "older", "--wait")
@@ -530,7 +528,6 @@ def after_a_power_cut(site):
 
 
 def read_only(site):
-    """The last copy may be mounted so that nobody changes it."""
     with Mounted(site, "b", 32 << 20) as disk:
         two(site)
         fill(site)
@@ -568,7 +565,6 @@ def long_away(site):
 
 
 def kept_out(site):
-    """A policy keeps some files from the backup."""
     site.configure([backup("b", site.path("b"), excludes=[extensions("zip")]), backup("c", site.path("c"))])
     fill(site)
     site.start()
@@ -658,7 +654,7 @@ def aside_at_worker(site):
 
 
 def encrypted(site):
-    """What comes from a plain backup is encrypted, too; without the key nothing is changed."""
+    """Files from a plain backup are encrypted, too. Without the key, the restore changes nothing."""
     encrypt(site)
     fill(site)
     for name in "sealed", "plain":
@@ -707,30 +703,30 @@ stories = [
     ("on a new disk, root restores for the user of the service, not for the owner of a backup", user_on_a_new_disk),
     ("right files stay, and other bytes are set aside", not_empty),
     ("with a running server, files that are missing come back", while_serving),
-    ("also before a comparison has noticed them, but no removed or held file", unnoticed),
-    ("and so do the files of a whole account", account_vanished),
-    ("a snapshot gets the changes since", snapshot),
-    ("and keeps its own later changes", snapshot_with_writes),
-    ("what only the backup has is listed, and removed when told", pruned),
-    ("and nothing else is removed", pruned_with_care),
-    ("unlisted files are named, and restored only when told", beside_photos),
-    ("and so are the files of a backup without a manifest", without_manifest),
+    ("missing files come back before any comparison, but no removed or held file", unnoticed),
+    ("the files of a vanished account come back", account_vanished),
+    ("a workspace from a snapshot gets the later changes from the backup", snapshot),
+    ("a workspace from a snapshot keeps its own later changes", snapshot_with_writes),
+    ("prune lists held files, and removes them with --yes", pruned),
+    ("prune removes no rewritten file, and no file of another place", pruned_with_care),
+    ("unlisted files are named, and restored only with --unlisted", beside_photos),
+    ("a backup without a manifest is restored with the catalog or with --unlisted", without_manifest),
     ("a restore that was interrupted goes on", interrupted),
-    ("a disk that is too small is told before the work", too_small),
-    ("a backup that is none is told, and not touched", no_backup),
+    ("a disk that is too small is refused before the restore begins", too_small),
+    ("a wrong name or place is refused, and the place is not touched", no_backup),
     ("changes that the backup lacked come from another one", on_another_backup),
-    ("and changes that no backup has from the journal", in_the_journal),
-    ("and what a power cut took from the log of the backup", after_a_power_cut),
+    ("changes that no backup has come from the journal", in_the_journal),
+    ("changes that a power cut took from a backup come from its intake log", after_a_power_cut),
     ("a backup that is mounted read-only is enough", read_only),
-    ("a backup that was long away empties no other one", long_away),
-    ("files that a policy keeps from the backup come from another one", kept_out),
+    ("a restore from an outdated backup takes no file from a newer backup", long_away),
+    ("files that the backup excludes come from another backup", kept_out),
     ("a bucket brings the files back", from_bucket),
     ("the new primary may be a bucket", into_bucket),
     ("a worker brings the files back", from_worker),
-    ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
-    ("an encrypted backup does", encrypted),
+    ("a worker brings the files back after a client wrote to a new, empty workspace", worker_was_not_asked),
+    ("an encrypted primary is restored from an encrypted or a plain backup", encrypted),
     ("a version that was set aside comes back from a bucket", aside_in_bucket),
-    ("and from a worker", aside_at_worker),
+    ("a version that was set aside comes back from a worker", aside_at_worker),
     ("redirected files are there as before", redirected),
 ]
 

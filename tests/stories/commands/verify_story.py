@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a place tells of the files in it, without anybody reading them; and who compares that: `knarr verify`."""
+"""The metadata that knarr stores with each object, and `knarr verify` on buckets."""
 
 import hashlib
 import json
@@ -18,7 +18,7 @@ PARTS = {"part_bytes": 5 * MIB}
 
 
 def labels(service, name, prefix="openviking/default/resources/"):
-    """What a HEAD tells, but for what S3 itself has to say."""
+    """Return the object's user metadata."""
     status, headers, _ = service.ask("HEAD", "/%s/%s" % (service.bucket, prefix + name))
     same(status, 200, name)
     return {key[len("x-amz-meta-"):].lower(): value for key, value in headers.items()
@@ -26,7 +26,7 @@ def labels(service, name, prefix="openviking/default/resources/"):
 
 
 def labelled(site, service):
-    """By the change that made it and a hash of its content, also of one that went in parts, was moved or copied."""
+    """This also holds after a multipart upload, a new mode and a rename."""
     site.configure([store(service, s3=PARTS)])
     site.start()
     receipt = json.loads(site.write(ROOT + "small", "hello", "--wait", "--json"))
@@ -62,7 +62,6 @@ def misnamed(site, service):
 
 
 def sealed(site, service):
-    """Of what is encrypted nobody learns the hash of the content."""
     configure(site, store(service, s3=PARTS))
     site.start()
     put(site, "small", 5, "x", "--wait")
@@ -72,7 +71,7 @@ def sealed(site, service):
 
 
 def not_again(site, service):
-    """What was there before kill -9, and is not noted as that anywhere, costs a HEAD and no upload."""
+    """The upload's note is gone, too. The next start needs a HEAD, and no upload."""
     with Proxy(service) as proxy:
         def kill(method, path):
             if method == "DELETE" and ".knarr-uploads" in path:
@@ -129,7 +128,7 @@ def compared(site, service):
 
 
 def each_byte(site, service):
-    """What has the right size and time is right for `verify`, and not for `verify --content`."""
+    """A copy with the right size and time passes `verify` without --content."""
     configure(site, store(service, s3=PARTS), backup("b1", site.path("b1"), encryption={"enabled": False}))
     site.start()
     fill(site)
@@ -145,7 +144,6 @@ def each_byte(site, service):
 
 
 def other_bytes(site, service):
-    """An object that says all that the right one says, but for its bytes."""
     site.configure([store(service, s3=PARTS)])
     site.start()
     fill(site)
@@ -159,7 +157,6 @@ def other_bytes(site, service):
 
 
 def unreachable(site, service):
-    """Who cannot be asked is not well."""
     site.configure([])
     site.start()
     site.write(ROOT + "a", "hello")
@@ -172,7 +169,6 @@ def unreachable(site, service):
 
 
 def left_uploads(site, service):
-    """doctor counts what was begun and not ended, and whose it is; however many there are."""
     with Proxy(service) as proxy:
         site.configure([store(proxy, s3=PARTS)])
         site.start()
@@ -181,24 +177,24 @@ def left_uploads(site, service):
         until(lambda: proxy.failed["stall"], "two parts are there")
         site.stop(signal.SIGKILL)
         proxy.choose_fault = lambda method, path: None
-        for i in range(1001):  # one more than the service tells at once
+        for i in range(1001):  # one more than a page of the listing
             same(service.ask("POST", "/%s/openviking/theirs/%d" % (service.bucket, i), "uploads=")[0], 200)
         same(service.ask("POST", "/%s/elsewhere" % service.bucket, "uploads=")[0], 200)
         has(site.knarr("doctor"), "1 unfinished, and 1001 that others began, or a crash")
 
 
 stories = [
-    ("each object says which change made it, and its hash", on(Ceph, labelled)),
-    ("and so in a store of other people's making", on(Swift, labelled)),
-    ("no object says a hash that it has not", on(Ceph, misnamed)),
-    ("nor that of what was encrypted", on(Ceph, sealed)),
-    ("verify names what is missing, too much, or different", on(Ceph, compared)),
-    ("also in a store of other people's making", on(Swift, compared)),
-    ("verify --content compares each byte, also of what is encrypted", on(Ceph, each_byte)),
-    ("and finds an object that only looks like the right one", on(Ceph, other_bytes)),
-    ("a place that cannot be asked is told by verify", on(Ceph, unreachable)),
-    ("doctor tells our unfinished uploads from others'", on(Ceph, left_uploads)),
-    ("an upload that was completed before kill -9 is known by what the object says", on(Ceph, not_again)),
+    ("each object in Ceph has the seq and the hash of its change", on(Ceph, labelled)),
+    ("each object in Swift has the seq and the hash of its change", on(Swift, labelled)),
+    ("no object gets a hash that does not match its bytes", on(Ceph, misnamed)),
+    ("an encrypted object shows no hash of the plain content", on(Ceph, sealed)),
+    ("verify names missing, extra and different objects in Ceph", on(Ceph, compared)),
+    ("verify names missing, extra and different objects in Swift", on(Swift, compared)),
+    ("verify --content compares each byte, also with encryption", on(Ceph, each_byte)),
+    ("verify --content finds an object with the right metadata and wrong bytes", on(Ceph, other_bytes)),
+    ("verify fails for an unreachable place", on(Ceph, unreachable)),
+    ("doctor counts knarr's and other programs' unfinished uploads separately", on(Ceph, left_uploads)),
+    ("an upload that was completed before kill -9 is recognised by its metadata", on(Ceph, not_again)),
 ]
 
 if __name__ == "__main__":

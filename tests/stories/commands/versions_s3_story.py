@@ -135,8 +135,8 @@ stories = [
     ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
     ("a whole point comes back from the versions of a bucket", on(Ceph, whole_point)),
-    ("a drill has the manifest of a bucket mended", on(Ceph, drilled_manifest)),
-    ("also encrypted files, from a bucket with Object Lock", on(Ceph, locked)),
+    ("a drill triggers the repair of a bucket's manifest", on(Ceph, drilled_manifest)),
+    ("encrypted files come back from a bucket with Object Lock", on(Ceph, locked)),
 ]
 
 if __name__ == "__main__":

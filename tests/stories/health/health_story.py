@@ -462,7 +462,7 @@ if __name__ == "__main__":
         ("a directory that the server may not list is a problem", unlisted),
         ("redirected files are unknown while their target is missing", redirects),
         ("redirected files on a removed backup are a problem", lost_target),
-        ("memory and read-only locations are no backups", no_backup),
+        ("memory and read-only places are no backups", no_backup),
         ("a pause that fails each sync write is a problem", quorum),
         ("a disk that fails the sync writes of its folder is a problem", quorum_of_a_folder),
         ("a backup that is down or refuses a file is a problem", failures),

@@ -270,7 +270,7 @@ def first_keys(site):
 
 
 stories = [
-    ("a disk comes and goes, and the file is as before", disk),
+    ("adding and removing a disk leaves ov.conf as before", disk),
     ("a wrong name or directory changes nothing", wrong_places),
     ("add, reload and status warn of the primary's disk", same_disk),
     ("sudo makes the directory for the server's user", with_sudo),
@@ -278,12 +278,12 @@ stories = [
     ("settings are set and unset, or refused", settings),
     ("new rules, a readable secret, an old pause and an unused file are pointed out", advice),
     ("a region gets a port, keys and an invitation", region),
-    ("the only keeper of a file stays until the file has moved", only_keeper),
-    ("of two keepers, only one may go", two_keepers),
-    ("a keeper that is down, paused or in memory is no second copy", other_keeper_is_gone),
-    ("a lost keeper is given up on purpose, and may return", lost_keeper),
-    ("after a start without the keeper, the status is not well", start_without_keeper),
-    ("a region that alone keeps a file stays, too", worker_keeper),
+    ("the only holder of a file stays until the file has moved", only_keeper),
+    ("of two holders, only one may be removed", two_keepers),
+    ("a holder that is down, paused or in memory is no second copy", other_keeper_is_gone),
+    ("a lost holder is given up with --lost, and may return", lost_keeper),
+    ("after a start without the holder, the status is not well", start_without_keeper),
+    ("a worker that is the only holder of a file cannot be removed", worker_keeper),
     ("the first link and the first keys need no editor", first_keys),
 ]
 

@@ -61,7 +61,8 @@ def added(site):
         site.knarr("write", "a", "--content", "a", "--acks", "1")
 
 
-stories = [("init checks the bucket first, and shows no secret", bucket), ("backup add s3 does the same", added)]
+stories = [("init checks the bucket first, and shows no secret", bucket),
+           ("backup add s3 checks the bucket first, and shows no secret", added)]
 
 if __name__ == "__main__":
     main(stories)

@@ -70,7 +70,7 @@ walk_directory(const struct walk *self, const char *path)
     assert(outcome == DONE);
 }
 
-/* Each directory appends its entries to the snapshot, so the loop also visits these entries. */
+/* Add all entries to the snapshot. The loop also visits the entries that each directory appends. */
 static void
 walk_all(const struct walk *self)
 {
@@ -126,7 +126,7 @@ watch(void *fifo)
     }
 }
 
-/* Runs before main(). Only the other threads receive signals. */
+/* Start the thread before main(). Only the other threads receive signals. */
 __attribute__((constructor)) static void
 watch_begin(void)
 {

@@ -128,7 +128,7 @@ ask_retry(struct aside *self, struct knarr_result *result)
 static void (*const asides[])(struct aside *, struct knarr_result *) = { ask_whole, ask_whole,
     ask_range, ask_stat, ask_list, ask_tree, ask_glob, ask_grep, ask_status, ask_retry };
 
-/* The results that concurrent changes of other clients can cause. */
+/* Return true for a success, or for a refusal that another client's change can cause. */
 static bool
 may_end_so(const struct knarr_result *result)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* An incomplete history is useless. */
+/* Append a line, or end the program: an incomplete history is useless. */
 static void
 put_line(const struct diary *self, const char *line, int length)
 {

@@ -101,7 +101,7 @@ how_of(enum op_kind kind)
     return kind == OP_APPEND ? KNARR_APPEND : KNARR_REPLACE;
 }
 
-/* With asides, async and sync clients are mixed. */
+/* Choose the acks of a change. With --queries, async and sync changes are mixed. */
 static uint64_t
 pick_acks(struct client *self)
 {
@@ -140,7 +140,7 @@ ask(struct client *self, const struct step *step, uint64_t id, struct knarr_resu
     free(to);
 }
 
-/* The client reports these causes when no answer arrives. The server may also report them. */
+/* Return true if the server has surely answered. "network" and "timeout" may mean no answer. */
 static bool
 has_answer(const struct knarr_result *result)
 {
@@ -157,7 +157,7 @@ rest(uint64_t ms)
     nanosleep(&a_while, NULL);
 }
 
-/* False when further attempts are useless. */
+/* Connect or ping until the server answers. Return false after `until_ns`. */
 static bool
 find_server(struct client *self, uint64_t until_ns)
 {
@@ -193,7 +193,7 @@ ask_aside(struct client *self)
     free(uri);
 }
 
-/* Returns whether the server answered. */
+/* Make and record one random change. Return true if the server answered. */
 static bool
 take_step(struct client *self)
 {
