@@ -15,7 +15,7 @@ KNARR = ("server", "worker-b")
 IMAGE_MAX_MB = 40  # docs/users/install.md has it, too
 
 
-def imaged(world, pace):
+def small_and_healthy(world, pace):
     """docs/users/install.md promises both."""
     size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.image))
     assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
@@ -33,11 +33,11 @@ def steady(world, pace):
 def partitioned(world, pace):
     world.load()
     for region in "bc":
-        world.way("a", region, cut=1)
+        world.set_link("a", region, cut=1)
     until(lambda: world.status("region-b")["state"] == world.status("region-c")["state"] == "down", "both are down")
     time.sleep(pace)
     for region in "bc":
-        world.way("a", region)
+        world.set_link("a", region)
     return world.verify("all-answered")
 
 
@@ -64,12 +64,12 @@ def paused(world, pace):
 
 def slow(world, pace):
     world.load()
-    world.way("a", "b", rate_mbit=4, delay_ms=100)
-    world.way("a", "c", loss=0.02)
+    world.set_link("a", "b", rate_mbit=4, delay_ms=100)
+    world.set_link("a", "c", loss=0.02)
     time.sleep(5 * pace)
     until(lambda: world.status("region-b")["pending"] > 0, "region B falls behind")
     for region in "bc":
-        world.way("a", region)
+        world.set_link("a", region)
     return world.verify("all-answered")
 
 
@@ -92,7 +92,7 @@ def full(world, pace):
     return world.verify("all-answered")
 
 
-def turned(world, pace):
+def clock_jumps(world, pace):
     world.replace(*KNARR, KNARR_PRELOAD="/clock/libfaketimeMT.so.1")
     world.ready()
     world.load()
@@ -100,14 +100,14 @@ def turned(world, pace):
         for jump in ("+1h", "-1h", "+10y", "-10y", "+0"):
             world.inside("client", "sh", "-c", "echo %s >/clock/new && mv /clock/new /clock/now" % jump)
             time.sleep(1)
-    told = world.verify("all-answered")
+    summary = world.verify("all-answered")
     world.replace(*KNARR, KNARR_PRELOAD="")
     world.ready()
-    return told
+    return summary
 
 
 SCENARIOS = [
-    ("the image is small, and passes its health check", imaged),
+    ("the image is small, and passes its health check", small_and_healthy),
     ("the image runs with one command, and with the short compose file", single),
     ("a compose file of 25 lines has a server, a worker and a bucket", with_backups),
     ("the cluster's compose file survives the leader", cluster),
@@ -118,5 +118,5 @@ SCENARIOS = [
     ("slow and lossy links", slow),
     ("a rolling restart fails no client", restarted),
     ("the disk is full in region B", full),
-    ("the clock jumps", turned),
+    ("the clock jumps", clock_jumps),
 ]

@@ -13,12 +13,12 @@ PROJECT = "knarr-rig"
 TIMEOUT_SECONDS = 120
 
 
-def usual_ways():
+def normal_links():
     """Return the normal conditions of each link: {(1, 3): {"cut": 0, "delay_ms": 40, ...}}."""
     names = ("cut", "delay_ms", "jitter_ms", "loss", "rate_mbit")
     with open(os.path.join(ROOT, "docker/conf/links")) as file:
         rows = [line.split() for line in file]
-    return {(int(one), int(other)): dict(zip(names, told)) for one, other, *told in rows}
+    return {(int(one), int(other)): dict(zip(names, values)) for one, other, *values in rows}
 
 
 def until(condition, what, seconds=TIMEOUT_SECONDS):
@@ -60,7 +60,7 @@ class World:
             self.compose("up", "-d", "--no-build")
             self.ready()
         except BaseException:
-            print(*self.last_words(), sep="\n")
+            print(*self.log_tails(), sep="\n")
             self.__exit__()
             raise
         return self
@@ -77,11 +77,11 @@ class World:
 
     # ---- faults ------------------------------------------------------------------------------
 
-    def way(self, one, other, **conditions):
+    def set_link(self, one, other, **conditions):
         """Set the link between two regions, in both directions. Other conditions return to normal."""
         ends = tuple("abc".index(region) + 1 for region in (one, other))
-        told = {**usual_ways()[ends], **conditions}
-        self.inside("wan", "sh", "-c", "echo %s >/run/links" % " ".join(map(str, [*ends, *told.values()])))
+        values = {**normal_links()[ends], **conditions}
+        self.inside("wan", "sh", "-c", "echo %s >/run/links" % " ".join(map(str, [*ends, *values.values()])))
 
     def kill(self, part):
         self.docker("kill", part)
@@ -120,18 +120,18 @@ class World:
         return next(backup for backup in json.loads(self.knarr("sync", "status", "--json"))["backups"]
                     if backup["name"] == region)
 
-    def verify(self, *wishes):
+    def verify(self, *options):
         """End the clients, wait until each region has all, and compare.  Returns the checker's summary."""
         assert self.clients.poll() is None, "the clients ended by themselves: " + self.clients.stdout.read()
         self.inside("client", "load", "stop")
         self.clients.communicate()
         self.clients = None
         self.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
-        judged = run("docker", "exec", PROJECT + "-checker", "check-regions", str(self.runs), *wishes)
-        assert judged.returncode == 0, judged.stdout
-        return judged.stdout.strip().splitlines()[-1]
+        checked = run("docker", "exec", PROJECT + "-checker", "check-regions", str(self.runs), *options)
+        assert checked.returncode == 0, checked.stdout
+        return checked.stdout.strip().splitlines()[-1]
 
-    def last_words(self):
+    def log_tails(self):
         """Yield the end of each part's log."""
         for part in ("server", "worker-b", "store-c", "wan"):
             log = run("docker", "logs", "--tail", "15", "%s-%s" % (PROJECT, part)).stdout

@@ -43,7 +43,7 @@ def mailbox(net, name):
     return box
 
 
-def hears(end):
+def receive(end):
     end.settimeout(SILENCE_SECONDS)
     try:
         return end.recv(100)
@@ -60,28 +60,28 @@ def seconds_to(source, target):
     return time.monotonic() - began
 
 
-def takes(seconds, source, target):
+def has_delay(seconds, source, target):
     """Assert the one-way delay: never shorter, and longer only on a busy machine."""
-    def is_so():
+    def is_in_time():
         took = seconds_to(source, target)
         assert took >= seconds, "%g s, expected %g" % (took, seconds)
         return took < seconds + 0.01
-    until(is_so, "a delay of %g s" % seconds)
+    until(is_in_time, "a delay of %g s" % seconds)
 
 
-def far_as_told(site):
+def delays(site):
     with Regions("home", "far", "farther", programs=site.programs) as net:
         net.link("home", "far", delay_ms=50)
         net.link("home", "farther", delay_ms=80, one_way=True)
         server = listen(net, "home")
         far, home = connect(net, "far", server)
-        takes(0.05, far, home)
-        takes(0.05, home, far)
+        has_delay(0.05, far, home)
+        has_delay(0.05, home, far)
         farther, home = connect(net, "farther", server)
-        takes(0, farther, home)
-        takes(0.08, home, farther)
+        has_delay(0, farther, home)
+        has_delay(0.08, home, farther)
         net.link("home", "farther", delay_ms=0)
-        takes(0, home, farther)
+        has_delay(0, home, farther)
 
 
 def arrivals(site, seed=1, **conditions):
@@ -124,7 +124,7 @@ def cut_and_healed(site):
         net.cut("home", "far")
         far.send(b"from far")
         home.send(b"from home")
-        same((hears(home), hears(far)), (None, None), "while it is cut")
+        same((receive(home), receive(far)), (None, None), "while it is cut")
         with net.inside("far"), socket.socket() as late:
             late.settimeout(SILENCE_SECONDS)
             try:
@@ -142,10 +142,10 @@ def cut_one_way(site):
         net.cut("home", "far", one_way=True)
         home.sendto(b"?", far.getsockname())
         far.sendto(b"!", home.getsockname())
-        same((home.recv(100), hears(far)), (b"!", None))
+        same((home.recv(100), receive(far)), (b"!", None))
 
 
-def no_faster_than_told(site):
+def limits_the_rate(site):
     with Regions("home", "far", programs=site.programs) as net:
         net.link("home", "far", rate_mbit=40)
         far, home = connect(net, "far", listen(net, "home"))
@@ -162,10 +162,10 @@ def speaks_ipv6(site):
     with Regions("home", "far", programs=site.programs) as net:
         net.link("home", "far", delay_ms=20)
         far, home = connect(net, "far", listen(net, "home", 6))
-        takes(0.02, far, home)
+        has_delay(0.02, far, home)
 
 
-INHABITED = """
+TEST_WITH_DAEMON = """
 import sys, time
 from regions import Regions
 with Regions("home", "far", programs=sys.argv[1]) as net:
@@ -174,9 +174,9 @@ with Regions("home", "far", programs=sys.argv[1]) as net:
 """
 
 
-def inhabited(site, *before):
+def start_test_with_daemon(site, *before):
     """Start a second test, whose region has a daemon."""
-    return subprocess.Popen([*before, sys.executable, "-c", INHABITED, site.programs], cwd=HERE, text=True,
+    return subprocess.Popen([*before, sys.executable, "-c", TEST_WITH_DAEMON, site.programs], cwd=HERE, text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
@@ -200,7 +200,7 @@ def ends_with_its_processes(site):
 
 
 def killed(site):
-    test = inhabited(site)
+    test = start_test_with_daemon(site)
     namespace = os.readlink("/proc/%d/ns/net" % int(test.stdout.readline()))
     assert namespace != os.readlink("/proc/self/ns/net")
     test.kill()
@@ -209,19 +209,19 @@ def killed(site):
 
 
 def says_what_is_missing(site):
-    test = inhabited(site, "setpriv", "--bounding-set", "-sys_admin")
+    test = start_test_with_daemon(site, "setpriv", "--bounding-set", "-sys_admin")
     has(test.communicate()[1], "cannot make a network namespace", "Operation not permitted")
     same(test.returncode, 1)
 
 
 main([
-    ("each direction has its configured delay", far_as_told),
+    ("each direction has its configured delay", delays),
     ("the configured share of packets is lost, and a seed repeats the losses", loses),
     ("the configured share of packets arrives twice", duplicates),
     ("packets can be reordered, and jitter alone keeps their order", reorders),
     ("a cut link answers nothing, and heals with its connections", cut_and_healed),
     ("a link can be cut in one direction", cut_one_way),
-    ("no link is faster than its rate", no_faster_than_told),
+    ("no link is faster than its rate", limits_the_rate),
     ("IPv6 uses the same links", speaks_ipv6),
     ("a region ends with all its processes", ends_with_its_processes),
     ("a test that is killed leaves nothing behind", killed),

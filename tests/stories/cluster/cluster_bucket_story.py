@@ -39,7 +39,7 @@ def with_bucket(story, **settings):
     return in_cluster(starts=False)(run)
 
 
-def settle(rig, seconds=240):
+def await_bucket(rig, seconds=240):
     until(lambda: rig.run("sync", "wait", "--timeout", "20").returncode == 0, "the bucket has all changes", seconds)
     return rig.whole()
 
@@ -47,7 +47,7 @@ def settle(rig, seconds=240):
 def woken(rig, service, proxies):
     """The refusal reaches a frozen leader, which cannot ask etcd afterwards. A retry is due at once."""
     rig.write("a", b"old")
-    old = settle(rig)
+    old = await_bucket(rig)
 
     def freeze(method, path):
         if method == "DELETE" and path.endswith("/resources/a"):
@@ -73,7 +73,7 @@ def late_requests(rig, service, proxies):
     """Ceph would refuse a late PUT for its condition. So the old leader meets a service without conditions."""
     for name in "removed", "replaced":
         rig.write(name, b"one")
-    old = settle(rig)
+    old = await_bucket(rig)
     late = {}
 
     def hold(method, path):
@@ -102,27 +102,27 @@ def late_requests(rig, service, proxies):
     rig.start_node(old)
     for name in "removed", "replaced":
         rig.write(name, b"new")
-    settle(rig)
+    await_bucket(rig)
     time.sleep(2)  # a listing has whole seconds
     same([late[name]()[0] // 100 for name in ("removed", "replaced", "segment")], [2] * 3)
     same(("removed" in objects(service), content(service, "replaced")), (False, b"two"))
     until(lambda: "removed" in objects(service) and content(service, "replaced") == b"new", "the leader mends the files")
     same(content(service, "removed"), b"new")
-    leader = settle(rig)
+    leader = await_bucket(rig)
     same(json.loads(rig.knarr("drill", "--all", "--json"))["notes"], {})
     same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
     until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader mends the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
 
 
-def takeover(rig, service, proxies):
+def failover(rig, service, proxies):
     names = ["d%d/f%d" % (number % 20, number) for number in range(FILES)]
     for name in names:
         os.makedirs(os.path.dirname(rig.path("source", name)), exist_ok=True)
         replace(rig.path("source", name), name)
     rig.whole()
     until(lambda: rig.run("import", "source", "many").returncode == 0, "the files are imported")
-    old = settle(rig, 1800)
+    old = await_bucket(rig, 1800)
     proxies[old].choose_fault = lambda *_: "cut"
     rig.write("pending", b"x")  # so each removal needs a prior
     for name in names[:REMOVALS]:
@@ -147,4 +147,4 @@ def takeover(rig, service, proxies):
 if __name__ == "__main__":
     main([("a woken leader changes no bucket", with_bucket(woken)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
-          ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(takeover))])
+          ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(failover))])

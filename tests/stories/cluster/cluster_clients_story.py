@@ -141,9 +141,9 @@ def large_move(rig):
     source = "start"
     for target in "leader", "standby":
         old = rig.whole()
-        witness = old if target == "leader" else rig.others(old)[0]
+        observed = old if target == "leader" else rig.others(old)[0]
         move = begin(rig, "knarr mv top/%s top/%s" % (source, target))
-        while not os.path.exists(rig.file(witness, "top/" + target)) and move.poll() is None:
+        while not os.path.exists(rig.file(observed, "top/" + target)) and move.poll() is None:
             os.sched_yield()
         rig.stop(old)
         is_acknowledged = move.wait() == 0

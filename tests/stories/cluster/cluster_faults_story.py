@@ -66,7 +66,7 @@ def one_link(rig, name):
     return cut(rig, [(name, NAMES[NAMES.index(name) - 1])])
 
 
-def strike(rig, load, chance, leader):
+def inject_faults(rig, load, chance, leader):
     """Inject one fault, or two faults in a row. Return their descriptions."""
     victims = [leader, chance.choice(rig.others(leader))]
     victims = chance.choice([victims[:1], victims[:1], victims[1:], victims, victims[::-1]])
@@ -92,15 +92,15 @@ def faults(rig):
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))  # so the standbys differ
         load = Load(rig, chance.random())
         load.await_changes(60)
-        struck = strike(rig, load, chance, leader)
-        print("   ", ", then ".join(struck), end=": ", flush=True)
+        injected = inject_faults(rig, load, chance, leader)
+        print("   ", ", then ".join(injected), end=": ", flush=True)
         load.await_changes()
         rig.whole()
         leader = load.judge()
         print("a pause of %.1f s" % load.longest_pause(), flush=True)
         rig.knarr("verify", "--content", at=leader)
         rig.knarr("rm", "-r", "load", at=leader)
-        count += len(struck)
+        count += len(injected)
         changes += len(load.acknowledged)
     has(rig.knarr("drill", "--all"), "a whole point")
     same(sum(rig.log(name).count("backup_filled backup=far") for name in NAMES), 1, "comparisons of the backup")

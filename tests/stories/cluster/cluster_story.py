@@ -194,7 +194,7 @@ def encrypted(rig):
 
 
 @in_cluster()
-def strangers(rig):
+def wrong_key(rig):
     rig.whole()
     rig.stop("c", how=signal.SIGTERM)
     rig.write("secret", b"x")
@@ -251,6 +251,6 @@ if __name__ == "__main__":
         ("the nodes repair each other, and a lost file stops no node", damage),
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
-        ("a node with another key gets nothing", strangers),
+        ("a node with another key gets nothing", wrong_key),
         ("settings that a cluster cannot have are refused", refused_settings),
     ])

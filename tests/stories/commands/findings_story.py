@@ -13,7 +13,7 @@ import paths  # noqa: F401
 import encryption_story
 from http_support import ask, serve
 from monitoring_story import metrics_with
-from repair_story import LARGE, PRIMARY, ROOT, at, await_keepers, begin, edit, put, repair, rot, settle, verify
+from repair_story import LARGE, PRIMARY, ROOT, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from s3_endpoint import Endpoint
 from s3_story import store
 from support import (AT_WORKERS, Site, backup, content_of, flaky, has, main, needs_no_worker, needs_root, replace, same,
@@ -32,7 +32,7 @@ def same_words(site):
     serve(site)
     for name in "ab":
         put(site, name, b"x")
-    settle(site)
+    sync_and_restart(site)
     os.remove(at(site, "b1", "a"))
     edit(at(site, PRIMARY, "b"), b"mine")
     words = "b1: 1 file missing", "knarr verify --repair", "primary: 1 file changed by another program", "to keep the changes: knarr adopt"
@@ -43,7 +43,7 @@ def same_words(site):
     has(site.knarr("sync", "status", ROOT + "a"), "stalled", "b1: pending", *words)
     has(site.knarr("doctor", code=1), *words)
     wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_well{place="primary"}': 0, "knarr_ok": 0}
-    metrics_with(site, lambda told: wanted.items() <= told.items(), wanted)
+    metrics_with(site, lambda samples: wanted.items() <= samples.items(), wanted)
     for route in "backups", "system":
         has(ask(site, "GET", "/api/v1/observer/" + route).body.decode(), *words)
 
@@ -53,7 +53,7 @@ def group_member(site):
     site.configure()
     site.start()
     put(site, "a", b"x")
-    settle(site)
+    sync_and_restart(site)
     os.remove(at(site, "b1", "a"))
     for path, mode in ("", 0o750), ("data", 0o710), ("data/.knarr", 0o710), ("data/.knarr/knarr.sock", 0o660), ("b1", 0o700):
         os.chmod(site.path(path), mode)
@@ -69,7 +69,7 @@ def emptied_backup(site):
     names = "a/b", "a-b/c", "a.b", "a0", "a/b-c/d"
     for name in names:
         put(site, name, name.encode())
-    settle(site)
+    sync_and_restart(site)
     has(site.knarr("verify"), "b1: 5 files, no findings")
     shutil.rmtree(site.path("b1/default"))
     same({name for name, _ in verify(site)} > set(names), True)
@@ -83,7 +83,7 @@ def damage_stays(site):
     begin(site)
     for name in "d/a", "b":
         put(site, name, LARGE + name.encode())
-    settle(site)
+    sync_and_restart(site)
     rot(at(site, PRIMARY, "d/a"))
     rot(at(site, "b1", "b"))
     same(verify(site), {})
@@ -117,7 +117,7 @@ def redirected(site):
     begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]},
           knarr={"checkpoint_interval_ms": 100})
     put(site, "a.pdf", b"thesis")
-    await_keepers(site, "a.pdf", ["b1"])
+    await_holders(site, "a.pdf", ["b1"])
     for path in at(site, "b1", "a.pdf"), *glob.glob(site.path("b1/.knarr-kept/*")):
         os.remove(path)
     site.refused("cat", ROOT + "a.pdf")
@@ -178,7 +178,7 @@ def continued(site):
     site.start()
     for name in "a/1", "b/2", "b/3", "b/4", "b/5", "b/6", "b/7", "c":
         put(site, name, b"good")
-    settle(site)
+    sync_and_restart(site)
     for name in "b/2", "c":
         rot(at(site, "b1", name))
     site.steer("control", "read slow 300 path=/resources/b/")
@@ -297,7 +297,7 @@ def unknown_file(site):
 def lost_manifest(site):
     begin(site)
     put(site, "a", b"x")
-    settle(site)
+    sync_and_restart(site)
     shutil.rmtree(site.path("b1/.knarr-manifest"))
     rot(sorted(glob.glob(site.path("b2/.knarr-manifest/*")))[2])
     site.knarr("verify", "--content")
@@ -311,7 +311,7 @@ def lost_manifest(site):
 def drilled_manifest(site):
     begin(site)
     put(site, "a", b"x")
-    settle(site)
+    sync_and_restart(site)
     site.knarr("drill")
     for damaged in "b2", "b[12]":  # at last, no manifest is left
         for path in glob.glob(site.path(damaged, ".knarr-manifest/*")):
@@ -327,7 +327,7 @@ def beyond_the_sample(site):
     begin(site)
     for name in "ab":
         put(site, name, name.encode())
-    settle(site)
+    sync_and_restart(site)
     os.remove(at(site, "b1", "a"))
     os.remove(at(site, "b2", "b"))  # the drill does not read this copy
     site.run("drill", "b1")
@@ -338,7 +338,7 @@ def beyond_the_sample(site):
 def drilled(site):
     begin(site)
     put(site, "a", b"x")
-    settle(site)
+    sync_and_restart(site)
     for where in PRIMARY, "b1", "b2":
         os.remove(at(site, where, "a"))
     site.knarr("drill", code=1)
@@ -356,7 +356,7 @@ def under_load(site):
     assert " finding " not in site.logged()
 
 
-def closed(site):
+def unreadable_directory(site):
     needs_root()
     needs_no_worker("the worker runs as root")
     site.run_as_nobody()
@@ -391,7 +391,7 @@ stories = [
     ("a manifest or marker that fails a drill is repaired, or shows in the status", drilled_manifest),
     ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
-    ("an unreadable directory is a finding", closed),
+    ("an unreadable directory is a finding", unreadable_directory),
 ]
 
 if __name__ == "__main__":

@@ -20,12 +20,12 @@ def check(site):
     return site.run("sync", "status", "--check").stdout.decode()
 
 
-def finding(site, *parts):
+def await_finding(site, *parts):
     until(lambda: all(part in check(site) for part in parts), "a finding with %s" % (parts,))
     site.knarr("sync", "status", "--check", code=1)
 
 
-def well(site):
+def await_ok(site):
     until(lambda: check(site).startswith("OK"), "all is well")
 
 
@@ -52,7 +52,7 @@ def watching(site, files, *more):
     serve(site)
     watcher = watch(site, *more)
     mirrored(site)
-    well(site)
+    await_ok(site)
     return watcher
 
 
@@ -94,7 +94,7 @@ def changes(site):
     assert os.path.exists(on(site, "b1", "gone")) and not os.path.exists(on(site, "b1", "moved.tmp"))
     watcher.terminate()
     same(watcher.wait(), 0)
-    well(site)
+    await_ok(site)
     has(site.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
     has(site.refused("import", "source", URI, "--no-delete", code=2), "--no-delete needs --watch")
     has(site.refused("sync", "confirm", URI), "no watched folder")
@@ -126,11 +126,11 @@ def refused_names(site):
     make(site, dict.fromkeys((*names, "a/fine"), b"x"))
     serve(site)
     watch(site)
-    finding(site, "not sent")
+    await_finding(site, "not sent")
     arrives(site, "a/fine", b"x")
     for name in names:
         os.remove(site.path("source", name))
-    well(site)
+    await_ok(site)
 
 
 def own_places(site):
@@ -139,7 +139,7 @@ def own_places(site):
     settings = {"folders": [{"path": site.directory, "uri": URI, "exclude": ["/log"]}]}
     serve(site, knarr=settings)
     arrives(site, "source/a", b"a")
-    well(site)
+    await_ok(site)
     before = children(site)
     site.configure([backup("b1", site.path("b1")), backup("b2", site.path("later"))], knarr=settings)
     site.knarr("reload")
@@ -167,7 +167,7 @@ def configured(site):
     site.configure()
     site.knarr("reload")
     until(lambda: not children(site), "the watcher ends")
-    well(site)
+    await_ok(site)
 
 
 def empty_at_start(site):
@@ -178,14 +178,14 @@ def empty_at_start(site):
     os.mkdir(site.path("source"))
     for more, words in ((("--no-delete",), "is empty"), ((), "lacks files that the server has")):
         watcher = watch(site, *more)
-        finding(site, words, "knarr sync confirm " + URI)
+        await_finding(site, words, "knarr sync confirm " + URI)
         watcher.terminate()
         watcher.wait()
     site.stop()
     site.start()
-    finding(site, "the watcher has ended")
+    await_finding(site, "the watcher has ended")
     has(site.knarr("sync", "confirm", URI), "forgotten")
-    well(site)
+    await_ok(site)
     same(tree(on(site, "b1")), tree(site.path("away")))
 
 
@@ -195,11 +195,11 @@ def first_comparison(site):
     site.write(URI + "/earlier", "the only copy")
     site.configure(knarr=folder(site))
     site.knarr("reload")
-    finding(site, "lacks files that the server has, such as earlier")
+    await_finding(site, "lacks files that the server has, such as earlier")
     same(site.knarr("read", URI + "/earlier"), "the only copy")
     site.knarr("sync", "confirm", URI)
     mirrored(site)
-    well(site)
+    await_ok(site)
 
     site.stop()
     os.remove(site.path("source/d0/f0"))
@@ -212,7 +212,7 @@ def first_comparison(site):
     os.remove(site.path("source/d1/f1"))
     site.knarr("restore")
     site.start()
-    finding(site, "lacks files that the server has, such as d1/f1")
+    await_finding(site, "lacks files that the server has, such as d1/f1")
 
 
 def removals(site):
@@ -223,28 +223,28 @@ def removals(site):
         shutil.rmtree(site.path("source", name))
     make(site, {"file/x": b"x", "directory": b"d"})
     mirrored(site)
-    well(site)
+    await_ok(site)
 
 
 def slow_removal(site):
     make(site, MANY)
     serve(site, knarr=folder(site))
     mirrored(site)
-    well(site)
+    await_ok(site)
     for name in list(MANY)[:16]:
         os.remove(site.path("source", name))
         time.sleep(0.6)
-    finding(site, "has lost many files")
+    await_finding(site, "has lost many files")
     make(site, {"new/%d" % number: b"n" for number in range(100)})  # the loss is small now, but stays held
     site.stop()
     site.start()
     arrives(site, "new/99", b"n")
     time.sleep(9)
-    finding(site, "has lost many files")
+    await_finding(site, "has lost many files")
     same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
     site.knarr("sync", "confirm", URI)
     mirrored(site)
-    well(site)
+    await_ok(site)
 
 
 def piece_by_piece(site):
@@ -252,21 +252,21 @@ def piece_by_piece(site):
     shutil.rmtree(site.path("source/d0"))
     mirrored(site)
     os.remove(site.path("source/d1/f1"))
-    finding(site, "such as d1/f1")
+    await_finding(site, "such as d1/f1")
     make(site, {"d1/f1": b"back"})
-    well(site)
+    await_ok(site)
 
 
 def without_delete(site):
     make(site, MANY)
     serve(site, knarr=folder(site, delete=False))
     mirrored(site)
-    well(site)
+    await_ok(site)
     for name in ("d0", "d1"):
         shutil.rmtree(site.path("source", name))
-    finding(site, "has lost many files")
+    await_finding(site, "has lost many files")
     site.knarr("sync", "confirm", URI)
-    well(site)
+    await_ok(site)
     same({name: content_of(on(site, "primary", name)) for name in MANY}, MANY)
 
 
@@ -275,13 +275,13 @@ def emptied(site):
     watching(site, {"a": b"a"})
     site.knarr("import", "other", URI)
     os.remove(site.path("source/a"))
-    finding(site, "such as a")
+    await_finding(site, "such as a")
 
 
 def mounts(site):
     needs_root()
     serve(site, knarr=folder(site))
-    finding(site, "source cannot be read")
+    await_finding(site, "source cannot be read")
     make(site, {**MANY, "disk/stray": b"s"})
     make(site, {"stray": b"s", "only": b"o"}, "disk")
     mirrored(site)
@@ -290,10 +290,10 @@ def mounts(site):
             raise LeftOut("needs mount")
         try:
             arrives(site, "disk/only", b"o")
-            well(site)
+            await_ok(site)
         finally:
             subprocess.run(["umount", "-l", site.path("source/disk")], check=True)
-        finding(site, "has lost a mounted disk")
+        await_finding(site, "has lost a mounted disk")
         time.sleep(9 * is_last)
     same(content_of(on(site, "primary", "disk/only")), b"o")
 
@@ -315,9 +315,9 @@ def lost_events(site):
         for count in (1, 2):
             log.write(b"line")
             arrives(site, "log", b"line" * count)
-    well(site)
+    await_ok(site)
     watcher.kill()
-    finding(site, "the watcher has ended or hangs")
+    await_finding(site, "the watcher has ended or hangs")
 
 
 def unreadable(site):
@@ -329,13 +329,13 @@ def unreadable(site):
     os.kill(int(children(site)[0]), signal.SIGKILL)
     os.chmod(site.path("source/d0"), 0o700)
     os.chmod(site.path("source/d1/f1"), 0o600)
-    finding(site, "2 paths are not sent", "Permission denied")
+    await_finding(site, "2 paths are not sent", "Permission denied")
     same(content_of(on(site, "primary", "d0/f0")), b"0")
     make(site, {"d0/new": b"n"})
     os.chmod(site.path("source/d0"), 0o755)
     os.chmod(site.path("source/d1/f1"), 0o644)
     mirrored(site)
-    well(site)
+    await_ok(site)
 
 
 def random_work(site):
@@ -355,7 +355,7 @@ def random_work(site):
                             [lambda: os.remove(name()), lambda: shutil.rmtree(name())])()
                 time.sleep(dice.choice((0, 0, 0.04)))
         mirrored(site)
-        well(site)
+        await_ok(site)
 
 
 def few_watches(site):
@@ -364,7 +364,7 @@ def few_watches(site):
         raise LeftOut("needs a user namespace")
     make(site, MANY)
     serve(site, knarr=folder(site))
-    finding(site, "max_user_watches")
+    await_finding(site, "max_user_watches")
     mirrored(site)
     make(site, {"d0/new": b"n"})
     until(lambda: os.path.exists(on(site, "b1", "d0/new")), "the next comparison", 120)
@@ -381,10 +381,10 @@ def swapped_top(site):
         os.lchown(site.path("link"), 65534, 65534)
         os.rename(site.path(name), site.path("real"))
         os.rename(site.path("link"), site.path(name))
-        finding(site, "symbolic link of another user")
+        await_finding(site, "symbolic link of another user")
         os.remove(site.path(name))
         os.rename(site.path("real"), site.path(name))
-        well(site)
+        await_ok(site)
     same(tree(on(site, "primary")), {b"a": b"a"})
 
 

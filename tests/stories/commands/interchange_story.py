@@ -85,7 +85,7 @@ def the_comparison_outlives_a_crash(site):
     same(tree(site.path("b1/default")), tree(in_primary(site, "default")))
 
 
-def what_openviking_did_meanwhile_is_taken_over(site):
+def later_changes_are_imported(site):
     """OpenViking's record of pending changes is removed: knarr's changes would make that record wrong."""
     put(in_primary(site, "default/_system/users.json"), "{}")
     site.configure(knarr=QUICK)
@@ -104,7 +104,7 @@ def what_openviking_did_meanwhile_is_taken_over(site):
         same(os.listdir(site.path("b1/default/_system")), ["users.json"])
 
 
-def what_is_lacked_is_known_without_our_own_files(site):
+def pending_changes_survive_without_a_catalog(site):
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)], knarr=QUICK)
     site.start()
@@ -288,7 +288,7 @@ def hostile_maps_stop_nothing(site):
 # ---- names ---------------------------------------------------------------------------------------------
 
 
-def nobody_sees_the_bookkeeping(site):
+def internal_files_are_hidden(site):
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)], knarr=QUICK)
     site.start()
@@ -346,8 +346,8 @@ def nothing_internal_is_put_or_sent(site):
 main([
     ("a workspace of OpenViking starts as it is", it_starts_as_it_is),
     ("the comparison outlives a crash", the_comparison_outlives_a_crash),
-    ("OpenViking's changes between two runs of knarr are imported", what_openviking_did_meanwhile_is_taken_over),
-    ("pending changes reach the backup after the loss of .knarr", what_is_lacked_is_known_without_our_own_files),
+    ("OpenViking's changes between two runs of knarr are imported", later_changes_are_imported),
+    ("pending changes reach the backup after the loss of .knarr", pending_changes_survive_without_a_catalog),
     ("redirected files are found although OpenViking ignored local_dir", local_dir_was_ignored),
     ("a client's file with an old time stays", an_old_time_does_not_bring_the_former_file_back),
     ("redirected files are found although OpenViking ignored params", params_were_ignored),
@@ -355,6 +355,6 @@ main([
     ("a target that is not configured is reported", a_target_that_is_not_configured_is_reported),
     ("hostile logs stop nothing", hostile_logs_stop_nothing),
     ("hostile redirect maps stop nothing", hostile_maps_stop_nothing),
-    ("no command shows or changes OpenViking's internal files", nobody_sees_the_bookkeeping),
+    ("no command shows or changes OpenViking's internal files", internal_files_are_hidden),
     ("nothing internal is put or sent", nothing_internal_is_put_or_sent),
 ])

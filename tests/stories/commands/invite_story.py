@@ -82,7 +82,7 @@ def two_commands(site):
     same(listed(site)[0]["state"], "unknown")
 
 
-def worthless_lines(site):
+def invalid_invitations(site):
     configure(site)
     replaced, used, revoked = invite(site), invite(site), invite(site, "near")
     site.knarr("worker", "revoke", "near")
@@ -113,7 +113,7 @@ def thief_with_a_program(site):
         socket.curve_publickey = zmq.curve_public(z85.encode(keys[32:]))
         socket.connect("tcp://127.0.0.1:%d" % port)
 
-        def hail(name, program):
+        def greet(name, program):
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", LINK_PROTOCOL, program, name, 1, 0])])
 
         def refusal():
@@ -124,14 +124,14 @@ def thief_with_a_program(site):
         def new_key():
             return zmq.curve_keypair()[0].decode()
 
-        hail("near", new_key())
-        hail("far", "knarr-worker 1.0.0")
+        greet("near", new_key())
+        greet("far", "knarr-worker 1.0.0")
         has(refusal(), "an invitation is not a key of a worker")
-        hail("far", listed(site, "near")[0]["key"])
+        greet("far", listed(site, "near")[0]["key"])
         same(refusal(), "the key is in use")
         first = new_key()
-        hail("far", first)
-        hail("far", new_key())  # the connection is still open
+        greet("far", first)
+        greet("far", new_key())  # the connection is still open
         same(refusal(), "")
         until(lambda: site.logged().count("worker_refused") == 2, "the second use is refused")
     same([row["key"] for row in listed(site)], [first])
@@ -194,7 +194,7 @@ def without_keys(site):
 
 main([
     ("two commands make a worker, and the list shows address, version and last contact", two_commands),
-    ("a used, replaced, revoked or expired invitation is refused", worthless_lines),
+    ("a used, replaced, revoked or expired invitation is refused", invalid_invitations),
     ("an invitation allows a single new key for its backup, and nothing else", thief_with_a_program),
     ("mistakes are explained, and keep the invitation valid", mistakes),
     ("the first worker needs only a reload, also after a busy port", first_worker),

@@ -45,8 +45,8 @@ def make_secrets(site, number=1):
 class Pod:
     """A pod of a manifest's StatefulSet. `stand_ins` maps the manifest's addresses to local addresses."""
 
-    def __init__(self, site, manifest, elsewhere, number=0):
-        self.site, self.elsewhere = site, elsewhere
+    def __init__(self, site, manifest, stand_ins, number=0):
+        self.site, self.stand_ins = site, stand_ins
         self.path = site.path("%s-%d" % (manifest, number))
         with open(os.path.join(EXAMPLE, manifest + ".yaml")) as file:
             objects = {one["kind"]: one for one in yaml.safe_load_all(file)}
@@ -69,14 +69,14 @@ class Pod:
             same(volume["configMap"]["name"], self.conf["metadata"]["name"])
         return path
 
-    def here(self, container, text):
-        known = {**self.elsewhere,
+    def localised(self, container, text):
+        known = {**self.stand_ins,
                  **{mount["mountPath"]: self.directory(mount["name"]) for mount in container["volumeMounts"]}}
         longest_first = sorted(map(re.escape, known), key=len, reverse=True)
         return re.sub("|".join(longest_first), lambda found: known[found.group()], text)
 
     def command(self, container):
-        return [self.here(container, word) for word in container.get("command", IMAGE_COMMAND)]
+        return [self.localised(container, word) for word in container.get("command", IMAGE_COMMAND)]
 
     def environment(self):
         secrets = {one["name"]: content_of(self.site.path("secrets", "%(name)s/%(key)s" % one["valueFrom"]["secretKeyRef"]))
@@ -86,7 +86,7 @@ class Pod:
     def start(self, *wrapper):
         for name, text in self.conf["data"].items():
             with open(os.path.join(self.directory("conf"), name), "w") as file:
-                file.write(self.here(self.container, text))
+                file.write(self.localised(self.container, text))
         self.site.servers.insert(0, subprocess.Popen(
             [*wrapper, *self.command(self.container)], cwd=self.site.directory, env=self.environment(),
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.site.log))
@@ -98,10 +98,10 @@ class Pod:
 
 def example(site):
     clients, workers = free_ports(2)
-    elsewhere = {"*:1934": "*:%d" % clients, "*:1935": "*:%d" % workers,
+    stand_ins = {"*:1934": "*:%d" % clients, "*:1935": "*:%d" % workers,
                  "STORAGE.EXAMPLE.COM:1935": "127.0.0.1:%d" % workers}
     make_secrets(site)
-    server, worker = [Pod(site, manifest, elsewhere) for manifest in ("server", "worker-volume")]
+    server, worker = [Pod(site, manifest, stand_ins) for manifest in ("server", "worker-volume")]
     server.start()
     until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "it is ready")
     worker.start()
@@ -117,11 +117,11 @@ def cluster(rig):
         return [name for name, pod in pods.items() if pod.run(
             "curl", "-f", "--noproxy", "*", "http://{}:{port}{path}".format(rig.host(name), **probe)).returncode == 0]
 
-    elsewhere = {}
+    stand_ins = {}
     for number, name in enumerate(NAMES):
-        elsewhere.update({"ETCD-%d:2379" % number: rig.address(name, "etcd"), "knarr-%d.knarr-nodes" % number: rig.host(name)})
+        stand_ins.update({"ETCD-%d:2379" % number: rig.address(name, "etcd"), "knarr-%d.knarr-nodes" % number: rig.host(name)})
     make_secrets(rig.site, 2)
-    pods = {name: Pod(rig.site, "cluster", elsewhere, number) for number, name in enumerate(NAMES)}
+    pods = {name: Pod(rig.site, "cluster", stand_ins, number) for number, name in enumerate(NAMES)}
     for name, pod in pods.items():
         os.mkdir(rig.path(name))
         rig.start_etcd(name)

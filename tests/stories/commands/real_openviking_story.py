@@ -83,7 +83,7 @@ class Journey:
         for name, text in self.files.items():
             assert self.site.knarr("read", TOP + "/" + name) == text, name
 
-    def knarr_takes_over(self):
+    def knarr_imports(self):
         self.site.start()
         self.knarr_reads_all()
         self.site.in_sync()
@@ -135,7 +135,7 @@ def journey(version, site):
     self.stop_openviking()
     same("work/r.yaml" in site.on_primary(), not has_redirects)
 
-    self.knarr_takes_over()
+    self.knarr_imports()
     self.knarr_changes_files()
     self.knarr_exports(later if has_redirects else {"name": "b", "backend": "local", "local": later["params"]})
 
@@ -149,7 +149,7 @@ def journey(version, site):
     self.stop_openviking()
     same("work/e/later.yaml" in site.on_primary(), not has_redirects)
 
-    self.knarr_takes_over()
+    self.knarr_imports()
     same(site.status("b")["held"], 0)
 
 

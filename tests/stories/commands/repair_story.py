@@ -30,7 +30,7 @@ def put(site, name, content):
     site.knarr("put", "-", ROOT + name, "--wait", stdin=content)
 
 
-def settle(site):
+def sync_and_restart(site):
     """Wait for the backups, and restart the server. Then no intake log can write a file again."""
     site.in_sync()
     same(site.stop(), 0)
@@ -71,15 +71,15 @@ def verify(site, *options):
 
 def repair(site, left=None):
     """Run `verify --repair`, and return {(name, place): kind} of the repaired files."""
-    told = json.loads(site.knarr("verify", "--repair", "--json", code=int(bool(left))))
-    same(faults(told["left"]), left or {})
-    return dict(faults(told["found"]).items() - faults(told["left"]).items())
+    result = json.loads(site.knarr("verify", "--repair", "--json", code=int(bool(left))))
+    same(faults(result["left"]), left or {})
+    return dict(faults(result["found"]).items() - faults(result["left"]).items())
 
 
-def await_keepers(site, name, keepers=("b1", "b2")):
+def await_holders(site, name, holders=("b1", "b2")):
     def are_listed():
         listed = json.loads(content_if_there(at(site, PRIMARY, os.path.join(os.path.dirname(name), ".redirect.json"))) or "{}")
-        return listed.get("entries", {}).get(os.path.basename(name), {}).get("targets") == list(keepers)
+        return listed.get("entries", {}).get(os.path.basename(name), {}).get("targets") == list(holders)
 
     until(lambda: not os.path.exists(at(site, PRIMARY, name)) and are_listed(), "the backups keep the content")
 
@@ -96,11 +96,11 @@ def ask(site, tag, *fields, body=None):
         return msgpack.unpackb(frames[0]), frames[1:]
 
 
-def backups_mended(site):
+def backups_repaired(site):
     begin(site)
     for name, content in (("small", b"good"), ("large", LARGE), ("d/gone", b"x"), ("edited", b"ours")):
         put(site, name, content)
-    settle(site)
+    sync_and_restart(site)
     rot(at(site, "b1", "small"))
     rot(at(site, "b2", "large"), -1)
     os.remove(at(site, "b1", "d/gone"))
@@ -117,13 +117,13 @@ def backups_mended(site):
     same((site.status("b1")["held"], site.status("b2")["set_aside"]), (1, 2))
 
 
-def primary_mended(site):
+def primary_repaired(site):
     """A rename reads the damaged bytes, and must not record their hash."""
     begin(site)
     for name, content in (("small", b"good"), ("large", LARGE), ("lost", b"x"), ("old", LARGE[:70000]), ("mode", b"m")):
         put(site, name, content)
     site.knarr("chmod", "600", ROOT + "mode")
-    settle(site)
+    sync_and_restart(site)
     times = os.stat(at(site, PRIMARY, "large")).st_mtime_ns
     for where, name in ((PRIMARY, "small"), ("b1", "small"), (PRIMARY, "large"), (PRIMARY, "old"), (PRIMARY, "mode")):
         rot(at(site, where, name))
@@ -145,7 +145,7 @@ def nothing_changed(site):
     begin(site)
     for name in ("all", "edited", "blocked", "tagged"):
         put(site, name, b"good")
-    settle(site)
+    sync_and_restart(site)
     for where in (PRIMARY, "b1", "b2"):
         rot(at(site, where, "all"))
     edit(at(site, PRIMARY, "edited"), b"mine")
@@ -167,7 +167,7 @@ def encrypted(site):
     encryption_story.begin(site)
     for name in ("a", "b", "c"):
         put(site, name, b"good")
-    settle(site)
+    sync_and_restart(site)
     for where, name in ((PRIMARY, "a"), ("sealed", "b"), ("plain", "c")):
         rot(at(site, where, name), -1)
     same(repair(site), {("a", "primary"): "damaged", ("b", "sealed"): "damaged",
@@ -179,7 +179,7 @@ def encrypted(site):
 def redirected(site):
     begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
     put(site, "a.big", b"good")
-    await_keepers(site, "a.big")
+    await_holders(site, "a.big")
     same(repair(site), {})
     rot(at(site, "b1", "a.big"))
     same(site.knarr("read", ROOT + "a.big"), "good")
@@ -193,7 +193,7 @@ def not_served(site):
     site.start()
     put(site, "small", b"pay 100")
     put(site, "large", LARGE)
-    settle(site)
+    sync_and_restart(site)
     until(lambda: site.knarr("read", ROOT + "small") and site.status()["reads"]["hits"], "the backup answers")
     rot(without_checksums(at(site, "b1", "small")))
     rot(without_checksums(at(site, "b1", "large")))
@@ -207,8 +207,8 @@ def beside_clients(site):
     clients = site.workload()
     until(lambda: site.status()["applied"] > 50, "the clients write")
     for _ in range(3):
-        told = json.loads(site.run("verify", "--repair", "--json").stdout)
-        same(told["found"], [])
+        result = json.loads(site.run("verify", "--repair", "--json").stdout)
+        same(result["found"], [])
     site.check_history(clients)
 
 
@@ -217,7 +217,7 @@ def downloads_checked(site):
     files = {"d/small": b"good", "d/large": LARGE}
     for name, content in {**files, "edited": b"ours", "lost": b"lost"}.items():
         put(site, name, content)
-    settle(site)
+    sync_and_restart(site)
     for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
         rot(without_checksums(at(site, where, name)))
     edit(at(site, PRIMARY, "edited"), b"mine")
@@ -245,8 +245,8 @@ def redirected_download(site):
 
 
 stories = [
-    ("damaged and missing copies are repaired, and unknown files stay", backups_mended),
-    ("the primary is repaired from the backup with the recorded hash", primary_mended),
+    ("damaged and missing copies are repaired, and unknown files stay", backups_repaired),
+    ("the primary is repaired from the backup with the recorded hash", primary_repaired),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
     ("encrypted files are repaired", encrypted),
     ("redirected files are repaired", redirected),

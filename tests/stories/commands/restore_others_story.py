@@ -15,7 +15,7 @@ import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from redirect_story import await_released, extensions
 from remote_story import FAR, Worker
-from restore_story import ROOT, lose, two
+from restore_story import ROOT, lose_primary, two
 from support import AT_WORKERS, backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
@@ -73,7 +73,7 @@ def ends_well(site, files, *backups):
 def by_numbers(site):
     lag_with_two(site)
     for name, catalog in ("b", False), ("c", False), ("c", True), ("b", True):
-        lose(site, catalog=catalog)
+        lose_primary(site, catalog=catalog)
         site.knarr("restore", name)
         same(contents(site), LAST, name)
     ends_well(site, LAST, "b", "c")
@@ -86,7 +86,7 @@ def other_kind(site):
 
     two(site)
     lag(site, change)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     same(contents(site), {"a/inside": "x", "gone": "first"})
 
@@ -95,7 +95,7 @@ def from_worker(site):
     site.configure([backup("b", site.path("b")), FAR])
     worker = Worker(site)
     lag(site, lambda: put_old(site, "a", "second"), "far")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     same(contents(site)["a"], "second")
     same(worker.stop(), 0)
@@ -104,10 +104,10 @@ def from_worker(site):
 def removed(site):
     two(site)
     lag(site, lambda: site.knarr("rm", ROOT + "gone"))
-    lose(site)
+    lose_primary(site)
     site.knarr("restore", "c")
     same(contents(site), {"a": "first"})
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     same(contents(site), {"a": "first"})
     site.start()
@@ -124,7 +124,7 @@ def without(site, name, *words):
 
 def unseen(site, catalog):
     lag_with_two(site)
-    lose(site, catalog=catalog)
+    lose_primary(site, catalog=catalog)
     without(site, "c")
     whole = tree(site.path("c"))
     for text in "one", "two":  # also after changes and restarts
@@ -142,7 +142,7 @@ def unseen(site, catalog):
 def seen_late(site):
     lag_with_two(site)
     for catalog in False, True:
-        lose(site, catalog=catalog)
+        lose_primary(site, catalog=catalog)
         without(site, "c")
         site.knarr("restore")
         same(contents(site), LAST)
@@ -150,19 +150,19 @@ def seen_late(site):
 
 def missed_restore(site):
     lag_with_two(site)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     without(site, "c")
     site.start()
     site.knarr("sync", "wait", "--on", "b")
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.knarr("restore", code=1), "'c' has changes", "left out")
     same(contents(site), {"a": "first", "gone": "first"})
 
 
 def unseen_but_older(site):
     lag_with_two(site)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     without(site, "b")
     ends_well(site, LAST, "b", "c")
 
@@ -171,7 +171,7 @@ def foreign(site):
     lag_with_two(site)
     marker = site.path("c/.knarr-place")
     replace(marker, re.sub(r"(?m)^life \w+", "life 1234", content_of(marker).decode()))
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.refused("restore"), "different servers wrote to")
     has(site.knarr("restore", "b", code=1), "'c' has changes of another server")
     same(contents(site), {"a": "first", "gone": "first"})
@@ -186,7 +186,7 @@ def redirected(site):
     await_released(site, "a.zip")
     same(site.stop(), 0)
     lag(site, lambda: site.write(ROOT + "a.zip", "other"))
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     assert "a.zip" not in contents(site)
     site.start()
@@ -199,11 +199,11 @@ def on_exfat(site):
     site.disk("exfat", site.path("usb"))
     site.configure([backup("b", site.path("usb/b")), backup("c", site.path("c"))])
     lag(site, lambda: None)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
 
 
-def kept_out(site, **rules):
+def excluded(site, **rules):
     site.configure([backup("c", site.path("c"))])
     site.start()
     site.write(ROOT + "old.zip", "old", "--wait")
@@ -212,10 +212,10 @@ def kept_out(site, **rules):
     site.write(ROOT + "new", "new")
     site.in_sync()
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     same(contents(site), {"old.zip": "old", "new": "new"})
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     os.rename(site.path("c"), site.path("away"))
     has(site.knarr("restore", code=1), "missing (1)", ROOT + "old.zip")
     site.start()
@@ -238,7 +238,7 @@ def overtaken(site):
     site.write(ROOT + "later", "later")
     site.knarr("sync", "wait", ROOT + "later", "--on", "c")
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "c")
     same(contents(site), {"stuck": "second", "later": "later"})
 
@@ -251,7 +251,7 @@ def pending_rename(site):
     site.knarr("sync", "pause", "b")
     site.knarr("mv", ROOT + "d", ROOT + "e")
     same(site.stop(), 0)
-    lose(site)
+    lose_primary(site)
     site.knarr("restore")
     ends_well(site, {"e/a": "a"}, "b")
 
@@ -270,7 +270,7 @@ def after_the_checkpoint(site):
     site.knarr("sync", "pause", "b")
     site.knarr("mv", ROOT + "c", ROOT + "renamed")
     site.stop(signal.SIGKILL)
-    lose(site)
+    lose_primary(site)
     site.knarr("restore")
     ends_well(site, {"a": large, "d/b": large, "renamed": large}, "b")
 
@@ -295,7 +295,7 @@ def written_again(site):
     site.in_sync()
     site.knarr("put", "-", ROOT + "d/a", "--wait", stdin=large.encode())
     site.stop(signal.SIGKILL)
-    lose(site)
+    lose_primary(site)
     site.knarr("restore", "b")
     ends_well(site, {"d/a": large}, "b", "c")
 
@@ -305,7 +305,7 @@ def not_configured(site):
     two(site)
     lag(site, lambda: None)
     replace(site.path("c/default/resources/only"), "only")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.configure([backup("b", site.path("b"))])
     site.knarr("restore", "b")
     two(site)
@@ -354,7 +354,7 @@ def in_mid_work(site, is_encrypted=False):
     site.steer("control", "")
     if is_encrypted:
         site.knarr("key", "rotate")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.knarr("restore", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
     if not is_encrypted:
         same(contents(site), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
@@ -367,14 +367,14 @@ def in_mid_work(site, is_encrypted=False):
         site.in_sync()
         same({name: site.knarr("read", ROOT + name) for name in files_in(site.path(PRIMARY))}, first)
         same(site.stop(), 0)
-        lose(site, catalog=True)
+        lose_primary(site, catalog=True)
 
 
 def damaged(site):
     lag_with_two(site)
     for name in "a", "d/new", "gone":
         replace(site.path("c/default/resources", name), LAST[name].upper())
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     notes = json.loads(site.knarr("restore", "c", "--json", code=1))["notes"]
     same((notes["older"]["first"], notes["missing"]["first"], notes["damaged"]["count"]), ([ROOT + "a"], [ROOT + "d/new"], 3))
     same(contents(site), {"a": "first", "gone": "first"})
@@ -422,10 +422,10 @@ def lower_positions(site):
     site.knarr("put", "-", ROOT + "a", stdin=b"x" * (30 << 20))
     until(lambda: "pending (1)" in site.knarr("drill"), "the row is announced")
     site.stop(signal.SIGKILL)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.knarr("restore", code=1), "older (1)")
     ends_well(site, {"a": "first"}, "b")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "--whole")
     same(contents(site), {"a": "first"})
 
@@ -443,7 +443,7 @@ def forged(site):
         for path, number, size in rows:
             file.write(msgpack.packb(["ITEM", path, 1 << 50, number, 0, 0, size, 0o644, 1, hashlib.sha256(b"pay eve").digest(),
                                       b"", 0, 0]))
-    lose(site)
+    lose_primary(site)
     has(site.knarr("restore", code=1), "missing (2)")
     same(sorted(os.listdir(site.path("data"))), [".knarr", "viking"])
     same((contents(site), os.path.exists(site.path("data/viking/.knarr-planted"))), ({}, False))
@@ -519,8 +519,8 @@ stories = [
     ("the backup of another server is not merged", foreign),
     ("an old copy of a redirected file is not served", redirected),
     ("the modes and times of exFAT are no other version", on_exfat),
-    ("a backup without history names the files that it lacks", lambda site: kept_out(site, history=False)),
-    ("a backup with excludes names the files that it lacks", lambda site: kept_out(site, excludes=[extensions("zip")])),
+    ("a backup without history names the files that it lacks", lambda site: excluded(site, history=False)),
+    ("a backup with excludes names the files that it lacks", lambda site: excluded(site, excludes=[extensions("zip")])),
     ("a higher seq does not make all files of a backup newer", overtaken),
     ("a pending rename takes no file from the only backup", pending_rename),
     ("the journal's older changes destroy no restored file", after_the_checkpoint),

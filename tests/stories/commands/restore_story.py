@@ -38,7 +38,7 @@ def fill(site):
     same(site.stop(), 0)
 
 
-def lose(site, *, catalog=False):
+def lose_primary(site, *, catalog=False):
     """Replace the primary with an empty directory. With `catalog`, also remove .knarr."""
     shutil.rmtree(site.path("data/viking"))
     os.mkdir(site.path("data/viking"))
@@ -55,7 +55,7 @@ def metadata(directory):
     return found
 
 
-def goes_on(site, *backups):
+def serves_again(site, *backups):
     """Assert that the server starts, that each backup gets a new file, and that no backup loses a file."""
     whole = tree(site.path("data/viking"))
     site.start()
@@ -68,7 +68,7 @@ def goes_on(site, *backups):
     same(site.stop(), 0)
 
 
-def refuses(site, *words):
+def start_is_refused(site, *words):
     server = site.run(name="knarrd")
     same(server.returncode, 1)
     has(server.stderr.decode(), *words)
@@ -88,9 +88,9 @@ def new_disk(site):
     os.chmod(site.path("b/default/resources/a"), 0o666)
     for catalog in False, True:
         os.chmod(site.path("data/viking/default/resources/d"), 0o755)
-        lose(site, catalog=catalog)
+        lose_primary(site, catalog=catalog)
         if not (catalog and AT_WORKERS):
-            refuses(site, "mounted?", "knarr restore")
+            start_is_refused(site, "mounted?", "knarr restore")
         has(site.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
@@ -99,7 +99,7 @@ def new_disk(site):
     same([entry["latest_seq"] for entry in site.entries(ROOT + "a")], seqs)
     same(json.loads(site.knarr("chmod", "755", ROOT + "d", "--json"))["seq"] >> 32, 1, "a new epoch")
     same(site.stop(), 0)
-    goes_on(site, "b", "c")
+    serves_again(site, "b", "c")
 
 
 def aside(site):
@@ -122,7 +122,7 @@ def catalog_lost(site):
     replace(site.path("data/.knarr/catalog.db"), "damaged" * 1000)
     has(site.knarr("restore"), "restored 2 files", "unknown (1)", ROOT + "a")
     same(tree(site.path("data/viking")), whole)
-    goes_on(site, "b", "c")
+    serves_again(site, "b", "c")
 
 
 def by_root(site):
@@ -135,7 +135,7 @@ def by_root(site):
     for catalog in False, True:
         for directory in "data", "b", "c":
             subprocess.run(["chown", "-R", "65534:65534", site.path(directory)], check=True)
-        lose(site, catalog=catalog)
+        lose_primary(site, catalog=catalog)
         if catalog:
             os.chown(site.path("data"), 0, 0)
         site.knarr("restore", "b")
@@ -280,7 +280,7 @@ def snapshot(site):
     has(site.knarr("restore"), "restored 3 files")
     same((tree(site.path("data/viking")), metadata(site.path("data/viking"))), (whole, details))
     same(aside(site), [b"", SECRET.encode()])
-    goes_on(site, "b")
+    serves_again(site, "b")
 
 
 def snapshot_with_writes(site):
@@ -385,7 +385,7 @@ def beside_photos(site):
     site.knarr("verify")
     same(site.stop(), 0)
     replace(site.path("b/default/resources/planted"), "planted")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.knarr("restore"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
     same(tree(site.path("data/viking")), whole)
     has(site.knarr("restore", "--unlisted"), "restored 1 file", "unproved (1)")
@@ -396,13 +396,13 @@ def without_manifest(site):
     encrypt(site, backup("b", site.path("b")))
     fill(site)
     shutil.rmtree(site.path("b/.knarr-manifest"))
-    lose(site)
+    lose_primary(site)
     has(site.knarr("restore", code=1), "restored 3 files", "the manifest of 'b' is missing")
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.refused("restore"), "knarr restore --unlisted")
     has(site.knarr("restore", "--unlisted"), "restored 3 files", "unproved (3)")
     os.remove(site.path("b/.knarr-place"))
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.refused("restore"), "knarr restore b --unlisted")
     site.knarr("restore", "b", "--unlisted")
     site.start()
@@ -414,7 +414,7 @@ def interrupted(site):
     two(site)
     fill(site)
     whole = tree(site.path("b"))
-    lose(site)
+    lose_primary(site)
     environment = {**site.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
     site.workers.start()
     restoring = subprocess.Popen([os.path.join(site.programs, "knarr"), "restore", "b"], cwd=site.directory,
@@ -424,12 +424,12 @@ def interrupted(site):
     restoring.send_signal(signal.SIGINT)
     restoring.send_signal(signal.SIGCONT)
     has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
-    refuses(site, "only a part of its files", "knarr restore b")
+    start_is_refused(site, "only a part of its files", "knarr restore b")
     a = os.stat(site.path("data/viking/default/resources/a")).st_ino
     site.knarr("restore", "b")
     same(os.stat(site.path("data/viking/default/resources/a")).st_ino, a)
     same(tree(site.path("data/viking")), whole)
-    goes_on(site, "b", "c")
+    serves_again(site, "b", "c")
 
 
 def too_small(site):
@@ -443,7 +443,7 @@ def too_small(site):
 def no_backup(site):
     site.configure([backup("b", site.path("b"))])
     fill(site)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.refused("restore", "d"), "there is no backup 'd'")
     os.rename(site.path("b"), site.path("away"))
     has(site.refused("restore"), "'b' was not seen", "Is its disk mounted?")
@@ -485,10 +485,10 @@ def on_another_backup(site):
     site.knarr("rm", "-r", ROOT + "d")
     until(lambda: site.status("c")["state"] == "idle", "c has them")
     same(site.stop(), 0)
-    lose(site)
+    lose_primary(site)
     has(site.knarr("restore", "b"), "restored 2 files")
     same(tree(site.path("data/viking")), tree(site.path("c")))
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     has(site.knarr("restore", "b"), "restored 2 files")
     has_last(site, a=b"newer", new=b"new")
 
@@ -502,7 +502,7 @@ def in_the_journal(site):
     site.knarr("put", "-", ROOT + "lost", stdin=b"x" * (1 << 20))
     site.write(ROOT + "new", "new")
     site.stop(signal.SIGKILL)
-    lose(site)
+    lose_primary(site)
     for _ in range(2):
         has(site.knarr("restore", code=1), "missing (1)", ROOT + "lost")
     has_last(site, a=b"newer", new=b"new")
@@ -522,7 +522,7 @@ def after_a_power_cut(site):
     until(is_logged, "the backup has a log")
     site.stop(signal.SIGKILL)
     os.truncate(site.path("b/default/resources/a"), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     same(content_of(site.path("data/viking/default/resources/a")), b"whole")
 
@@ -532,7 +532,7 @@ def read_only(site):
         two(site)
         fill(site)
         disk.remount("ro")
-        lose(site)
+        lose_primary(site)
         has(site.knarr("restore", "b"), "restored 3 files")
         same(tree(site.path("data/viking")), tree(site.path("b")))
 
@@ -549,7 +549,7 @@ def long_away(site):
     same(site.stop(), 0)
     whole = tree(site.path("c"))
     os.rename(site.path("away"), site.path("b"))
-    lose(site)
+    lose_primary(site)
     os.rename(site.path("c"), site.path("away"))
     done = site.run("restore", "b")
     same(done.returncode, 1)
@@ -561,10 +561,10 @@ def long_away(site):
     same(tree(site.path("c")), whole)
     has(site.knarr("restore", "c"), "restored 2 files")
     same(tree(site.path("data/viking")), whole)
-    goes_on(site, "b", "c")
+    serves_again(site, "b", "c")
 
 
-def kept_out(site):
+def excluded(site):
     site.configure([backup("b", site.path("b"), excludes=[extensions("zip")]), backup("c", site.path("c"))])
     fill(site)
     site.start()
@@ -572,7 +572,7 @@ def kept_out(site):
     site.in_sync()
     same(site.stop(), 0)
     whole = tree(site.path("c"))
-    lose(site)
+    lose_primary(site)
     has(site.knarr("restore", "b"), "restored 4 files")
     same(tree(site.path("data/viking")), whole)
 
@@ -582,18 +582,18 @@ def from_bucket(site):
         site.configure([store(service), backup("c", site.path("c"))])
         fill(site)
         whole, details = tree(site.path("c")), metadata(site.path("c"))
-        lose(site)
+        lose_primary(site)
         has(site.knarr("restore", "store"), "restored 3 files, 5.0 MiB, from 'store'")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
-        goes_on(site, "c")
+        serves_again(site, "c")
         comes_back(site, "store")
 
 
 def into_bucket(site):
     two(site)
     fill(site)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     with Ceph() as service:
         site.primary = {key: store(service)[key] for key in ("backend", "s3")}
         two(site)
@@ -610,10 +610,10 @@ def from_worker(site):
     site.configure([FAR, backup("c", site.path("c"))])
     worker = Worker(site)
     fill(site)
-    lose(site)
+    lose_primary(site)
     has(site.knarr("restore", "far"), "restored 3 files, 5.0 MiB, from 'far'")
     same(tree(site.path("data/viking")), tree(site.path("c")))
-    goes_on(site, "c", "far")
+    serves_again(site, "c", "far")
     comes_back(site, "far")
     same(worker.stop(), 0)
 
@@ -634,7 +634,7 @@ def worker_was_not_asked(site):
     has(site.knarr("restore", "far"), "restored 3 files")
     site.knarr("accept", "far")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/since": b"new"})
-    goes_on(site, "far")
+    serves_again(site, "far")
     same(worker.stop(), 0)
 
 
@@ -658,7 +658,7 @@ def encrypted(site):
     encrypt(site)
     fill(site)
     for name in "sealed", "plain":
-        lose(site)
+        lose_primary(site)
         has(site.knarr("restore", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
         finds_nothing(site, "data/viking", what=SECRET)
         site.start()
@@ -670,7 +670,7 @@ def encrypted(site):
     os.rename(site.path("keys"), site.path("lost"))
     has(site.knarr("drill", code=1), "key (1)")
     same(site.stop(), 0)
-    lose(site)
+    lose_primary(site)
     has(site.refused("restore", "sealed"), "master.key is missing")
     same(os.path.exists(site.path("keys")), False)
     shutil.copytree(site.path("lost"), site.path("keys"))
@@ -687,7 +687,7 @@ def redirected(site):
     await_released(site, "d/b.zip")
     same(site.stop(), 0)
     for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
-        lose(site, catalog=catalog)
+        lose_primary(site, catalog=catalog)
         has(site.knarr("restore", name), "restored 1 file, 2 B")
         same(files_in(site.path("data/viking")), ["default/resources/a"])
         site.start()
@@ -719,7 +719,7 @@ stories = [
     ("changes that a power cut took from a backup come from its intake log", after_a_power_cut),
     ("a backup that is mounted read-only is enough", read_only),
     ("a restore from an outdated backup takes no file from a newer backup", long_away),
-    ("files that the backup excludes come from another backup", kept_out),
+    ("files that the backup excludes come from another backup", excluded),
     ("a bucket brings the files back", from_bucket),
     ("the new primary may be a bucket", into_bucket),
     ("a worker brings the files back", from_worker),

@@ -17,7 +17,7 @@ from support import TIMEOUT_SECONDS, backup, has, main, same, until
 PARTS = {"part_bytes": 5 * MIB}
 
 
-def labels(service, name, prefix="openviking/default/resources/"):
+def metadata_of(service, name, prefix="openviking/default/resources/"):
     """Return the object's user metadata."""
     status, headers, _ = service.ask("HEAD", "/%s/%s" % (service.bucket, prefix + name))
     same(status, 200, name)
@@ -30,16 +30,16 @@ def labelled(site, service):
     site.configure([store(service, s3=PARTS)])
     site.start()
     receipt = json.loads(site.write(ROOT + "small", "hello", "--wait", "--json"))
-    found = labels(service, "small")
+    found = metadata_of(service, "small")
     same((found["knarr-seq"], found["sha256"]), (str(receipt["seq"]), hashlib.sha256(b"hello").hexdigest()))
     receipt = json.loads(site.knarr("put", "-", ROOT + "large", "--wait", "--json", stdin=os.urandom(12 * MIB)))
-    told = (str(receipt["seq"]), receipt["hash"], str(5 * MIB))
+    expected = (str(receipt["seq"]), receipt["hash"], str(5 * MIB))
     for name, *change in (("large",), ("large", "chmod", "600", ROOT + "large"), ("moved", "mv", ROOT + "large", ROOT + "moved")):
         if change:
             site.knarr(*change)
             site.in_sync()
-        found = labels(service, name)
-        same((found["knarr-seq"], found["knarr-sha256"], found["knarr-part-bytes"]), told, name)
+        found = metadata_of(service, name)
+        same((found["knarr-seq"], found["knarr-sha256"], found["knarr-part-bytes"]), expected, name)
 
 
 def misnamed(site, service):
@@ -61,13 +61,13 @@ def misnamed(site, service):
         same(notes(service), [])
 
 
-def sealed(site, service):
+def encrypted(site, service):
     configure(site, store(service, s3=PARTS))
     site.start()
     put(site, "small", 5, "x", "--wait")
     put(site, "large", 12 * MIB, "x", "--wait")
-    same(labels(service, "small")["sha256"], hashlib.sha256(content(service, "small")).hexdigest())
-    same(sorted(labels(service, "large")), ["knarr-part-bytes", "knarr-seq", "mode", "mtime"])
+    same(metadata_of(service, "small")["sha256"], hashlib.sha256(content(service, "small")).hexdigest())
+    same(sorted(metadata_of(service, "large")), ["knarr-part-bytes", "knarr-seq", "mode", "mtime"])
 
 
 def not_again(site, service):
@@ -147,7 +147,7 @@ def other_bytes(site, service):
     site.configure([store(service, s3=PARTS)])
     site.start()
     fill(site)
-    found = labels(service, "a-b")
+    found = metadata_of(service, "a-b")
     same(service.ask("PUT", "/%s/openviking/default/resources/a-b" % service.bucket, body=b"a+b",
                      x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
     same(verify(site), {})
@@ -187,7 +187,7 @@ stories = [
     ("each object in Ceph has the seq and the hash of its change", on(Ceph, labelled)),
     ("each object in Swift has the seq and the hash of its change", on(Swift, labelled)),
     ("no object gets a hash that does not match its bytes", on(Ceph, misnamed)),
-    ("an encrypted object shows no hash of the plain content", on(Ceph, sealed)),
+    ("an encrypted object shows no hash of the plain content", on(Ceph, encrypted)),
     ("verify names missing, extra and different objects in Ceph", on(Ceph, compared)),
     ("verify names missing, extra and different objects in Swift", on(Swift, compared)),
     ("verify --content compares each byte, also with encryption", on(Ceph, each_byte)),

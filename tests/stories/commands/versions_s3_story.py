@@ -8,7 +8,7 @@ import json
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from page_routes_story import encrypted
-from restore_story import lose
+from restore_story import lose_primary
 from s3_story import on, store
 from services import Ceph
 from support import content_of, has, main, same, tree, until
@@ -54,10 +54,10 @@ def whole_point(site, service):
     site.knarr("put", "-", ROOT + "slow", stdin=b"x" * (60 << 20))
     site.write(ROOT + "a", "second", "--wait")
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "--whole")
     same(tree(site.path("data/viking/default/resources")), {b"a": b"first"})
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.configure([store(service, "b")])
     has(site.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
 

@@ -17,7 +17,7 @@ import paths  # noqa: F401
 import encryption_story
 import rows
 from read_story import reading
-from repair_story import PRIMARY, ROOT, at, begin, edit, put, repair, rot, settle
+from repair_story import PRIMARY, ROOT, at, begin, edit, put, repair, rot, sync_and_restart
 from support import (AT_WORKERS, TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until,
                      without_checksums)
 
@@ -202,7 +202,7 @@ def imported(site):
     begin(site)
     rows_are_right(site)
     has(site.logged(), "scanned paths=4")
-    settle(site)
+    sync_and_restart(site)
     same(site.logged().count("scanned"), 1)
     for name in "read", "repaired":
         rot(at(site, PRIMARY, name), 4)
@@ -234,7 +234,7 @@ def swapped(site):
     for name, content in files.items():
         put(site, name, content)
         put(site, "secret-" + name, content[::-1])
-    settle(site)
+    sync_and_restart(site)
     for name, content in files.items():
         forge(at(site, "b1", name), content_of(at(site, "b1", "secret-" + name)))
         rot(at(site, PRIMARY, name), 90)
@@ -324,7 +324,7 @@ def former_holder(site):
     begin(site, agfs=pdf_to("b1", "b2"))
     put(site, "a.pdf", b"pay 100")
     site.knarr("plan", "--apply", "--wait")
-    settle(site)
+    sync_and_restart(site)
     forge(at(site, "b2", "a.pdf"), b"pay 900")
     site.configure(backups(site, "b1", "b2"), agfs=pdf_to("b2"))
     site.knarr("reload")
@@ -372,7 +372,7 @@ def refused_changes(site):
     os.remove(at(site, PRIMARY, "p/d/lost"))
     os.chown(at(site, PRIMARY, "p"), 0, 0)
     site.refused("mv", ROOT + "p/d", ROOT + "p/e")
-    settle(site)
+    sync_and_restart(site)
     same((recorded(site), content_of(at(site, "b1", "p/d/lost"))), (before, b"x"))
     site.refused("rm", "-r", ROOT + "p/d")
     rows_are_right(site)
@@ -398,7 +398,7 @@ def release(site):
     site.start()
     for name in "right", "rotten", "tagged", "edited":
         put(site, name + ".pdf", b"pay 100")
-    settle(site)
+    sync_and_restart(site)
     inode = os.stat(at(site, "b1", "right.pdf")).st_ino
     forge(at(site, "b1", "rotten.pdf"), b"pay 900")
     forge(at(site, PRIMARY, "tagged.pdf"), b"pay 200")
@@ -454,7 +454,7 @@ def edits_are_set_aside(site):
         site.run_as_nobody()
     begin(site)
     put(site, "song", b"title: none")
-    settle(site)
+    sync_and_restart(site)
     forge(at(site, PRIMARY, "song"), b"title: MINE")
     forge(at(site, "b1", "song"), b"title: OURS")
     has(site.knarr("grep", "title"), "title: none")

@@ -14,7 +14,7 @@ import http_support
 import knarr
 import s3_api_support
 from read_story import reading
-from repair_story import PRIMARY, ROOT, at, await_keepers, edit, put, rot
+from repair_story import PRIMARY, ROOT, at, await_holders, edit, put, rot
 from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
@@ -147,7 +147,7 @@ def redirected(site):
                       agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.bin$"], "target": ["b1", "b2"]}]})
     reads = write_files(site)
     for read in reads:
-        await_keepers(site, os.path.relpath(read.at(site, PRIMARY), at(site, PRIMARY)))
+        await_holders(site, os.path.relpath(read.at(site, PRIMARY), at(site, PRIMARY)))
         rot(read.at(site, FIRST), read.middle)
     same(wrong(reads, clients), [])
     for read in reads[:4]:

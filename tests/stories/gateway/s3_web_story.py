@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from proxy import Proxy
-from restore_story import lose
+from restore_story import lose_primary
 from s3_api_story import ENCRYPTED, MIB, with_bucket
 from s3_api_support import ALL, Client, Reply, after, configure, md5, quote
 from s3_story import store
@@ -358,7 +358,7 @@ def all_survives_a_restore(site, top=None, source="b1", **more):
         s3.do("PUT", path, tag_set({"k": "v" * 200}), query=TAGGING)
     site.in_sync()
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", source)
     s3 = after(site, site.start)
     for path, content in contents.items():

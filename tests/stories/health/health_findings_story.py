@@ -11,14 +11,14 @@ import encryption_story
 from disk_story import Mounted
 from health_story import MIB, begin, disk
 from health_support import ends_ok, expect, follow
-from repair_story import PRIMARY, at, edit, put, rot, settle
+from repair_story import PRIMARY, at, edit, put, rot, sync_and_restart
 from support import LeftOut, backup, has, main, needs_root, same
 
 
 def with_file(site, *items):
     begin(site, *items)
     put(site, "a", b"good")
-    settle(site)
+    sync_and_restart(site)
 
 
 def scan(site):

@@ -17,7 +17,7 @@ from health_support import codes, doctor, ends_ok, expect, follow, poll, restart
 from http_support import ask, serve
 from monitoring_story import metrics_with
 from receiver import Receiver
-from repair_story import PRIMARY, ROOT, at, await_keepers, put
+from repair_story import PRIMARY, ROOT, at, await_holders, put
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -234,7 +234,7 @@ def unlisted(site):
 def redirects(site):
     begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1)
     put(site, "a.zip", b"x")
-    await_keepers(site, "a.zip", ["b1"])
+    await_holders(site, "a.zip", ["b1"])
     ends_ok(site)
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
@@ -249,7 +249,7 @@ def redirects(site):
 def lost_target(site):
     begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1)
     put(site, "a.zip", b"x")
-    await_keepers(site, "a.zip", ["b1"])
+    await_holders(site, "a.zip", ["b1"])
     site.knarr("config", "unset", "storage.agfs.redirects")
     site.knarr("backup", "remove", "b1", "--lost")
     has(expect(site, "redirects_unreachable", "primary", "b1", ROOT + "a.zip"), "bring that backup back")

@@ -21,7 +21,7 @@ from proxy import Proxy
 from redirect_story import ZIP, has_only
 from remote_story import FAR, Worker
 from repair_story import ask, repair, rot
-from restore_story import lose
+from restore_story import lose_primary
 from s3_story import store
 from services import Ceph, Swift
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, same, until
@@ -231,7 +231,7 @@ def restored(site):
     has(site.knarr("verify", "--repair"), "2 repaired")
     all_have(site, "b")
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     site.start()
     all_have(site, "b")
@@ -285,7 +285,7 @@ def redirected(site):
         site.start()
         all_have(site, "b", expected=expected)
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "b")
     site.start()
     all_have(site, "b", expected=expected)
@@ -348,7 +348,7 @@ def exfat_backup(site):
     has(site.knarr("verify", "--content"), "no findings")
     same(site.stop(), 0)
     same("attributes" in site.run("doctor").stdout.decode().replace(site.path(), ""), False)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", "usb")
     site.start()
     all_have(site, "usb", expected=expected)

@@ -11,7 +11,7 @@ import knarr
 import ovpack_story
 from http_support import ask, dav, serve
 from remote_story import FAR, Worker
-from restore_story import lose
+from restore_story import lose_primary
 from s3_endpoint import Endpoint
 from s3_story import store
 from support import TIMEOUT_SECONDS, LeftOut, Site, backup, has, main, same
@@ -46,7 +46,7 @@ def put(site):
 def verify_and_restore(site, name):
     has(site.knarr("verify"), "no findings")
     same(site.stop(), 0)
-    lose(site, catalog=True)
+    lose_primary(site, catalog=True)
     site.knarr("restore", name)
     same(times_in(site, PRIMARY), TIMES)
 

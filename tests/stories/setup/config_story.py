@@ -169,7 +169,7 @@ def redirected(site, *targets):
     site.knarr(*shlex.split(unchanged(site, "backup", "remove", "one").split(": knarr ")[-1]))
 
 
-def only_keeper(site):
+def only_holder(site):
     redirected(site, "one")
     has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "a.zip", "--lost")
     same(site.stop(), 0)
@@ -182,7 +182,7 @@ def only_keeper(site):
     same(site.knarr("read", "a.zip"), "zip")
 
 
-def two_keepers(site):
+def two_holders(site):
     redirected(site, "one", "two")
     has(unchanged(site, "config", "unset", "backup.one", "backup.two"), "1 redirected file")
     site.knarr("backup", "remove", "one")
@@ -190,7 +190,7 @@ def two_keepers(site):
     same(site.knarr("read", "a.zip"), "zip")
 
 
-def other_keeper_is_gone(site):
+def other_holder_is_gone(site):
     redirected(site, "one", "two")
     site.knarr("sync", "pause", "two")
     has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "down or paused")
@@ -203,7 +203,7 @@ def other_keeper_is_gone(site):
     same(site.knarr("read", "a.zip"), "zip")
 
 
-def lost_keeper(site):
+def lost_holder(site):
     redirected(site, "one")
     site.configure([backup("rest", site.path("rest"))])
     has(site.refused("reload"), "knarr backup remove one --lost")
@@ -216,7 +216,7 @@ def lost_keeper(site):
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
-def start_without_keeper(site):
+def start_without_holder(site):
     redirected(site, "one")
     same(site.stop(), 0)
     site.configure([backup("rest", site.path("rest"))])
@@ -227,7 +227,7 @@ def start_without_keeper(site):
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
-def worker_keeper(site):
+def worker_as_holder(site):
     site.configure([], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("keys")})
     line = site.knarr("backup", "add", "region", "eu").strip()
     site.start()
@@ -278,12 +278,12 @@ stories = [
     ("settings are set and unset, or refused", settings),
     ("new rules, a readable secret, an old pause and an unused file are pointed out", advice),
     ("a region gets a port, keys and an invitation", region),
-    ("the only holder of a file stays until the file has moved", only_keeper),
-    ("of two holders, only one may be removed", two_keepers),
-    ("a holder that is down, paused or in memory is no second copy", other_keeper_is_gone),
-    ("a lost holder is given up with --lost, and may return", lost_keeper),
-    ("after a start without the holder, the status is not well", start_without_keeper),
-    ("a worker that is the only holder of a file cannot be removed", worker_keeper),
+    ("the only holder of a file stays until the file has moved", only_holder),
+    ("of two holders, only one may be removed", two_holders),
+    ("a holder that is down, paused or in memory is no second copy", other_holder_is_gone),
+    ("a lost holder is given up with --lost, and may return", lost_holder),
+    ("after a start without the holder, the status is not well", start_without_holder),
+    ("a worker that is the only holder of a file cannot be removed", worker_as_holder),
     ("the first link and the first keys need no editor", first_keys),
 ]
 
