@@ -3,8 +3,8 @@
 #
 #     tests/stories/faults/crash_sweep build/dev/bin --kills 10000 --seed 7
 add_executable(workload tests/stories/workload/main.c tests/stories/workload/plan.c
-               tests/stories/workload/diary.c tests/stories/workload/asides.c
-               tests/stories/workload/glance.c)
+               tests/stories/workload/recorder.c tests/stories/workload/queries.c
+               tests/stories/workload/reads.c)
 target_link_libraries(workload PRIVATE knarr_client knarr_history)
 add_executable(redo_place tests/stories/redo/main.c)
 target_link_libraries(redo_place PRIVATE knarr_actors)
@@ -43,7 +43,7 @@ function(busy_story name part)
 endfunction()
 
 story(commands quick)
-story(manners quick)
+story(usability quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick)
   story(s3_web quick)

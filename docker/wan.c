@@ -64,7 +64,7 @@ take(int device)
 
 /* Deliver the packets that are due. Return the time when the next packet is due. */
 static uint64_t
-give(int device)
+deliver_due_packets(int device)
 {
     uint64_t next_ns = UINT64_MAX;
 
@@ -84,22 +84,22 @@ give(int device)
 
 /* Read and apply one command. Return false at the end of the input. */
 static bool
-obey(void)
+apply_command(void)
 {
-    struct conditions told = { 0 };
+    struct conditions conditions = { 0 };
     unsigned one, other;
     char line[256];
     int is_cut;
 
     if (!fgets(line, sizeof line, stdin))
         return false;
-    if (sscanf(line, "%u %u %d %lf %lf %lf %lf", &one, &other, &is_cut, &told.delay_ms,
-            &told.jitter_ms, &told.loss, &told.rate_mbit) != 7 ||
+    if (sscanf(line, "%u %u %d %lf %lf %lf %lf", &one, &other, &is_cut, &conditions.delay_ms,
+            &conditions.jitter_ms, &conditions.loss, &conditions.rate_mbit) != 7 ||
         one >= REGIONS || other >= REGIONS)
         errx(1, "not a link: %s", line);
-    told.is_cut = is_cut;
-    link_change(&links[one][other], &told);
-    link_change(&links[other][one], &told);
+    conditions.is_cut = is_cut;
+    link_change(&links[one][other], &conditions);
+    link_change(&links[other][one], &conditions);
     return true;
 }
 
@@ -126,8 +126,8 @@ main(void)
     for (unsigned i = 0; i < REGIONS * REGIONS; i++)
         link_init(&links[i / REGIONS][i % REGIONS], i + 1);
     do {
-        sleep_until(give(files[0].fd), files);
+        sleep_until(deliver_due_packets(files[0].fd), files);
         take(files[0].fd);
-    } while (!files[1].revents || obey());
+    } while (!files[1].revents || apply_command());
     return 0;
 }

@@ -105,7 +105,7 @@ class World:
         """Start clients, which run until verify()."""
         self.runs += 1
         self.clients = subprocess.Popen(
-            ["docker", "exec", PROJECT + "-client", "load", str(self.runs), "--threads", "4", "--rest", "80",
+            ["docker", "exec", PROJECT + "-client", "load", str(self.runs), "--threads", "4", "--pause", "80",
              "--tops", "2", "--large", "10", "--largest", "3", "--reads", "10", *more],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 

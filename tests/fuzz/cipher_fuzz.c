@@ -12,14 +12,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 enum { PIECE = 7 };
 
 static void
-must(bool so)
+must(bool condition)
 {
-    if (!so)
+    if (!condition)
         abort();
 }
 
 static enum outcome
-open_in_pieces(struct keys *keys, struct view encrypted, struct bytes *out)
+decrypt_in_pieces(struct keys *keys, struct view encrypted, struct bytes *out)
 {
     struct decryptor *decryptor = decryptor_new(keys, "/default/a");
     enum outcome outcome = DONE;
@@ -44,19 +44,19 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct view encrypted = { (const char *) data, size };
     struct bytes whole = { 0 }, pieces = { 0 };
     struct report report;
-    uint64_t told = 0;
-    bool is_told;
+    uint64_t stated_size = 0;
+    bool has_size;
 
     if (!keys)
         keys = keys_new(root, KEY_LOCAL);
-    is_told = cipher_plain_size(encrypted, size, &told, &report) == DONE;
+    has_size = cipher_plain_size(encrypted, size, &stated_size, &report) == DONE;
     if (cipher_decrypt(keys, "/default/a", encrypted, &whole, &report) == DONE) {
-        must(is_told && told == whole.length);
-        must(open_in_pieces(keys, encrypted, &pieces) == DONE);
+        must(has_size && stated_size == whole.length);
+        must(decrypt_in_pieces(keys, encrypted, &pieces) == DONE);
         must(view_equal((struct view){ whole.at, whole.length },
             (struct view){ pieces.at, pieces.length }));
     } else {
-        must(whole.length == 0 && open_in_pieces(keys, encrypted, &pieces) != DONE);
+        must(whole.length == 0 && decrypt_in_pieces(keys, encrypted, &pieces) != DONE);
     }
     bytes_free(&whole);
     bytes_free(&pieces);

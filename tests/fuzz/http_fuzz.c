@@ -22,9 +22,9 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void
-must(bool so)
+must(bool condition)
 {
-    if (!so)
+    if (!condition)
         abort();
 }
 
@@ -77,7 +77,7 @@ try_key(const char *text)
 }
 
 static void
-must_be_sound(json_t *json)
+must_be_utf8(json_t *json)
 {
     const char *at = json_string_value(json), *end = at + json_string_length(json);
 
@@ -118,8 +118,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case 'r': try_range(text); break;
     case 'k': try_key(text); break;
     case 'd':
-        must_be_sound(decode_text((struct view){ text, size - 1 }));
-        must_be_sound(text_json_of((struct view){ text, size - 1 }));
+        must_be_utf8(decode_text((struct view){ text, size - 1 }));
+        must_be_utf8(text_json_of((struct view){ text, size - 1 }));
         break;
     case 'x': try_xml((struct view){ text, size - 1 }); break;
     default: break;

@@ -12,12 +12,12 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { ROOM = 16 << 20 };
+enum { UNPACKED_BYTES_MAX = 16 << 20 };
 
 static void
-must(bool so)
+must(bool condition)
 {
-    if (!so)
+    if (!condition)
         abort();
 }
 
@@ -61,7 +61,7 @@ read_files(const struct package *package)
         must(package_file_open(package, i, &file, &report) == DONE);
         while ((got = package_file_more(&file, part, sizeof part)) > 0)
             size += (uint64_t) got;
-        must(got == 0 && size == entry->size && size <= ROOM);
+        must(got == 0 && size == entry->size && size <= UNPACKED_BYTES_MAX);
         package_file_close(&file);
     }
 }
@@ -72,7 +72,8 @@ try_package(const struct upload *upload)
     struct package package;
     struct report report;
 
-    if (package_open(&package, upload, 0, upload_size(upload), ROOM, 250, &report) != DONE)
+    if (package_open(&package, upload, 0, upload_size(upload), UNPACKED_BYTES_MAX, 250, &report) !=
+        DONE)
         return;
     check_manifest(&package.manifest);
     read_files(&package);

@@ -31,9 +31,9 @@ struct trial {
 };
 
 static void
-must(bool so)
+must(bool condition)
 {
-    if (!so)
+    if (!condition)
         abort();
 }
 
@@ -73,7 +73,7 @@ add_pattern(struct trial *trial, const char *text)
 {
     struct extensions list;
     struct pattern_flaw flaw;
-    size_t place;
+    size_t error_offset;
     int error;
 
     if (!extensions_parse(text, &list, &flaw)) {
@@ -89,8 +89,8 @@ add_pattern(struct trial *trial, const char *text)
     policies_add_extensions(trial->policies, &list);
     extensions_free(&list);
     trial->rules[trial->count].pattern = pcre2_compile((PCRE2_SPTR) text, PCRE2_ZERO_TERMINATED,
-        PCRE2_CASELESS | PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_DOLLAR_ENDONLY, &error, &place,
-        NULL);
+        PCRE2_CASELESS | PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_DOLLAR_ENDONLY, &error,
+        &error_offset, NULL);
     must(trial->rules[trial->count++].pattern != NULL);
 }
 

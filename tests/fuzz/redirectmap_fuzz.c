@@ -12,9 +12,9 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void
-must(bool so)
+must(bool condition)
 {
-    if (!so)
+    if (!condition)
         abort();
 }
 

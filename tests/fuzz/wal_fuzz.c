@@ -139,7 +139,7 @@ open_log(struct wal **wal, uint32_t epoch, struct digest *digest, struct wal_fou
 
 /* Append a record, and check that the next open finds all records. `epoch` must be higher. */
 static void
-go_on(struct wal **wal, struct digest before, uint32_t epoch)
+append_and_reopen(struct wal **wal, struct digest before, uint32_t epoch)
 {
     const struct view data = view_of("one more");
     struct wal_found found;
@@ -176,7 +176,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (first < size - 3)
         put_segment(2, data + 3 + first, size - 3 - first, data[0] & 1);
     if (open_log(&wal, UINT32_MAX - 1, &digest, &found) == DONE)
-        go_on(&wal, digest, UINT32_MAX);
+        append_and_reopen(&wal, digest, UINT32_MAX);
     wal_close(&wal);
     return 0;
 }

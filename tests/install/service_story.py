@@ -68,11 +68,11 @@ def http(machine, user):
 def names_the_group(machine):
     until(lambda: http(machine, MEMBER) == "200", "HTTP for a member who has joined after the start")
     same(http(machine, NON_MEMBER), "403")
-    said = machine.output_of("knarr", "ls", "viking://", code=2, user=NON_MEMBER)
-    command = re.search("run: sudo (usermod -aG knarr bob), and log in again", said)
-    assert command, said
-    said = machine.output_of("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=NON_MEMBER)
-    has(said, command.group(1))
+    output = machine.output_of("knarr", "ls", "viking://", code=2, user=NON_MEMBER)
+    command = re.search("run: sudo (usermod -aG knarr bob), and log in again", output)
+    assert command, output
+    output = machine.output_of("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=NON_MEMBER)
+    has(output, command.group(1))
     machine.shell(command.group(1))
     machine.output_of("knarr", "ls", "viking://", user=NON_MEMBER)
     until(lambda: http(machine, NON_MEMBER) == "200", "HTTP for the new member")

@@ -160,8 +160,8 @@ class Lane:
 
     def _is_ready(self):
         end = time.monotonic() + TIMEOUT_SECONDS
-        said = b""
-        while b"ready" not in said:
+        output = b""
+        while b"ready" not in output:
             if not select.select([self.server.stdout], [], [], 1)[0]:
                 if self.awaits_primary():
                     return False
@@ -172,7 +172,7 @@ class Lane:
             more = os.read(self.server.stdout.fileno(), 4096)
             if not more:
                 return False
-            said += more
+            output += more
         return True
 
     def is_running(self):
@@ -243,11 +243,11 @@ class Lane:
         end = time.monotonic() + TIMEOUT_SECONDS
         with open(self.history, "rb") as history:
             history.seek(self.workload_start)
-            said = b""
-            while (b"\ne " not in said and self.is_running() and self.workload.poll() is None
+            output = b""
+            while (b"\ne " not in output and self.is_running() and self.workload.poll() is None
                    and time.monotonic() < end):
                 time.sleep(0.005)
-                said += history.read()
+                output += history.read()
 
     def wait_for_workload(self, seconds):
         """Return the workload's exit status, or None after the timeout or the server's end."""

@@ -210,13 +210,13 @@ class Site:
     def start(self, name="knarrd"):
         server = self.spawn(name)
         end = time.monotonic() + TIMEOUT_SECONDS
-        said = b""
-        while b"ready" not in said:
+        output = b""
+        while b"ready" not in output:
             left = end - time.monotonic()
             assert left > 0 and select.select([server.stdout], [], [], left)[0], "never ready"
             more = os.read(server.stdout.fileno(), 4096)
             assert more, "the server ended: %s" % self.log_tail()
-            said += more
+            output += more
         return server
 
     def stop(self, how=signal.SIGTERM):

@@ -35,7 +35,7 @@ link_change(struct link *self, const struct conditions *conditions)
 }
 
 bool
-link_is_by_chance(const struct link *self)
+link_has_random_faults(const struct link *self)
 {
     return self->conditions.loss > 0 || self->conditions.reorder > 0 ||
         self->conditions.duplicate > 0;

@@ -44,7 +44,7 @@ struct link { /* private; begin with link_init */
 
 void link_init(struct link *, unsigned seed);
 void link_change(struct link *, const struct conditions *);
-bool link_is_by_chance(const struct link *); /* conditions affect packets at random */
+bool link_has_random_faults(const struct link *); /* conditions affect packets at random */
 
 void link_enter(struct link *, const void *bytes, size_t size, uint64_t now_ns);
 struct packet *link_leave(struct link *, uint64_t now_ns); /* free the packet; NULL: none is due */

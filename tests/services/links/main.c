@@ -45,7 +45,7 @@ join_packets(size_t from)
     bool is_wanted = true;
 
     for (size_t to = 1; to <= count; to++)
-        if (link_is_by_chance(&links[from][to]))
+        if (link_has_random_faults(&links[from][to]))
             is_wanted = false;
     region_join_packets(&regions[from], is_wanted);
 }
@@ -86,22 +86,23 @@ take_from(size_t from, size_t most)
  * answer, so no second line is buffered.
  */
 static bool
-obey(void)
+apply_command(void)
 {
     char line[512];
-    struct conditions told;
+    struct conditions conditions;
     size_t from, to;
     int is_cut;
 
     if (!fgets(line, sizeof line, stdin))
         return false;
-    if (sscanf(line, "%zu %zu %d %lf %lf %lf %lf %lf %lf", &from, &to, &is_cut, &told.delay_ms,
-            &told.jitter_ms, &told.loss, &told.reorder, &told.duplicate, &told.rate_mbit) != 9 ||
+    if (sscanf(line, "%zu %zu %d %lf %lf %lf %lf %lf %lf", &from, &to, &is_cut,
+            &conditions.delay_ms, &conditions.jitter_ms, &conditions.loss, &conditions.reorder,
+            &conditions.duplicate, &conditions.rate_mbit) != 9 ||
         from < 1 || from > count || to < 1 || to > count)
         errx(1, "not a link: %s", line);
-    told.is_cut = is_cut;
+    conditions.is_cut = is_cut;
     take_from(from, REGION_PACKETS); /* earlier packets get the old conditions */
-    link_change(&links[from][to], &told);
+    link_change(&links[from][to], &conditions);
     join_packets(from);
     puts("ok");
     return true;
@@ -109,7 +110,7 @@ obey(void)
 
 /* Deliver the packets that are due. Return the time when the next packet is due. */
 static uint64_t
-give_what_is_due(void)
+deliver_due_packets(void)
 {
     uint64_t next_ns = UINT64_MAX;
 
@@ -147,8 +148,8 @@ carry(void)
     for (size_t i = 1; i <= count; i++)
         files[i] = (struct pollfd){ .fd = regions[i].device, .events = POLLIN };
     for (;;) {
-        wait_until(give_what_is_due(), files);
-        if (files[0].revents && !obey())
+        wait_until(deliver_due_packets(), files);
+        if (files[0].revents && !apply_command())
             return;
         for (size_t i = 1; i <= count; i++)
             if (files[i].revents)

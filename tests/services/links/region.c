@@ -130,9 +130,9 @@ region_join_packets(const struct region *self, bool is_wanted)
 }
 
 size_t
-region_take(const struct region *self, void *packet, size_t room)
+region_take(const struct region *self, void *packet, size_t capacity)
 {
-    const ssize_t size = read(self->device, packet, room);
+    const ssize_t size = read(self->device, packet, capacity);
 
     return size > 0 ? (size_t) size : 0;
 }
@@ -178,7 +178,7 @@ lives_in(const char *process, const struct stat *namespace)
 
 /* Kill the processes in the namespace, and return their number. */
 static size_t
-kill_inhabitants(const struct stat *namespace)
+kill_processes(const struct stat *namespace)
 {
     DIR *processes = opendir("/proc");
     const struct dirent *entry;
@@ -204,6 +204,6 @@ region_clear(const struct region *self)
 
     if (fstat(self->namespace, &space) != 0)
         err(1, "cannot look at a region");
-    while (kill_inhabitants(&space) > 0)
+    while (kill_processes(&space) > 0)
         usleep(1000);
 }

@@ -29,7 +29,7 @@ void region_open(struct region *, size_t number); /* the program enters the regi
 void region_join_packets(const struct region *, bool is_wanted);
 
 /* Packets have the device's format: a header describes how the packet was joined. */
-size_t region_take(const struct region *, void *packet, size_t room); /* 0: none is waiting */
+size_t region_take(const struct region *, void *packet, size_t capacity); /* 0: none is waiting */
 void region_give(const struct region *, const void *packet, size_t size);
 size_t region_addressed(const void *packet, size_t size); /* a region's number, or 0 */
 

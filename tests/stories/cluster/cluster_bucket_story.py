@@ -41,7 +41,7 @@ def with_bucket(story, **settings):
 
 def await_bucket(rig, seconds=240):
     until(lambda: rig.run("sync", "wait", "--timeout", "20").returncode == 0, "the bucket has all changes", seconds)
-    return rig.whole()
+    return rig.await_complete()
 
 
 def woken(rig, service, proxies):
@@ -120,7 +120,7 @@ def failover(rig, service, proxies):
     for name in names:
         os.makedirs(os.path.dirname(rig.path("source", name)), exist_ok=True)
         replace(rig.path("source", name), name)
-    rig.whole()
+    rig.await_complete()
     until(lambda: rig.run("import", "source", "many").returncode == 0, "the files are imported")
     old = await_bucket(rig, 1800)
     proxies[old].choose_fault = lambda *_: "cut"

@@ -55,7 +55,7 @@ def shell(rig, command):
 
 def start_balancer(rig):
     """Start HAProxy, and wait for its first checks. Until then, HAProxy sends requests to every node."""
-    rig.whole()
+    rig.await_complete()
     rig.start_balancer()
     until(lambda: content_of(rig.path("out/haproxy.log")).count(b"is DOWN") >= 4, "HAProxy knows the standbys")
     shell(rig, "aws --endpoint-url $S3 s3 mb s3://photos")
@@ -85,10 +85,10 @@ def upgrade(rig):
         until(lambda: os.path.exists(rig.file("a", "../buckets/photos/aws-0")), "aws has begun")
         for old, new in zip("abc", "bca"):
             rig.knarr("cluster", "switch", new)
-            rig.whole()
+            rig.await_complete()
             same(rig.stop(old, how=signal.SIGTERM), 0)
             rig.start_node(old)
-            rig.whole()
+            rig.await_complete()
     for client in clients:
         client.result()
 
@@ -104,7 +104,7 @@ def balancer(rig):
     rig.stop(old)
     same(shell(rig, "curl -fsS '%s'" % link), b"hello")
     rig.start_node(old)
-    rig.signal(rig.whole(), signal.SIGSTOP)
+    rig.signal(rig.await_complete(), signal.SIGSTOP)
     same(shell(rig, "aws --endpoint-url $S3 s3 cp s3://photos/a -"), b"hello")
     has(shell(rig, "curl -fsS --retry 1 --retry-all-errors $HTTP/ready").decode(), '"ready"')
 
@@ -115,10 +115,10 @@ def large_files(rig):
         return int(re.search(rb"rchar: (\d+)", content_of("/proc/%d/io" % process.pid))[1])
 
     make_large(rig.path("large"), 64)
-    rig.whole()
+    rig.await_complete()
     rig.knarr("put", "large", "first")
     for change in lambda: rig.knarr("cluster", "switch", "b"), lambda: rig.stop("b"):
-        rig.whole()
+        rig.await_complete()
         get, put = begin(rig, "knarr get first -"), begin(rig, "knarr put large second")
         until(lambda: bytes_read(put) > 2 << 20, "the upload has begun")
         put.send_signal(signal.SIGSTOP)
@@ -136,22 +136,22 @@ def large_files(rig):
 def large_move(rig):
     """The leader dies when its own disk shows the move; and then when a standby's disk does."""
     make_tree(rig.path("files"), 10000)
-    rig.whole()
+    rig.await_complete()
     shell(rig, "knarr import files top/start")
     source = "start"
     for target in "leader", "standby":
-        old = rig.whole()
+        old = rig.await_complete()
         observed = old if target == "leader" else rig.others(old)[0]
         move = begin(rig, "knarr mv top/%s top/%s" % (source, target))
         while not os.path.exists(rig.file(observed, "top/" + target)) and move.poll() is None:
             os.sched_yield()
         rig.stop(old)
         is_acknowledged = move.wait() == 0
-        source, = os.listdir(rig.file(rig.whole(), "top"))
+        source, = os.listdir(rig.file(rig.await_complete(), "top"))
         assert source == target or not is_acknowledged
         rig.start_node(old)
         until(lambda: rig.is_complete(old), "the old leader has caught up", 5 * TIMEOUT_SECONDS)
-        rig.whole()
+        rig.await_complete()
         for name in NAMES:
             same(os.listdir(rig.file(name, "top")), [source])
             assert tree(rig.file(name, "top/" + source)) == tree(rig.path("files")), name
@@ -175,7 +175,7 @@ def etcd_with_tls(rig):
                     "--trusted-ca-file", "ca.crt", "--cert-file", "etcd.crt", "--key-file", "etcd.key"], cwd=rig.directory)
     for name in NAMES:
         rig.start_node(name)
-    old = rig.whole()
+    old = rig.await_complete()
     rig.stop(old)
     rig.write("file", b"x")
     conf = content_of(rig.path(old, "ov.conf")).decode()
@@ -203,7 +203,7 @@ def invited_worker(rig):
     rig.knarr("keygen", "a/keys/server")
     copy_keys()
     rig.start()
-    rig.whole()
+    rig.await_complete()
     line = rig.run("worker", "invite", "far", "--host", rig.host("a")).stdout.decode().strip()
     shell(rig, "knarr-worker join '%s' --config out/worker.conf --dir far" % line)
     copy_keys()
@@ -213,18 +213,18 @@ def invited_worker(rig):
     rig.knarr("write", "first", "--content", "x", "--wait")
     for number in signal.SIGKILL, signal.SIGSTOP:
         rig.revive()
-        rig.signal(rig.whole(), number)
+        rig.signal(rig.await_complete(), number)
         leader = rig.write(number.name, b"x")
         until(lambda: rig.files("far") == rig.files(leader), "the worker has followed")
 
 
 def newcomer(site):
     """Runs the commands that the script prints."""
-    def said():
+    def output():
         return content_of(site.path("output")).decode()
 
     def follow():
-        commands = "\n".join(re.findall(r"^    (.*)", said(), re.M))
+        commands = "\n".join(re.findall(r"^    (.*)", output(), re.M))
         done = subprocess.run(["sh", "-ec", commands], env={"PATH": "/usr/bin:/bin", "AWS_EC2_METADATA_DISABLED": "true"},
                               capture_output=True, text=True)
         return done.stdout + done.stderr
@@ -234,7 +234,7 @@ def newcomer(site):
         script = net.run("home", [one_machine.__file__, site.path("trial"), "--programs", site.programs], stdout=out)
         until(lambda: follow().count("standby  complete") == 2, "the cluster is whole")
         script.send_signal(signal.SIGSTOP)  # or the script may restart the node before slow commands end
-        os.kill(int(re.search(r"Node a .* kill -9 (\d+)", said())[1]), signal.SIGKILL)
+        os.kill(int(re.search(r"Node a .* kill -9 (\d+)", output())[1]), signal.SIGKILL)
         until(lambda: "missing" in follow(), "the commands work without the node")
         script.send_signal(signal.SIGCONT)
         until(lambda: follow().count("standby  complete") == 2, "the node is back")

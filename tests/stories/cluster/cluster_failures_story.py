@@ -56,7 +56,7 @@ def survives(faults, of_leader):
     @in_cluster(disks=True)
     def story(rig):
         for fault in faults:
-            leader = rig.whole()
+            leader = rig.await_complete()
             victim = leader if of_leader else rig.others(leader)[0]
             load = Load(rig, fault.__name__)
             load.await_changes()
@@ -67,14 +67,14 @@ def survives(faults, of_leader):
                 if not of_leader:
                     has(rig.knarr("sync", "status", "--check", code=1), "the node '%s'" % victim)
             rig.revive()
-            load.judge()
+            load.check()
     return story
 
 
 @in_cluster(with_worker)
 def old_leader(rig):
     rig.start_worker()
-    old = rig.whole()
+    old = rig.await_complete()
     rig.write("kept", b"acknowledged")
     rig.write("tree/file", b"stays")
     rig.knarr("sync", "wait")
@@ -90,7 +90,7 @@ def old_leader(rig):
         assert all(refusals) and os.path.exists(rig.file(old, "new")), refusals
         assert not os.path.exists(rig.path("far/default/resources/new")), "a backup has a change that the standbys lack"
         rig.write("later", b"")
-    rig.whole()
+    rig.await_complete()
     aside = rig.path(old, "data/viking/.knarr-aside/*/default/resources/[kn]*")
     same([content_of(path) for path in glob.glob(aside)], [b"no answer"] * 2)
     rig.knarr("prune", old, "--yes")
@@ -104,7 +104,7 @@ def old_leader(rig):
 def woken_leader(rig):
     """The requests wait in the sockets of the frozen leader."""
     for turn in range(int(os.environ.get("KNARR_ROUNDS", 3))):
-        old = rig.whole()
+        old = rig.await_complete()
         rig.write("file", b"old")
         clients = [rig.client(old) for _ in range(8)]
         for client in clients:
@@ -126,7 +126,7 @@ def woken_leader(rig):
 
 @in_cluster()
 def one_node(rig):
-    leader = rig.whole()
+    leader = rig.await_complete()
     rig.write("file", b"old")
     last, other = rig.others(leader)
     rig.stop(leader)
@@ -141,7 +141,7 @@ def one_node(rig):
 @in_cluster()
 def repeated_removal(rig):
     """The first attempt has removed the file, but only on the leader."""
-    leader = rig.whole()
+    leader = rig.await_complete()
     for name in rig.others(leader):
         rig.stop(name)
     for _ in range(2):
@@ -155,7 +155,7 @@ def repeated_removal(rig):
 
 @in_cluster()
 def etcd_member(rig):
-    leader = rig.whole()
+    leader = rig.await_complete()
     load = Load(rig, 1)
     for name in NAMES:
         rig.stop(name, "etcd")
@@ -163,12 +163,12 @@ def etcd_member(rig):
         same(rig.leader(), leader)
         rig.start_etcd(name)
         load.await_changes(400)
-    same((load.judge(), rig.state()["term"]), (leader, 1))
+    same((load.check(), rig.state()["term"]), (leader, 1))
 
 
 @in_cluster()
 def no_majority(rig):
-    leader = rig.whole()
+    leader = rig.await_complete()
     for name in "ab":
         rig.stop(name, "etcd")
     until(lambda: "no majority" in refusal(lambda: rig.read(leader, "probe")), "reads are refused")
@@ -186,13 +186,13 @@ def blackout(rig):
         for name in NAMES:
             rig.stop(name, "etcd")
         rig.start()
-        load.judge()
+        load.check()
 
 
 @in_cluster(with_worker)
 def only_incomplete(rig):
     rig.start_worker()
-    same(rig.whole(), "a")
+    same(rig.await_complete(), "a")
     rig.write("early", b"1")
     rig.stop("c")
     rig.write("late", b"2")
@@ -208,7 +208,7 @@ def only_incomplete(rig):
     has(rig.knarr("cluster", "promote", "c", code=1), "may lack acknowledged changes")
     has(rig.knarr("cluster", "promote", "c", "--accept-loss"), "may be lost")
     rig.start_node("a")
-    same(rig.whole(), "c")
+    same(rig.await_complete(), "c")
     same(rig.files("a"), rig.files("c"))
     same([content_of(path) for path in glob.glob(rig.path("a/data/viking/.knarr-aside/*/*/*/late"))], [b"2"])
     rig.knarr("sync", "wait")
@@ -232,9 +232,9 @@ def etcd_forgets(is_set_back):
 
     @in_cluster()
     def story(rig):
-        rig.whole()
+        rig.await_complete()
         restart_etcd(rig, lambda directory: subprocess.run(["cp", "-a", directory, directory + ".old"], check=True))
-        rig.whole()
+        rig.await_complete()
         rig.stop("a")
         rig.write("late", b"x")
         restart_etcd(rig, forget)
@@ -244,7 +244,7 @@ def etcd_forgets(is_set_back):
         until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
         has(rig.knarr("cluster", "promote", "a", code=1), "may lack")
         rig.knarr("cluster", "promote")
-        rig.whole()
+        rig.await_complete()
         same(content_of(rig.file("a", "late")), b"x")
     return story
 
@@ -252,7 +252,7 @@ def etcd_forgets(is_set_back):
 @in_cluster()
 def slow_standby(rig):
     """If a write waited for any one standby, the slow standby would lead without the last writes."""
-    leader = rig.whole()
+    leader = rig.await_complete()
     slow, quick = rig.others(leader)
     load = Load(rig, 1)
     load.await_changes()
@@ -262,7 +262,7 @@ def slow_standby(rig):
         rig.stop(quick)
         until(lambda: rig.leader() == slow, "the slow standby leads")
     rig.start_node(quick)
-    load.judge()
+    load.check()
 
 
 if __name__ == "__main__":

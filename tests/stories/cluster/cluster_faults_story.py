@@ -85,7 +85,7 @@ def faults(rig):
     chance = random.Random(SEED)
     count = changes = 0
     rig.start_worker()
-    leader = rig.whole()
+    leader = rig.await_complete()
     rig.knarr("sync", "wait")
     rig.knarr("sync", "resume", "far")  # waits for a checkpoint
     while count < FAULTS:
@@ -95,8 +95,8 @@ def faults(rig):
         injected = inject_faults(rig, load, chance, leader)
         print("   ", ", then ".join(injected), end=": ", flush=True)
         load.await_changes()
-        rig.whole()
-        leader = load.judge()
+        rig.await_complete()
+        leader = load.check()
         print("a pause of %.1f s" % load.longest_pause(), flush=True)
         rig.knarr("verify", "--content", at=leader)
         rig.knarr("rm", "-r", "load", at=leader)

@@ -68,7 +68,7 @@ def status_of(connection):
 
 @in_cluster(with_gateways)
 def keys_follow_the_leader(rig):
-    leader = rig.whole()
+    leader = rig.await_complete()
     kept, revoked = (rig.run("access", "add", name).stdout.strip() for name in ("kept", "revoked"))
     Gateway(rig, leader, "http").expect(201, "PUT", DAV + "file", body=b"x", has_key=False, **{"X-API-Key": revoked})
     same(rig.run("access", "revoke", "revoked").returncode, 0)
@@ -87,7 +87,7 @@ def keys_follow_the_leader(rig):
 
 @in_cluster(with_gateways)
 def only_the_leader(rig):
-    leader = rig.whole()
+    leader = rig.await_complete()
     api, s3 = gateways(rig, leader)
     api.expect(201, "PUT", DAV + "file", body=b"old")
     s3.expect(200, "PUT", "/ready")
@@ -120,7 +120,7 @@ def unfinished_work(rig):
     def leftovers(name):
         return glob.glob(rig.file(name, ".partial-*")) + glob.glob(rig.path(name, "data/viking/*/buckets/.uploads/*"))
 
-    leader = rig.whole()
+    leader = rig.await_complete()
     api, s3 = gateways(rig, leader)
     parts = [os.urandom(5 << 20), b"end"]
     s3.expect(200, "PUT", "/photos")
@@ -132,7 +132,7 @@ def unfinished_work(rig):
     with contextlib.closing(api.send("COPY", DAV + "tree", Destination=DAV + "copy")):
         until(lambda: len(glob.glob(rig.file(leader, ".partial-*/*"))) > 1, "the copy has begun")
         rig.stop(leader)
-    leader = rig.whole()
+    leader = rig.await_complete()
     s3 = Gateway(rig, leader, "s3")
     s3.expect(200, "POST", "/photos/large", upload, "<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % (first + send_part(2)))
     assert s3.expect(200, "GET", "/photos/large").body == b"".join(parts)

@@ -42,7 +42,7 @@ def from_a_single_server(rig):
         rig.start_etcd(name)
     for name in "cb":
         rig.start_node(name)
-    same((rig.whole(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
+    same((rig.await_complete(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
     rig.start_node("a")
     until(lambda: "not from this cluster" in rig.knarr("cluster"), "a node with other files stays out")
     has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
@@ -50,7 +50,7 @@ def from_a_single_server(rig):
     rig.stop("a")
     shutil.rmtree(rig.path("a/data"))
     rig.start_node("a")
-    rig.whole()
+    rig.await_complete()
     for name in "ab":
         has(rig.knarr("doctor", at=name), "'b' is the leader")
         rig.knarr("reload", at=name)
@@ -71,7 +71,7 @@ def switch(rig):
             codes.append(rig.run("write", "log", "--append", "--content", "x"))
 
     rig.start_worker()
-    rig.whole()
+    rig.await_complete()
     rig.knarr("write", "pending", "--content", "x", "--wait")
     rig.knarr("sync", "pause", "far")
     rig.knarr("rm", "pending")
@@ -82,11 +82,11 @@ def switch(rig):
     for old, new in zip("abc", "bca"):
         has(rig.knarr("cluster", "switch", new), new + "     leader")
         library.put(io.BytesIO(b"x"), "library")
-        rig.whole()
+        rig.await_complete()
         same(rig.stop(old, how=signal.SIGTERM), 0)
         has(rig.knarr("cluster", "switch", old, code=1), "cannot lead now")
         rig.start_node(old)
-        rig.whole()
+        rig.await_complete()
         has(rig.knarr("sync", "status"), "paused")
     ends.append(True)
     writer.join()
@@ -103,7 +103,7 @@ def switch(rig):
 def failed_path(rig):
     """Only the backup and the old leader know that the cursor has passed a failed path."""
     rig.start_worker()
-    rig.whole()
+    rig.await_complete()
     rig.knarr("sync", "wait")
     os.makedirs(rig.path("far/default/resources/file/in the way"))
     rig.write("file", b"x")
@@ -125,7 +125,7 @@ def catching_up(rig):
     subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
     rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
     rig.start()
-    rig.whole()
+    rig.await_complete()
     for path in "tree/large", "file", "directory/below", "closed/old", "twin":
         rig.write(path, os.urandom(LARGE))
     inode = os.stat(rig.file("c", "tree/large")).st_ino
@@ -138,7 +138,7 @@ def catching_up(rig):
                    "chmod 555 closed", "mv twin first", "cp first twin"):
         rig.knarr(*change.split())
     rig.start_node("c")
-    rig.whole()
+    rig.await_complete()
     rig.knarr("write", "twin", "--append", "--content", "only here")
     same(rig.files("c") == rig.files("a"), True)
     same(os.stat(rig.file("c", "moved/large")).st_ino, inode, "an append and a move need no new file")
@@ -148,7 +148,7 @@ def catching_up(rig):
 
 @in_cluster()
 def damage(rig):
-    rig.whole()
+    rig.await_complete()
     for path in "abc":
         rig.write(path, path.encode() * LARGE)
     rot(rig.file("a", "a"))
@@ -162,7 +162,7 @@ def damage(rig):
     for name in "ab":
         rot(rig.file(name, "c"))
     rig.start_node("c")
-    rig.whole()  # although no node has a right copy of this file
+    rig.await_complete()  # although no node has a right copy of this file
     assert problems(rig) != ["no_backup"] and not os.path.exists(rig.file("c", "c"))
     rig.write("c", b"new")
     until(lambda: problems(rig) == ["no_backup"], "a write mends the file")
@@ -171,19 +171,19 @@ def damage(rig):
 @in_cluster(with_encryption)
 def encrypted(rig):
     secret = b"a secret text. "
-    rig.whole()
+    rig.await_complete()
     rig.stop("c")
     for path, count in ("small", 1), ("large", 1 << 20):
         rig.write(path + "0", secret * count)
         rig.knarr("mv", path + "0", path)
     rig.knarr("key", "rotate")
     rig.start_node("c")
-    rig.whole()
+    rig.await_complete()
     rig.knarr("cluster", "switch", "c")
     until(lambda: "lacks the leader's root key" in rig.knarr("sync", "status"), "a node without the new key stays out")
     rig.stop("b")
     rig.start_node("b")
-    rig.whole()
+    rig.await_complete()
     has(rig.knarr("key", "audit"), "retired")
     rig.knarr("plan", "--apply")
     for path in glob.glob(rig.path("master.key?*")):
@@ -195,7 +195,7 @@ def encrypted(rig):
 
 @in_cluster()
 def wrong_key(rig):
-    rig.whole()
+    rig.await_complete()
     rig.stop("c", how=signal.SIGTERM)
     rig.write("secret", b"x")
     replace(rig.path("cluster.key"), "another key, which is long enough for a cluster")
@@ -234,7 +234,7 @@ def notifications(rig):
         return sum(rig.log(name).count("notify_failed") for name in names)
 
     for _ in range(2):
-        leader = rig.whole()
+        leader = rig.await_complete()
         of_leader, of_standbys = attempts([leader]), attempts(rig.others(leader))
         until(lambda: attempts([leader]) >= of_leader + 2, "the leader tries to send")
         same(attempts(rig.others(leader)), of_standbys)

@@ -2,7 +2,7 @@
 
     @in_cluster()
     def story(rig):
-        rig.stop(rig.whole())           the leader, as soon as all nodes are complete
+        rig.stop(rig.await_complete())  the leader, as soon as all nodes are complete
         rig.write("a.txt", b"x")        at the next leader
 """
 
@@ -141,13 +141,13 @@ class Rig(Cluster):
         until(attempt, "a leader takes a write")
         return leaders[0]
 
-    def whole(self):
+    def await_complete(self):
         """Wait until all running nodes are complete. Return the leader."""
-        def is_whole():
+        def are_complete():
             self.write("probe", b"")
             return [node["name"] for node in self.state()["nodes"] if node["complete"]] == self.running()
 
-        until(is_whole, "all nodes are complete")
+        until(are_complete, "all nodes are complete")
         return self.leader()
 
     def file(self, name, path):
@@ -274,13 +274,13 @@ class Load:
     def longest_pause(self):
         return max(later - earlier for earlier, later in zip(self.acknowledged, self.acknowledged[1:]))
 
-    def judge(self):
+    def check(self):
         """End the clients. Assert that the leader serves every acknowledged change, and all nodes have the same files."""
         self.is_on = False
         for thread in self.threads:
             thread.join()
         assert not self.errors, "a change was lost: %r" % self.errors
-        leader = self.rig.whole()
+        leader = self.rig.await_complete()
         shutil.rmtree(self.rig.path("served"), ignore_errors=True)
         self.rig.knarr("get", "-r", "load", "served", at=leader)
         served = {"load/" + path.decode(): data for path, data in tree(self.rig.path("served")).items() if data is not None}

@@ -157,15 +157,15 @@ def mistake_in(site, name, *words):
     """A sentence may name a command without its arguments."""
     if "--watch" in words:  # never ends, but names its state
         watcher = site.start_client(*words)
-        said = watcher.stderr.readline().decode()
+        output = watcher.stderr.readline().decode()
         watcher.terminate()
-        return None if watcher.wait() == 0 or "missing argument" in said else said
+        return None if watcher.wait() == 0 or "missing argument" in output else output
     done = site.run(*words, name=name)
-    said = done.stderr.decode()
-    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", said)):
+    output = done.stderr.decode()
+    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", output)):
         return None
-    is_short = re.search(r"missing argument|takes the name|must say what", said) or " ".join(words) in SHORT
-    return None if is_short else said
+    is_short = re.search(r"missing argument|takes the name|must say what", output) or " ".join(words) in SHORT
+    return None if is_short else output
 
 
 def reference(site):
@@ -183,7 +183,7 @@ def reference(site):
         mistakes[" ".join(command)] = mistake_in(site, *command)
         if "pause" in command or "limit" in command:  # a later command may wait for the backup
             site.knarr("sync", "resume", "b")
-    same({command: said for command, said in mistakes.items() if said}, {})
+    same({command: output for command, output in mistakes.items() if output}, {})
     for wrong in "sync stats", "verify --fix", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
         assert mistake_in(site, "knarr", *wrong.split()), wrong
 

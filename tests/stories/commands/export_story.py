@@ -181,8 +181,8 @@ def large_encrypted_files_are_converted(site):
     has(site.refused("export"), "large.zip is redirected")
     configure(site)
     run_knarr(site, APPLY)
-    said = site.refused("export")
-    has(said, ROOT + "large.txt is encrypted in segments", "large.zip", "s3://bucket/large", '"envelope": "v1"', "3 files")
+    output = site.refused("export")
+    has(output, ROOT + "large.txt is encrypted in segments", "large.zip", "s3://bucket/large", '"envelope": "v1"', "3 files")
     configure(site, envelope="v1")
     has(site.refused("export"), "3 files")  # the setting alone converts no file
     run_knarr(site, APPLY)

@@ -98,15 +98,15 @@ def exclude_and_dry_run(site):
     os.symlink("a.c", site.path("source/link.tmp"))
     words = [word for pattern in ("*.tmp", "/build", "cache/", "obj/*.o", "m/**") for word in ("--exclude", pattern)]
     serve(site)
-    said = site.knarr("import", "source", URI, "--dry-run", *words).splitlines()
-    same((sorted(said[:-1]), said[-1]), (kept, "4 files: 4 to send, 0 were there"))
+    output = site.knarr("import", "source", URI, "--dry-run", *words).splitlines()
+    same((sorted(output[:-1]), output[-1]), (kept, "4 files: 4 to send, 0 were there"))
     same(os.path.exists(on(site, "primary")), False)
     has(site.refused("put", "-n", "source/a.c", URI, code=2), "need a directory")
     site.knarr("import", "source", URI, *words)
     same(sorted(site.on_primary()), ["copy/" + name for name in kept])
 
-    said = site.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
-    same(json.loads(said), {"uri": URI + "/a.c", "path": "got/a.c", "size": 1})
+    output = site.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
+    same(json.loads(output), {"uri": URI + "/a.c", "path": "got/a.c", "size": 1})
     same(os.path.exists(site.path("got")), False)
     site.knarr("get", "-r", URI, "got", "--exclude", "d")
     same(tree(site.path("got")), {b"a.c": b"x"})
@@ -267,13 +267,13 @@ def files_in_use(site):
         same(during_the_read(site, importing, write_through_map)[0], 1)
     for words, act in ((putting, lambda: rot(file.name)),
                        (("write", URI + "/db", "--from-file", "source/db"), lambda: os.truncate(file.name, 60 * MIB))):
-        code, said = during_the_read(site, words, act)
-        same(code, 1, said)
-        has(said, "source/db changed while it was read")
+        code, output = during_the_read(site, words, act)
+        same(code, 1, output)
+        has(output, "source/db changed while it was read")
     same(site.knarr("cat", URI + "/db"), "good")
-    code, said = during_the_read(site, importing, lambda: os.truncate(file.name, 61 * MIB))
-    same((code, os.path.getsize(on(site, "primary", "db"))), (0, 60 * MIB), said)
-    has(said, "source/db grew while it was read")
+    code, output = during_the_read(site, importing, lambda: os.truncate(file.name, 61 * MIB))
+    same((code, os.path.getsize(on(site, "primary", "db"))), (0, 60 * MIB), output)
+    has(output, "source/db grew while it was read")
 
 
 def own_places(site):
@@ -372,9 +372,9 @@ def names_on_exfat(site):
     os.mkdir(site.path("stick/several"))
     several = [URI + "/" + name for name in sorted(os.listdir(site.path("source")))]
     for words in 2 * [(URI, "stick/all"), (*several, "stick/several")]:
-        said = site.refused("get", "-r", *words)
-        same(sorted(re.findall(r"copy/(.) is not fetched: the local disk cannot tell", said)), ["a", "d", "l", "\u00e4"], said)
-        same(len(said.splitlines()), 4, said)
+        output = site.refused("get", "-r", *words)
+        same(sorted(re.findall(r"copy/(.) is not fetched: the local disk cannot tell", output)), ["a", "d", "l", "\u00e4"], output)
+        same(len(output.splitlines()), 4, output)
         same(sorted(content[:1] for content in tree(site.path(words[-1])).values() if content), [b"1", b"3", b"5", b"7"])
 
 

@@ -323,9 +323,9 @@ def internal_files_are_hidden(site):
     for words in (["ls", "-a", inside], ["tree", "-a", "viking://"], ["glob", "**", "-u", "viking://"],
                   ["glob", ".*", "-u", inside], ["glob", "**/.sync_log.json", "-u", "viking://"],
                   ["grep", "latest_seq", "-u", "viking://"], ["grep", "next_seq", "-u", "viking://"]):
-        said = site.run(*words).stdout.decode()
+        output = site.run(*words).stdout.decode()
         for name in ("sync_log", "ovlock", "redirect", "_system", "backend_meta", "knarr-"):
-            assert name not in said.replace("%2esync_log", ""), (words, said)
+            assert name not in output.replace("%2esync_log", ""), (words, output)
     same(content_of(log), before)
 
 

@@ -39,9 +39,9 @@ def join(site, line, machine="one", code=0, stdin=None):
     return (done.stdout + done.stderr).decode()
 
 
-def start_worker(site, said):
+def start_worker(site, output):
     """Start a worker with the command in the last line of a join's output."""
-    worker = subprocess.Popen(shlex.split(said.splitlines()[-1]), env=site.environment(), stdin=subprocess.DEVNULL,
+    worker = subprocess.Popen(shlex.split(output.splitlines()[-1]), env=site.environment(), stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=site.log)
     site.servers.insert(0, worker)
     return worker
@@ -60,13 +60,13 @@ def two_commands(site):
     line = invite(site)
     same([row["state"] for row in listed(site)], ["invited"])
     site.start()
-    said = join(site, "-", stdin=line.encode() + b"\n")
+    output = join(site, "-", stdin=line.encode() + b"\n")
     row, = listed(site)
     same((row["state"], "address" in row), ("absent", False))
-    has(said, row["key"])
+    has(output, row["key"])
     same(os.stat(site.path("one/far.key_secret")).st_mode & 0o777, 0o600)
 
-    worker = start_worker(site, said)
+    worker = start_worker(site, output)
     site.write("viking://resources/a", "hello", "--acks", "1")
     same(content_of(site.path("one/files/default/resources/a")), b"hello")
     row = listed_as(site, "connected")
@@ -93,8 +93,8 @@ def invalid_invitations(site):
     until(lambda: not listed(site, "third"), "the invitation expires")
     os.makedirs(site.path("thief/files"))
     with ThreadPoolExecutor(4) as pool:  # a refusal takes some seconds
-        for said in pool.map(lambda line: join(site, line, "thief", code=1), (replaced, used, revoked, expired)):
-            has(said, REFUSED)
+        for output in pool.map(lambda line: join(site, line, "thief", code=1), (replaced, used, revoked, expired)):
+            has(output, REFUSED)
     same(os.listdir(site.path("thief")), ["files"])
     same(len(json.loads(site.knarr("worker", "list", "--json"))), 1)
 

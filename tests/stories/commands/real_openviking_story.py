@@ -116,8 +116,8 @@ class Journey:
         settings = subprocess.run([python, "-c", SETTINGS], cwd=self.site.directory, check=True, stdout=subprocess.PIPE,
                                   env={"HOME": self.site.directory, "LITELLM_LOCAL_MODEL_COST_MAP": "True"}).stdout
         self.site.write_conf(settings.decode().splitlines()[-1])
-        said = self.site.run("doctor", name="knarrd").stdout.decode()
-        assert "not known here" not in said and "Config: FAIL" not in " ".join(said.split()), said
+        output = self.site.run("doctor", name="knarrd").stdout.decode()
+        assert "not known here" not in output and "Config: FAIL" not in " ".join(output.split()), output
 
 
 def journey(version, site):

@@ -309,10 +309,10 @@ def every_descriptor_limit(site):
             same(site.knarr("read", "viking://resources/a"), "limit %d" % limit)
             server.terminate()
             served += 1
-        _, said = server.communicate(timeout=TIMEOUT_SECONDS)
+        _, output = server.communicate(timeout=TIMEOUT_SECONDS)
         if server.returncode != 0:
             refused += 1
-            same((server.returncode, bool(said)), (1, True), "limit %d: %s" % (limit, said))
+            same((server.returncode, bool(output)), (1, True), "limit %d: %s" % (limit, output))
     same((served + refused, served > 0, refused > 0), (len(limits), True, True))
 
 

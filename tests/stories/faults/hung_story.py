@@ -68,9 +68,9 @@ def interrupted(site):
     with Hanging(site) as far:
         far.hang()
         client = site.start_client("doctor")
-        said = b""
-        while b"Backup near" not in said:
-            said += client.stdout.readline()
+        output = b""
+        while b"Backup near" not in output:
+            output += client.stdout.readline()
         client.send_signal(signal.SIGINT)
         same(client.wait(SOON_SECONDS), -signal.SIGINT)
 

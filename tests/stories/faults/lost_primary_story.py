@@ -71,12 +71,12 @@ class Restic:
             env={"PATH": os.environ["PATH"], "TMPDIR": self.site.directory, "RESTIC_PASSWORD": PASSWORD,
                  "AWS_ACCESS_KEY_ID": ALL["access_key"], "AWS_SECRET_ACCESS_KEY": ALL["secret_key"]})
         try:
-            said, errors = self.process.communicate(timeout=TIMEOUT_SECONDS)
+            output, errors = self.process.communicate(timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:  # restic asks for a missing pack again and again
             self.process.kill()
-            said, errors = self.process.communicate()
+            output, errors = self.process.communicate()
         same(self.process.returncode, 0, "restic %s: %s" % (words[0], errors))
-        return said
+        return output
 
     def use_cheap_key(self, s3):
         """Replace restic's key, or most kills would hit scrypt. The format is in restic's doc/design.rst, "Keys,

@@ -311,7 +311,7 @@ def restored(site, is_encrypted=False):
 
     encryption_story.configure(site, steered(site), on=is_encrypted)
     site.start()
-    clients = site.workload("--threads", "4", "--large", "30", "--rest", "5")
+    clients = site.workload("--threads", "4", "--large", "30", "--pause", "5")
     await_changes(200)
     until(lambda: manifest.head_of(site.path("b1"))["whole_seq"] > 100, "a whole point has files")
     site.steer("control", REFUSE)

@@ -10,14 +10,14 @@ from support import has, main, same, until
 
 @in_cluster()
 def standbys(rig):
-    rig.whole()
+    rig.await_complete()
     expect(rig, "no_backup", "", "is a standby")
 
 
 @in_cluster(with_worker)
 def missing_nodes(rig):
     rig.start_worker()
-    same(rig.whole(), "a")
+    same(rig.await_complete(), "a")
     ends_ok(rig)
     same(verdict(rig)["backups"], 1)
     rig.stop("c", "etcd")
@@ -36,9 +36,9 @@ def missing_nodes(rig):
 @in_cluster(with_worker)
 def no_leader(rig):
     rig.start_worker()
-    rig.whole()
+    rig.await_complete()
     rig.knarr("cluster", "switch", "b")
-    rig.whole()
+    rig.await_complete()
     with rig.net.inside("a"):
         receiver = Receiver()
     with receiver:

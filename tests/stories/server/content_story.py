@@ -222,8 +222,8 @@ def directories(site):
         if not name.endswith("/"):
             with open(site.path(name), "w") as file:
                 file.write(name)
-    said = site.knarr("put", "-r", site.path("source"), "viking://resources/copy", "--json")
-    same(sorted(json.loads(line)["uri"] for line in said.splitlines()),
+    output = site.knarr("put", "-r", site.path("source"), "viking://resources/copy", "--json")
+    same(sorted(json.loads(line)["uri"] for line in output.splitlines()),
          ["viking://resources/copy/a", "viking://resources/copy/deep/er/b"])
     has(site.knarr("put", "-r", site.path("source"), "viking://resources/again", "--receipt"),
         "uri       viking://resources/again/a\nseq  ")
@@ -308,9 +308,9 @@ def python_client(site):
         site.clients.append(client)
         peak = peak_of(client)
         assert peak < 64 * 1024, "%s took %d KiB" % (words[0], peak)
-        said, complaint = client.communicate()
+        output, complaint = client.communicate()
         same(client.returncode, 0, complaint)
-        return said
+        return output
 
     has(client("put", site.path("source"), "viking://resources/by-python"), "seq=", "size=%d" % size)
     client("get", "viking://resources/by-python", site.path("got"))

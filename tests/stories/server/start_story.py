@@ -44,9 +44,9 @@ def fails(site, code, *parts):
 
 def guide(site):
     site.write_conf(GUIDE)
-    said = site.knarr("doctor", name="openviking-server")
-    is_port_taken = "Address already in use" in said  # other programs may use the default port
-    has(said, "is on the primary's disk", "%d warning(s)" % (1 + is_port_taken))
+    output = site.knarr("doctor", name="openviking-server")
+    is_port_taken = "Address already in use" in output  # other programs may use the default port
+    has(output, "is on the primary's disk", "%d warning(s)" % (1 + is_port_taken))
     site.start("openviking-server")
     site.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
                "multi-write check", "--wait", name="openviking")

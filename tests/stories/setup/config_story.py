@@ -31,9 +31,9 @@ def warnings(site, *words):
 
 def unchanged(site, *words, code=1):
     before = content_of(site.conf)
-    said = site.refused(*words, code=code)
-    same(content_of(site.conf), before, said)
-    return said
+    output = site.refused(*words, code=code)
+    same(content_of(site.conf), before, output)
+    return output
 
 
 def disk(site):
@@ -137,8 +137,8 @@ def advice(site):
     site.configure()
     has(warnings(site, "reload"), "plan --apply")
     os.chmod(site.conf, 0o644)
-    said = warnings(site, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
-    same(("every user" in said, "plan --apply" in said, "/token" in said + site.logged()), (True, False, False), said)
+    output = warnings(site, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
+    same(("every user" in output, "plan --apply" in output, "/token" in output + site.logged()), (True, False, False), output)
     site.knarr("sync", "pause", "b1")
     site.knarr("backup", "remove", "b1")
     has(site.refused("backup", "add", "disk", "b1", "b1"), "knarr sync resume b1")

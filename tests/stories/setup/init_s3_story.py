@@ -29,10 +29,10 @@ def bucket(site):
             terminal.answer("  Region", "")
             terminal.answer("  Access key", service.key)
             terminal.answer("  Secret key", secret)
-        status, said = terminal.end()
-        same((status, service.secret in said, "wrong-secret" in said), (0, False, False), said)
+        status, output = terminal.end()
+        same((status, service.secret in output, "wrong-secret" in output), (0, False, False), output)
         same((os.stat(site.conf).st_mode & 0o777, service.secret.encode() in content_of(site.conf)), (0o600, True))
-        has(follow_advice(site, said)[1], "bucket (s3)")
+        has(follow_advice(site, output)[1], "bucket (s3)")
         same(site.stop(), 0)
         service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
         for prefix in "/first", "/photos", "":
@@ -54,10 +54,10 @@ def added(site):
         service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
         for name, secret, reason in ((service.bucket, "wrong-secret", "Signature"), ("no-such-bucket", service.secret, "NoSuchBucket"),
                                      (service.bucket + "/photos", service.secret, "has files")):
-            status, said = add(name, secret)
-            same((status, reason in said, content_of(site.conf)), (1, True, before), said)
-        status, said = add("s3://%s/new" % service.bucket, service.secret)
-        same((status, "enable the bucket's versioning" in said, b"keep_days" in content_of(site.conf)), (0, True, False), said)
+            status, output = add(name, secret)
+            same((status, reason in output, content_of(site.conf)), (1, True, before), output)
+        status, output = add("s3://%s/new" % service.bucket, service.secret)
+        same((status, "enable the bucket's versioning" in output, b"keep_days" in content_of(site.conf)), (0, True, False), output)
         site.knarr("write", "a", "--content", "a", "--acks", "1")
 
 

@@ -20,9 +20,9 @@ def create(site, path, text="mine"):
         file.write(text)
 
 
-def follow_advice(site, said):
+def follow_advice(site, output):
     """Runs the three commands at the end of the output."""
-    server, *commands = [shlex.split(line) for line in said.strip().splitlines()[-3:]]
+    server, *commands = [shlex.split(line) for line in output.strip().splitlines()[-3:]]
     same((server[0], server[-1]), ("knarrd", "&"))
     site.start()
     return [site.knarr(*words[1:]) for words in commands]
@@ -31,11 +31,11 @@ def follow_advice(site, said):
 def with_options(site):
     site.conf = site.path("it's", "ov.conf")
     os.makedirs(site.path("disk/lost+found"))
-    said = site.knarr(*INIT, "--dir", "$HOME \"files\"", "--disk", "~/disk", "--config", site.conf)
-    has(said, "Wrote " + site.conf, "Backup disk:", "PASS")
+    output = site.knarr(*INIT, "--dir", "$HOME \"files\"", "--disk", "~/disk", "--config", site.conf)
+    has(output, "Wrote " + site.conf, "Backup disk:", "PASS")
     same([os.stat(path).st_mode & 0o777 for path in (site.conf, site.path("it's"))], [0o600, 0o700])
     same(json.loads(content_of(site.conf))["storage"]["workspace"], site.path('$HOME "files"'))
-    has(follow_advice(site, said)[1], "disk (local)")
+    has(follow_advice(site, output)[1], "disk (local)")
     for directory in '$HOME "files"/viking', "disk":
         same(content_of(site.path(directory, "default/resources/hello.txt")), b"hello")
 
@@ -50,9 +50,9 @@ def with_questions(site):
     terminal.expect("inside")  # the echo
     terminal.answer("second disk", " disk ")
     terminal.answer("S3 bucket", "")
-    status, said = terminal.end()
-    same(status, 0, said)
-    follow_advice(site, said)
+    status, output = terminal.end()
+    same(status, 0, output)
+    follow_advice(site, output)
     same(content_of(site.path("disk/default/resources/hello.txt")), b"hello")
     same(tree(site.path("photos")), {b"a.jpg": b"mine"})
     before = site.knarr("versions", "hello.txt").split()[0]
@@ -74,9 +74,9 @@ def for_restore(site):
 
 
 def without_backups(site):
-    said = site.knarr(*INIT, "--dir", "files")
-    has(said, "no backup yet")
-    has(follow_advice(site, said)[1], "there is no backup")
+    output = site.knarr(*INIT, "--dir", "files")
+    has(output, "no backup yet")
+    has(follow_advice(site, output)[1], "there is no backup")
 
 
 def refusals(site):
@@ -91,9 +91,9 @@ def refusals(site):
             (1, ["--dir", "d", "--disk", "d/viking"], "primary"), (1, ["--dir", b"\xff"], "UTF-8"),
             (1, ["--bucket", "b", "--s3-endpoint", "ftp://host"], "https://"),
             (1, ["--bucket", "b", "--access-key", "id"], "secret key")]:
-        said = site.refused(*INIT, *words, code=code)
-        has(said, reason)
-        same(len([line for line in said.splitlines() if not line.startswith("Usage:")]), 1, said)
+        output = site.refused(*INIT, *words, code=code)
+        has(output, reason)
+        same(len([line for line in output.splitlines() if not line.startswith("Usage:")]), 1, output)
     same(tree(site.directory), before)
     os.symlink("nowhere", site.conf)
     has(site.refused(*INIT, "--dir", "d"), "replaces no configuration")
@@ -121,16 +121,16 @@ def interrupted(site):
     terminal = Terminal(site, ["knarr", *INIT, "--bucket", "b", "--access-key", "id"])
     terminal.expect("Secret key")
     terminal.type("half\x03")
-    status, said = terminal.end()
-    same((status, terminal.echoes, "half" in said, os.path.exists(site.conf)), (-signal.SIGINT, True, False, False))
+    status, output = terminal.end()
+    same((status, terminal.echoes, "half" in output, os.path.exists(site.conf)), (-signal.SIGINT, True, False, False))
 
 
 def doctor_fails(site):
     """By the permissions, root may write to /proc.  Only the probe of doctor shows the truth."""
     needs_root()
-    said = site.knarr(*INIT, "--dir", "files", "--disk", "/proc/knarr", code=1)
-    has(said, "FAIL", "knarr doctor")
-    assert "knarrd &" not in said, said
+    output = site.knarr(*INIT, "--dir", "files", "--disk", "/proc/knarr", code=1)
+    has(output, "FAIL", "knarr doctor")
+    assert "knarrd &" not in output, output
 
 
 stories = [

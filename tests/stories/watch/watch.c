@@ -87,7 +87,7 @@ walk_all(const struct walk *self)
 }
 
 static void
-write_down(const char *place, const char *file)
+write_snapshot(const char *place, const char *file)
 {
     const struct backend_args args = { .name = "watch", .place = place, .is_reader = true };
     struct snapshot snapshot = { 0 };
@@ -110,19 +110,19 @@ watch(void *fifo)
     char line[LINE_BYTES], *place, *file, *done, *rest;
 
     for (;;) {
-        FILE *orders = fopen(fifo, "re"); /* waits for a writer */
+        FILE *commands = fopen(fifo, "re"); /* waits for a writer */
 
-        while (orders && fgets(line, sizeof line, orders)) {
+        while (commands && fgets(line, sizeof line, commands)) {
             place = strtok_r(line, " \n", &rest);
             file = strtok_r(NULL, " \n", &rest);
             done = strtok_r(NULL, " \n", &rest);
             assert(place && file && done);
-            write_down(place, file);
+            write_snapshot(place, file);
             fclose(fopen(done, "we"));
         }
-        if (!orders)
+        if (!commands)
             return NULL;
-        fclose(orders);
+        fclose(commands);
     }
 }
 

@@ -3,19 +3,19 @@
  * (tests/history/history.h).
  *
  *     workload --endpoint E --history FILE [--threads N] [--count N] [--seconds S]
- *              [--seed N] [--run N] [--acks K] [--large N] [--tops N] [--asides N]
+ *              [--seed N] [--run N] [--acks K] [--large N] [--tops N] [--queries N]
  *              [--reads N] [--largest MIB]
- *              [--root NAME] [--timeout MS] [--stay] [--synced] [--rest MS] [--attributes]
+ *              [--root NAME] [--timeout MS] [--stay] [--synced] [--pause MS] [--attributes]
  *              [--server-key KEY --public-key KEY --secret-key KEY]
  *
  * --count is per thread. --run makes the numbers of operations unique among several runs that share
  * a history. An unanswered request has no end in the history. The client then gives up, or with
  * --stay waits until the server returns.
  *
- * --synced makes each line of the history durable before the next step. --rest is a client's pause
- * before each step. --asides is the percentage of steps that are queries instead of changes
- * (asides.h). With --asides, each change asks for a random number of acks. --reads is the
- * percentage of reads, which are recorded and checked (glance.h). With --attributes, every put with
+ * --synced makes each line of the history durable before the next step. --pause is a client's pause
+ * before each step. --queries is the percentage of steps that are queries instead of changes
+ * (queries.h). With --queries, each change asks for a random number of acks. --reads is the
+ * percentage of reads, which are recorded and checked (reads.h). With --attributes, every put with
  * an even number has the attribute "put: NUMBER".
  *
  * Exit status: 0 done, 3 the server was lost without --stay, 4 a query got a wrong answer.
@@ -25,9 +25,9 @@
 #include "base/memory.h"
 #include "client/knarr.h"
 #include "tests/history/payload.h"
-#include "tests/stories/workload/asides.h"
-#include "tests/stories/workload/diary.h"
-#include "tests/stories/workload/glance.h"
+#include "tests/stories/workload/queries.h"
+#include "tests/stories/workload/reads.h"
+#include "tests/stories/workload/recorder.h"
 
 #include <fcntl.h>
 #include <getopt.h>
@@ -38,12 +38,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { THREADS_MAX = 256, REST_MS = 20, ACKS = 3 /* random acks are below this */ };
+enum { THREADS_MAX = 256, RETRY_MS = 20, ACKS = 3 /* random acks are below this */ };
 
 struct options {
     const char *endpoint, *history, *root, *server_key, *public_key, *secret_key;
-    uint64_t threads, count, seconds, seed, run, acks, large, largest, tops, asides, reads,
-        timeout_ms, rest_ms;
+    uint64_t threads, count, seconds, seed, run, acks, large, largest, tops, queries, reads,
+        timeout_ms, pause_ms;
     bool stays, is_synced, has_attributes;
 };
 
@@ -51,13 +51,13 @@ struct client {
     pthread_t thread;
     unsigned number;
     const struct options *options;
-    const struct diary *diary;
+    const struct recorder *recorder;
     struct plan plan;
     struct knarr *knarr;
     uint64_t steps;
     struct step last; /* the last acknowledged step, and its seq */
     uint64_t seq;
-    bool was_left, was_told_wrong;
+    bool lost_server, got_wrong_answer;
 };
 
 struct stream {
@@ -65,11 +65,11 @@ struct stream {
 };
 
 static ssize_t
-next_bytes(void *context, void *into, size_t room)
+next_bytes(void *context, void *into, size_t capacity)
 {
     struct stream *self = context;
     const uint64_t left = self->size - self->at;
-    const size_t bytes = left < room ? (size_t) left : room;
+    const size_t bytes = left < capacity ? (size_t) left : capacity;
 
     payload_fill(self->id, self->at, into, bytes);
     self->at += bytes;
@@ -78,18 +78,18 @@ next_bytes(void *context, void *into, size_t room)
 
 static void
 write_body(struct client *self, const struct step *step, uint64_t id, const char *uri,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+    const struct knarr_write_options *options, struct knarr_result *result)
 {
     struct stream stream = { .id = id, .size = step->size };
     char *bytes;
 
     if (step->streams) {
-        knarr_put(self->knarr, uri, KNARR_SIZE_UNKNOWN, next_bytes, &stream, wish, result);
+        knarr_put(self->knarr, uri, KNARR_SIZE_UNKNOWN, next_bytes, &stream, options, result);
         return;
     }
     bytes = memory_new(step->size + 1);
     payload_fill(id, 0, bytes, step->size);
-    knarr_write(self->knarr, uri, bytes, step->size, wish, result);
+    knarr_write(self->knarr, uri, bytes, step->size, options, result);
     free(bytes);
 }
 
@@ -105,7 +105,7 @@ how_of(enum op_kind kind)
 static uint64_t
 pick_acks(struct client *self)
 {
-    if (self->options->asides == 0 || plan_chance(&self->plan, 2))
+    if (self->options->queries == 0 || plan_chance(&self->plan, 2))
         return self->options->acks;
     return plan_chance(&self->plan, ACKS);
 }
@@ -114,7 +114,7 @@ static void
 ask(struct client *self, const struct step *step, uint64_t id, struct knarr_result *result)
 {
     char attributes[32] = "";
-    const struct knarr_write_options wish = {
+    const struct knarr_write_options options = {
         .attributes = attributes,
         .how = how_of(step->kind),
         .offset = step->offset,
@@ -128,13 +128,13 @@ ask(struct client *self, const struct step *step, uint64_t id, struct knarr_resu
     switch (step->kind) {
     case OP_PUT:
     case OP_APPEND:
-    case OP_WRITE_AT: write_body(self, step, id, uri, &wish, result); break;
-    case OP_TRUNCATE: knarr_truncate(self->knarr, uri, step->size, &wish, result); break;
-    case OP_REMOVE: knarr_remove(self->knarr, uri, false, &wish, result); break;
-    case OP_REMOVE_TREE: knarr_remove(self->knarr, uri, true, &wish, result); break;
-    case OP_RENAME: knarr_move(self->knarr, uri, to, &wish, result); break;
-    case OP_MKDIR: knarr_mkdir(self->knarr, uri, &wish, result); break;
-    case OP_KINDS: knarr_chmod(self->knarr, uri, step->mode, &wish, result); break;
+    case OP_WRITE_AT: write_body(self, step, id, uri, &options, result); break;
+    case OP_TRUNCATE: knarr_truncate(self->knarr, uri, step->size, &options, result); break;
+    case OP_REMOVE: knarr_remove(self->knarr, uri, false, &options, result); break;
+    case OP_REMOVE_TREE: knarr_remove(self->knarr, uri, true, &options, result); break;
+    case OP_RENAME: knarr_move(self->knarr, uri, to, &options, result); break;
+    case OP_MKDIR: knarr_mkdir(self->knarr, uri, &options, result); break;
+    case OP_KINDS: knarr_chmod(self->knarr, uri, step->mode, &options, result); break;
     }
     free(uri);
     free(to);
@@ -150,11 +150,11 @@ has_answer(const struct knarr_result *result)
 }
 
 static void
-rest(uint64_t ms)
+sleep_ms(uint64_t ms)
 {
-    const struct timespec a_while = { (time_t) (ms / 1000), (long) (ms % 1000) * 1000000 };
+    const struct timespec duration = { (time_t) (ms / 1000), (long) (ms % 1000) * 1000000 };
 
-    nanosleep(&a_while, NULL);
+    nanosleep(&duration, NULL);
 }
 
 /* Connect or ping until the server answers. Return false after `until_ns`. */
@@ -179,17 +179,17 @@ find_server(struct client *self, uint64_t until_ns)
         is_there = self->knarr && result.outcome == KNARR_DONE;
         knarr_result_clear(&result);
         if (!is_there)
-            rest(REST_MS);
+            sleep_ms(RETRY_MS);
     }
     return is_there;
 }
 
 static void
-ask_aside(struct client *self)
+send_query(struct client *self)
 {
     char *uri = memory_print("viking://resources/%s", self->options->root);
 
-    self->was_told_wrong |= !aside_ask(self->knarr, &self->plan, uri);
+    self->got_wrong_answer |= !query_send(self->knarr, &self->plan, uri);
     free(uri);
 }
 
@@ -204,28 +204,28 @@ take_step(struct client *self)
 
     plan_next(&self->plan, &step);
     if (!step.is_chmod)
-        diary_begin(self->diary, id, self->number, &step);
+        recorder_begin(self->recorder, id, self->number, &step);
     ask(self, &step, id, &result);
     is_answered = has_answer(&result);
     if (!step.is_chmod && is_answered)
-        diary_end(self->diary, id, &result);
+        recorder_end(self->recorder, id, &result);
     if (result.outcome == KNARR_DONE && result.seq > 0) {
         self->last = step;
         self->seq = result.seq;
     }
     /* A server without its disk refuses quickly, and each refusal adds an unknown outcome. */
     if (result.outcome == KNARR_RETRY && strcmp(result.cause, "io") == 0)
-        rest(REST_MS);
+        sleep_ms(RETRY_MS);
     knarr_result_clear(&result);
     return is_answered;
 }
 
 static void
-take_glance(struct client *self)
+take_read(struct client *self)
 {
     char *uri = memory_print("viking://resources/%s", self->options->root);
 
-    glance_take(self->knarr, &self->plan, self->diary, uri, &self->last, self->seq);
+    read_and_record(self->knarr, &self->plan, self->recorder, uri, &self->last, self->seq);
     free(uri);
 }
 
@@ -239,16 +239,16 @@ work(void *context)
     bool is_there = find_server(self, now + options->timeout_ms * 1000000U);
 
     while (is_there && (options->count == 0 || self->steps < options->count) && clock_ns() < end) {
-        if (options->rest_ms > 0)
-            rest(options->rest_ms);
-        if (plan_chance(&self->plan, 100) < options->asides)
-            ask_aside(self);
+        if (options->pause_ms > 0)
+            sleep_ms(options->pause_ms);
+        if (plan_chance(&self->plan, 100) < options->queries)
+            send_query(self);
         else if (options->reads > 0 && plan_chance(&self->plan, 100) < options->reads)
-            take_glance(self);
+            take_read(self);
         else if (!take_step(self))
             is_there = options->stays && find_server(self, end);
     }
-    self->was_left = !is_there && clock_ns() < end;
+    self->lost_server = !is_there && clock_ns() < end;
     knarr_close(&self->knarr);
     return NULL;
 }
@@ -258,19 +258,19 @@ run(const struct options *options)
 {
     static struct client clients[THREADS_MAX];
     char *prefix = memory_print("/default/resources/%s", options->root);
-    const struct diary diary = {
+    const struct recorder recorder = {
         .fd = open(options->history,
             O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | (options->is_synced ? O_DSYNC : 0), 0644),
         .prefix = prefix,
     };
     int status = 0;
 
-    if (diary.fd < 0) {
+    if (recorder.fd < 0) {
         perror(options->history);
         return 2;
     }
     for (unsigned i = 0; i < options->threads; i++) {
-        clients[i] = (struct client){ .number = i, .options = options, .diary = &diary };
+        clients[i] = (struct client){ .number = i, .options = options, .recorder = &recorder };
         clients[i].plan.state = (options->seed * THREADS_MAX + i + 1) * 0x9e3779b97f4a7c15U;
         clients[i].plan.large_per_mille = (unsigned) options->large;
         clients[i].plan.largest_mib = (unsigned) options->largest;
@@ -279,12 +279,12 @@ run(const struct options *options)
     }
     for (unsigned i = 0; i < options->threads; i++) {
         pthread_join(clients[i].thread, NULL);
-        if (clients[i].was_left)
+        if (clients[i].lost_server)
             status = 3;
-        if (clients[i].was_told_wrong)
+        if (clients[i].got_wrong_answer)
             status = 4;
     }
-    close(diary.fd);
+    close(recorder.fd);
     free(prefix);
     return status;
 }
@@ -313,9 +313,9 @@ read_options(struct options *self, int argc, char **argv)
         { "large", .number = &self->large },
         { "largest", .number = &self->largest },
         { "tops", .number = &self->tops },
-        { "asides", .number = &self->asides },
+        { "queries", .number = &self->queries },
         { "reads", .number = &self->reads },
-        { "rest", .number = &self->rest_ms },
+        { "pause", .number = &self->pause_ms },
         { "timeout", .number = &self->timeout_ms },
         { "stay", .flag = &self->stays },
         { "synced", .flag = &self->is_synced },

@@ -1,4 +1,4 @@
-#include "tests/stories/workload/asides.h"
+#include "tests/stories/workload/queries.h"
 
 #include "base/memory.h"
 
@@ -8,7 +8,7 @@
 
 enum { GREP_LIMIT = 20 };
 
-struct aside {
+struct query {
     struct knarr *knarr;
     const char *root, *uri; /* the root, and one file or directory */
     uint64_t got, size;     /* of a read */
@@ -18,7 +18,7 @@ struct aside {
 static bool
 take_bytes(void *context, const void *bytes, size_t length, uint64_t size)
 {
-    struct aside *self = context;
+    struct query *self = context;
 
     (void) bytes;
     self->got += length;
@@ -29,7 +29,7 @@ take_bytes(void *context, const void *bytes, size_t length, uint64_t size)
 static bool
 take_entry(void *context, const struct knarr_entry *entry)
 {
-    struct aside *self = context;
+    struct query *self = context;
 
     if (strncmp(entry->uri, self->root, strlen(self->root)) != 0)
         self->wrong = "an entry from elsewhere";
@@ -39,7 +39,7 @@ take_entry(void *context, const struct knarr_entry *entry)
 static bool
 take_line(void *context, const char *uri, uint64_t line, const char *text)
 {
-    struct aside *self = context;
+    struct query *self = context;
 
     if (strncmp(uri, self->root, strlen(self->root)) != 0 || line == 0 || !text)
         self->wrong = "a line from elsewhere";
@@ -49,7 +49,7 @@ take_line(void *context, const char *uri, uint64_t line, const char *text)
 static bool
 take_lag(void *context, const struct knarr_backup_status *lag)
 {
-    struct aside *self = context;
+    struct query *self = context;
 
     if (!*lag->state || (lag->pending == 0 && lag->quarantined + lag->dead > 0))
         self->wrong = "a backup whose numbers disagree";
@@ -59,7 +59,7 @@ take_lag(void *context, const struct knarr_backup_status *lag)
 static bool
 take_target(void *context, const struct knarr_path_status *target)
 {
-    struct aside *self = context;
+    struct query *self = context;
 
     if (target->in_sync && target->quarantined)
         self->wrong = "a path in sync and in quarantine";
@@ -67,7 +67,7 @@ take_target(void *context, const struct knarr_path_status *target)
 }
 
 static void
-ask_whole(struct aside *self, struct knarr_result *result)
+ask_whole(struct query *self, struct knarr_result *result)
 {
     if (knarr_get(self->knarr, self->uri, 0, UINT64_MAX, take_bytes, self, NULL, result) ==
             KNARR_DONE &&
@@ -76,7 +76,7 @@ ask_whole(struct aside *self, struct knarr_result *result)
 }
 
 static void
-ask_range(struct aside *self, struct knarr_result *result)
+ask_range(struct query *self, struct knarr_result *result)
 {
     knarr_get(self->knarr, self->uri, 100, 1000, take_bytes, self, NULL, result);
     if (self->got > 1000)
@@ -84,53 +84,53 @@ ask_range(struct aside *self, struct knarr_result *result)
 }
 
 static void
-ask_stat(struct aside *self, struct knarr_result *result)
+ask_stat(struct query *self, struct knarr_result *result)
 {
     knarr_stat(self->knarr, self->uri, take_entry, self, result);
 }
 
 static void
-ask_list(struct aside *self, struct knarr_result *result)
+ask_list(struct query *self, struct knarr_result *result)
 {
     knarr_list(self->knarr, self->root, 1, false, take_entry, self, result);
 }
 
 static void
-ask_tree(struct aside *self, struct knarr_result *result)
+ask_tree(struct query *self, struct knarr_result *result)
 {
     knarr_list(self->knarr, self->root, 0, true, take_entry, self, result);
 }
 
 static void
-ask_glob(struct aside *self, struct knarr_result *result)
+ask_glob(struct query *self, struct knarr_result *result)
 {
     knarr_glob(self->knarr, self->root, "**/f[0-3]", take_entry, self, result);
 }
 
 static void
-ask_grep(struct aside *self, struct knarr_result *result)
+ask_grep(struct query *self, struct knarr_result *result)
 {
     knarr_grep(self->knarr, self->root, "a.?b", true, GREP_LIMIT, 0, take_line, self, result);
 }
 
 static void
-ask_status(struct aside *self, struct knarr_result *result)
+ask_status(struct query *self, struct knarr_result *result)
 {
     knarr_status(self->knarr, self->uri, NULL, take_lag, take_target, self, result);
 }
 
 static void
-ask_retry(struct aside *self, struct knarr_result *result)
+ask_retry(struct query *self, struct knarr_result *result)
 {
     knarr_sync_retry(self->knarr, self->uri, result);
 }
 
-static void (*const asides[])(struct aside *, struct knarr_result *) = { ask_whole, ask_whole,
+static void (*const queries[])(struct query *, struct knarr_result *) = { ask_whole, ask_whole,
     ask_range, ask_stat, ask_list, ask_tree, ask_glob, ask_grep, ask_status, ask_retry };
 
 /* Return true for a success, or for a refusal that another client's change can cause. */
 static bool
-may_end_so(const struct knarr_result *result)
+is_expected(const struct knarr_result *result)
 {
     static const char *const causes[] = { "not_found", "is_a_directory", "not_a_directory",
         "conflict" };
@@ -142,9 +142,9 @@ may_end_so(const struct knarr_result *result)
 }
 
 bool
-aside_ask(struct knarr *knarr, struct plan *plan, const char *uri)
+query_send(struct knarr *knarr, struct plan *plan, const char *uri)
 {
-    struct aside self = { .knarr = knarr, .root = uri };
+    struct query self = { .knarr = knarr, .root = uri };
     struct knarr_result result;
     struct step step;
     char *file;
@@ -152,8 +152,8 @@ aside_ask(struct knarr *knarr, struct plan *plan, const char *uri)
     plan_next(plan, &step);
     file = memory_print("%s%s", uri, step.path);
     self.uri = file;
-    asides[plan_chance(plan, sizeof asides / sizeof *asides)](&self, &result);
-    if (!self.wrong && !may_end_so(&result))
+    queries[plan_chance(plan, sizeof queries / sizeof *queries)](&self, &result);
+    if (!self.wrong && !is_expected(&result))
         self.wrong = result.reason;
     if (self.wrong)
         fprintf(stderr, "workload: %s: %s\n", file, self.wrong);

@@ -1,4 +1,4 @@
-#include "tests/stories/workload/diary.h"
+#include "tests/stories/workload/recorder.h"
 
 #include "base/clock.h"
 
@@ -8,7 +8,7 @@
 
 /* Append a line, or end the program: an incomplete history is useless. */
 static void
-put_line(const struct diary *self, const char *line, int length)
+put_line(const struct recorder *self, const char *line, int length)
 {
     if (write(self->fd, line, (size_t) length) != length) {
         perror("history");
@@ -17,7 +17,7 @@ put_line(const struct diary *self, const char *line, int length)
 }
 
 void
-diary_begin(const struct diary *self, uint64_t id, unsigned client, const struct step *step)
+recorder_begin(const struct recorder *self, uint64_t id, unsigned client, const struct step *step)
 {
     char line[512], to[PLAN_TO_BYTES];
     const int length =
@@ -29,7 +29,7 @@ diary_begin(const struct diary *self, uint64_t id, unsigned client, const struct
 }
 
 void
-diary_end(const struct diary *self, uint64_t id, const struct knarr_result *result)
+recorder_end(const struct recorder *self, uint64_t id, const struct knarr_result *result)
 {
     static const char *const outcomes[] = { "done", "retry", "refused" };
     char line[512];
@@ -42,7 +42,7 @@ diary_end(const struct diary *self, uint64_t id, const struct knarr_result *resu
 }
 
 void
-diary_glance(const struct diary *self, const struct glance *glance)
+recorder_read(const struct recorder *self, const struct glance *glance)
 {
     char line[512];
     const int length = snprintf(line, sizeof line,

@@ -29,9 +29,9 @@ def stored(site):
 
 
 def one_error(site, *words, code=1):
-    said = site.refused(*words, code=code)
-    same(len([line for line in said.splitlines() if line.startswith("knarr")]), 1, said)
-    return said
+    output = site.refused(*words, code=code)
+    same(len([line for line in output.splitlines() if line.startswith("knarr")]), 1, output)
+    return output
 
 
 def short_paths(site):
@@ -229,8 +229,8 @@ def signs_in_names(site):
     site.knarr("import", "local", "g#", "--wait")
     before = datetime.datetime.now().isoformat()
     site.knarr("rm", "-r", "g#", "--wait")
-    for uri, said in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):
-        has(site.knarr("restore", "b1", uri, "--at", before), said)
+    for uri, output in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):
+        has(site.knarr("restore", "b1", uri, "--at", before), output)
 
 
 def options_of_the_client(site):

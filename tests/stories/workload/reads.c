@@ -1,4 +1,4 @@
-#include "tests/stories/workload/glance.h"
+#include "tests/stories/workload/reads.h"
 
 #include "base/clock.h"
 #include "base/memory.h"
@@ -29,11 +29,11 @@ gather(void *context, const void *bytes, size_t length, uint64_t size)
 static struct knarr_read_options
 pick(struct plan *plan, const struct step *last, uint64_t seq, char path[PLAN_PATH_BYTES])
 {
-    struct knarr_read_options need = { .consistency = KNARR_CONFIGURED };
+    struct knarr_read_options options = { .consistency = KNARR_CONFIGURED };
 
     plan_file(plan, path);
     if (seq == 0 || plan_chance(plan, 2))
-        return need;
+        return options;
     if (plan_chance(plan, 2))
         strcpy(path, last->path);
     if (plan_chance(plan, 2))
@@ -42,26 +42,26 @@ pick(struct plan *plan, const struct step *last, uint64_t seq, char path[PLAN_PA
 }
 
 void
-glance_take(struct knarr *knarr, struct plan *plan, const struct diary *diary, const char *uri,
-    const struct step *last, uint64_t seq)
+read_and_record(struct knarr *knarr, struct plan *plan, const struct recorder *recorder,
+    const char *uri, const struct step *last, uint64_t seq)
 {
     struct bytes bytes = { NULL, 0 };
     struct knarr_result result;
     struct glance glance = { 0 };
     char path[PLAN_PATH_BYTES];
-    const struct knarr_read_options need = pick(plan, last, seq, path);
+    const struct knarr_read_options options = pick(plan, last, seq, path);
     char *file = memory_print("%s%s", uri, path);
 
     glance.begin_ns = clock_ns();
-    knarr_get(knarr, file, 0, UINT64_MAX, gather, &bytes, &need, &result);
+    knarr_get(knarr, file, 0, UINT64_MAX, gather, &bytes, &options, &result);
     glance.end_ns = clock_ns();
-    glance.min_seq = need.min_seq;
+    glance.min_seq = options.min_seq;
     glance.source = result.outcome == KNARR_DONE ? result.source : NULL;
     glance.found.path = path;
     glance.found.size = bytes.length;
     hash_print(bytes.at ? bytes.at : "", bytes.length, glance.found.hash);
     if (glance.source || strcmp(result.cause, "not_found") == 0)
-        diary_glance(diary, &glance);
+        recorder_read(recorder, &glance);
     free(bytes.at);
     free(file);
     knarr_result_clear(&result);

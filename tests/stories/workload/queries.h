@@ -1,8 +1,8 @@
-#ifndef TESTS_STORIES_WORKLOAD_ASIDES_H
-#define TESTS_STORIES_WORKLOAD_ASIDES_H
+#ifndef TESTS_STORIES_WORKLOAD_QUERIES_H
+#define TESTS_STORIES_WORKLOAD_QUERIES_H
 
 /*
- * asides - requests of clients between their changes: reads, lists, searches, the status, retries.
+ * queries - requests of clients between their changes: reads, lists, searches, the status, retries.
  * The history does not record the answers. They are checked immediately: an answer must be
  * complete, and only concurrent changes of other clients may cause a refusal.
  */
@@ -14,6 +14,6 @@
  * Send a random request below `uri`. For a wrong answer, print a message to stderr and return
  * false.
  */
-bool aside_ask(struct knarr *, struct plan *, const char *uri);
+bool query_send(struct knarr *, struct plan *, const char *uri);
 
 #endif
