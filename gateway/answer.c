@@ -25,9 +25,9 @@ drop_content(struct answer *self)
     bytes_free(&self->bytes);
     if (self->fd >= 0)
         close(self->fd);
-    feed_free(self->feed);
+    streamer_free(self->streamer);
     self->fd = -1;
-    self->feed = NULL;
+    self->streamer = NULL;
     self->text = (struct view){ "", 0 };
 }
 
@@ -294,9 +294,9 @@ content_of(struct answer *self)
 {
     struct MHD_Response *response;
 
-    if (self->feed) {
-        response = feed_response(self->feed);
-        self->feed = NULL;
+    if (self->streamer) {
+        response = streamer_response(self->streamer);
+        self->streamer = NULL;
     } else if (self->fd >= 0) {
         response = MHD_create_response_from_fd_at_offset64(self->length, self->fd, self->offset);
         self->fd = -1;

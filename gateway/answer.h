@@ -79,7 +79,7 @@ void answer_content(struct request *, int status, const char *type, int take_fd,
  * `end`, if not NULL, frees the context in any case.  `size` KNARR_SIZE_UNKNOWN: chunked.
  */
 struct stream {
-    ssize_t (*more)(struct request *, void *context, char *into, size_t room);
+    ssize_t (*more)(struct request *, void *context, char *into, size_t capacity);
     void (*end)(void *context);
     void *context;
     uint64_t size;

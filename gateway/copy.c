@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-struct work {
+struct copier {
     struct request *request;
     struct copy *copy;
     char *from, *to;
@@ -25,21 +25,21 @@ struct work {
 };
 
 static struct knarr_write_options
-wish_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
+options_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
 {
-    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
 
-    if (copy->wish)
-        wish = *copy->wish;
-    wish.how = how;
-    wish.mode = mode;
-    return wish;
+    if (copy->options)
+        options = *copy->options;
+    options.how = how;
+    options.mode = mode;
+    return options;
 }
 
 static bool
-learn_attributes(void *context, const struct knarr_entry *entry)
+on_attributes(void *context, const struct knarr_entry *entry)
 {
-    struct work *self = context;
+    struct copier *self = context;
 
     snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
     self->version = *entry->attributes ? entry->version : 0;
@@ -47,13 +47,13 @@ learn_attributes(void *context, const struct knarr_entry *entry)
 }
 
 static enum knarr_outcome
-copy_file(struct work *self, const char *from, const char *to, uint64_t size,
-    const struct knarr_write_options *wish)
+copy_file(struct copier *self, const char *from, const char *to, uint64_t size,
+    const struct knarr_write_options *options)
 {
     struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
-    struct knarr_write_options described = *wish;
+    struct knarr_write_options described = *options;
 
-    if (knarr_describe(self->source, from, learn_attributes, self, self->result) != KNARR_DONE)
+    if (knarr_describe(self->source, from, on_attributes, self, self->result) != KNARR_DONE)
         return self->result->outcome;
     described.attributes = self->attributes;
     reader.version = self->version;
@@ -113,32 +113,32 @@ copy_writable(const struct request *request, const char *uri)
 static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {
-    struct work *self = context;
-    const struct knarr_write_options wish = { .acks = 0, .mode = entry->mode };
+    struct copier *self = context;
+    const struct knarr_write_options options = { .acks = 0, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
     char *to = copy_target(self->into, below);
 
     knarr_result_clear(self->result);
     if (entry->is_directory)
-        knarr_mkdir(self->request->knarr, to, &wish, self->result);
+        knarr_mkdir(self->request->knarr, to, &options, self->result);
     else
-        copy_file(self, entry->uri, to, entry->size, &wish);
+        copy_file(self, entry->uri, to, entry->size, &options);
     free(to);
     return self->result->outcome == KNARR_DONE;
 }
 
 static void
-fill(struct work *self, bool is_directory)
+fill_staged(struct copier *self, bool is_directory)
 {
-    const struct knarr_write_options wish = { .mode = self->mode };
+    const struct knarr_write_options options = { .mode = self->mode };
     struct knarr_result listed;
 
     if (!is_directory) {
-        copy_file(self, self->from, self->into, self->size, &wish);
+        copy_file(self, self->from, self->into, self->size, &options);
         return;
     }
-    if (knarr_mkdir(self->request->knarr, self->into, &wish, self->result) != KNARR_DONE ||
+    if (knarr_mkdir(self->request->knarr, self->into, &options, self->result) != KNARR_DONE ||
         self->copy->is_shallow)
         return;
     access_list(self->request, self->source, self->from, 0, true, copy_entry, self, &listed);
@@ -148,18 +148,18 @@ fill(struct work *self, bool is_directory)
 
 /* Copies to a name beside the target, then renames the copy. */
 static enum knarr_outcome
-copy_staged(struct work *self, bool is_directory)
+copy_staged(struct copier *self, bool is_directory)
 {
-    const struct knarr_write_options wish = wish_of(self->copy, KNARR_REPLACE, 0);
+    const struct knarr_write_options options = options_of(self->copy, KNARR_REPLACE, 0);
     struct staging staging;
 
     if (staging_begin(self->request, &staging, self->to, NULL, self->result) != KNARR_DONE)
         return self->result->outcome;
     self->into = staging.source;
-    fill(self, is_directory);
+    fill_staged(self, is_directory);
     if (self->result->outcome == KNARR_DONE) {
         knarr_result_clear(self->result);
-        staging_place(self->request, &staging, self->copy->replaces, &wish, self->result);
+        staging_commit(self->request, &staging, self->copy->replaces, &options, self->result);
     }
     staging_end(self->request, &staging);
     return self->result->outcome;
@@ -168,9 +168,9 @@ copy_staged(struct work *self, bool is_directory)
 /* ---- all --------------------------------------------------------------------------------- */
 
 static bool
-learn(void *context, const struct knarr_entry *entry)
+on_source(void *context, const struct knarr_entry *entry)
 {
-    struct work *self = context;
+    struct copier *self = context;
 
     self->is_directory = entry->is_directory;
     self->mode = entry->mode;
@@ -180,7 +180,7 @@ learn(void *context, const struct knarr_entry *entry)
 
 /* A file can replace a file directly, but not a directory. */
 static bool
-is_in_the_way(struct work *self)
+replaces_directory(struct copier *self)
 {
     struct knarr_result result;
     const enum presence presence =
@@ -192,25 +192,25 @@ is_in_the_way(struct work *self)
 }
 
 static enum knarr_outcome
-copy_all(struct work *self)
+copy_all(struct copier *self)
 {
     const struct copy *copy = self->copy;
-    struct knarr_write_options wish;
+    struct knarr_write_options options;
 
-    if (knarr_stat(self->source, self->from, learn, self, self->result) != KNARR_DONE)
+    if (knarr_stat(self->source, self->from, on_source, self, self->result) != KNARR_DONE)
         return self->result->outcome;
-    if (self->is_directory || is_in_the_way(self)) {
+    if (self->is_directory || replaces_directory(self)) {
         knarr_result_clear(self->result);
         return copy_staged(self, self->is_directory);
     }
-    wish = wish_of(copy, copy->replaces ? KNARR_REPLACE : KNARR_CREATE, self->mode);
-    return copy_file(self, self->from, self->to, self->size, &wish);
+    options = options_of(copy, copy->replaces ? KNARR_REPLACE : KNARR_CREATE, self->mode);
+    return copy_file(self, self->from, self->to, self->size, &options);
 }
 
 enum knarr_outcome
 copy_tree(struct request *request, struct copy *copy, struct knarr_result *result)
 {
-    struct work self = { .request = request, .copy = copy, .result = result };
+    struct copier self = { .request = request, .copy = copy, .result = result };
     struct sessions *sessions = request->gateway->sessions;
     const struct identity *who = &request->identity;
 

@@ -16,7 +16,7 @@ struct copy {
     bool replaces;   /* an existing target; otherwise a target is an error */
     bool is_shallow; /* a directory without its content */
     struct knarr_write_options
-        *wish;      /* for the last change, which makes the copy visible; or NULL */
+        *options;   /* for the last change, which makes the copy visible; or NULL */
     uint64_t files; /* number of copied files */
 };
 

@@ -10,7 +10,7 @@
 #include "gateway/http/exchange.h"
 #include "gateway/http/range.h"
 #include "gateway/server/cache.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/text.h"
 
 #include <inttypes.h>
@@ -37,16 +37,16 @@ struct download {
 
 /* The server delivers each piece that is damaged or unreadable in the open file. */
 static ssize_t
-more(struct request *request, void *context, char *into, size_t room)
+download_more(struct request *request, void *context, char *into, size_t capacity)
 {
     struct download *self = context;
     struct reader *reader = &self->reader;
-    ssize_t got = reader_more_plain(reader, request, self->fd, into, room);
+    ssize_t got = reader_more_direct(reader, request, self->fd, into, capacity);
 
     if (got >= 0 || !request->knarr)
         return got;
     reader->knarr = request->knarr;
-    got = reader_more(reader, into, room);
+    got = reader_more(reader, into, capacity);
     if (got < 0)
         answer_failure(request, &reader->result, reader->uri);
     return got;
@@ -72,11 +72,11 @@ answer_in_pieces(struct request *request, int status, const char *type, int take
     self->reader.uri = strcpy(self->uri, part->uri);
     self->fd = take_fd;
     if (take_fd >= 0) {
-        self->reader.version = request->plain.version;
+        self->reader.version = request->direct.version;
         self->reader.consistency = KNARR_PRIMARY; /* so the server mends the file */
     }
     answer_stream(request, status, type,
-        &(struct stream){ more, download_free, self, .size = part->length,
+        &(struct stream){ download_more, download_free, self, .size = part->length,
             .is_quick = take_fd >= 0 });
 }
 
@@ -86,7 +86,7 @@ answer_small(struct request *request, int status, const char *type, int fd,
     const struct reader *part)
 {
     struct bytes bytes = { NULL, 0, 0 };
-    const ssize_t got = plain_read(request, fd, bytes_more(&bytes, (size_t) part->length + 1),
+    const ssize_t got = direct_read(request, fd, bytes_more(&bytes, (size_t) part->length + 1),
         (size_t) part->length, part->offset);
 
     bytes.length = got > 0 ? (size_t) got : 0;
@@ -135,7 +135,7 @@ add_dates(struct request *request, const struct file *file)
 static int
 status_of(struct request *request, struct file *file)
 {
-    const char *whole_unless = request_header(request, "If-Range");
+    const char *if_range = request_header(request, "If-Range");
     const char *range = request_header(request, "Range");
     char tag[TEXT_BYTES];
 
@@ -145,7 +145,7 @@ status_of(struct request *request, struct file *file)
         return MHD_HTTP_PRECONDITION_FAILED;
     if (conditions_exclude(request, tag))
         return MHD_HTTP_NOT_MODIFIED;
-    if (whole_unless && strcmp(whole_unless, tag) != 0)
+    if (if_range && strcmp(if_range, tag) != 0)
         range = NULL;
     switch (range_parse(range, file->size, &file->offset, &file->length)) {
     case RANGE_OUTSIDE:
@@ -162,7 +162,7 @@ status_of(struct request *request, struct file *file)
 /* ---- the answer -------------------------------------------------------------------------- */
 
 static bool
-find_entry(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
     struct file *file = context;
 
@@ -176,7 +176,7 @@ find_entry(void *context, const struct knarr_entry *entry)
  * again.
  */
 static bool
-find(struct request *request, struct file *file)
+open_file(struct request *request, struct file *file)
 {
     struct knarr_result result;
     struct opened_file opened;
@@ -190,7 +190,7 @@ find(struct request *request, struct file *file)
     }
     if (!request->knarr)
         return false;
-    if (knarr_stat(request->knarr, file->uri, find_entry, file, &result) != KNARR_DONE) {
+    if (knarr_stat(request->knarr, file->uri, on_entry, file, &result) != KNARR_DONE) {
         answer_failure(request, &result, file->uri);
         return false;
     }
@@ -210,7 +210,7 @@ answer_file(struct request *request, const char *uri, const char *type)
     struct file file = { .uri = uri, .fd = -1 };
     int status;
 
-    if (!find(request, &file))
+    if (!open_file(request, &file))
         return;
     status = status_of(request, &file);
     add_dates(request, &file);

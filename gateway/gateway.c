@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "gateway/http/loop.h"
 #include "gateway/http/protocol.h"
-#include "gateway/ovpack/kept.h"
+#include "gateway/ovpack/temp_files.h"
 #include "gateway/s3/service.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/server/sandbox.h"
 #include "gateway/server/staging.h"
 #include "gateway/users/peer.h"
@@ -26,9 +26,9 @@ enum {
     CONNECTIONS_MAX = 12000,
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
     BUFFER_BYTES = 1 << 20,
-    BUFFER_BYTES_LEAST = 64 << 10,
+    BUFFER_BYTES_MIN = 64 << 10,
     BUFFERED_BYTES = 256 << 20, /* of all requests; above, each request gets less */
-    LOOK_AGAIN_MS = 5,
+    POLL_MS = 5,
 };
 
 static char *
@@ -80,8 +80,8 @@ static void
 api_start(struct gateway *self, const struct knarr_identity *identity)
 {
     self->protocol = &api_protocol;
-    self->kept = kept_new();
-    self->watch = watch_start(self->conf, identity, self->jobs);
+    self->temp_files = temp_files_new();
+    self->monitor = monitor_start(self->conf, identity, self->jobs);
     peer_start(self->conf, self->listener);
     staging_recover(self);
 }
@@ -93,9 +93,9 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
     *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
-    self->door = is_s3 ? &conf->s3.listener : &conf->http.listener;
-    listener_url(listener, conf_listener_scheme(self->door), self->url);
-    if (tls_init(&self->tls, self->door, report) != DONE)
+    self->listener_conf = is_s3 ? &conf->s3.listener : &conf->http.listener;
+    listener_url(listener, conf_listener_scheme(self->listener_conf), self->url);
+    if (tls_init(&self->tls, self->listener_conf, report) != DONE)
         return REFUSED;
     if (conf->curve_dir) {
         identity.server_key = key->server;
@@ -109,7 +109,7 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     self->connections_max = connections_max() / HTTP_THREADS * HTTP_THREADS;
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
-    self->root = plain_root(conf);
+    self->root = direct_root(conf);
     if (is_s3)
         s3_start(self);
     confine(self);
@@ -129,22 +129,22 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
 size_t
 gateway_buffer_bytes(const struct gateway *self)
 {
-    return atomic_load(&self->buffered) < BUFFERED_BYTES ? BUFFER_BYTES : BUFFER_BYTES_LEAST;
+    return atomic_load(&self->buffered) < BUFFERED_BYTES ? BUFFER_BYTES : BUFFER_BYTES_MIN;
 }
 
 void
-gateway_leave(struct gateway *self)
+gateway_drain(struct gateway *self)
 {
-    self->is_leaving = true;
+    self->is_draining = true;
     for (size_t i = 0; i < HTTP_THREADS; i++)
-        loop_leave(self->loops[i]);
+        loop_stop_accepting(self->loops[i]);
     close(self->listener);
 }
 
 void
 gateway_finish(struct gateway *self, uint64_t by_ms)
 {
-    const struct timespec pause = { 0, LOOK_AGAIN_MS * 1000000 };
+    const struct timespec pause = { 0, POLL_MS * 1000000 };
 
     while (atomic_load(&self->requests) > 0 && clock_ms() < by_ms)
         nanosleep(&pause, NULL);

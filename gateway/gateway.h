@@ -10,10 +10,10 @@
  *
  * While a job works for a connection, the connection is suspended.  So a slow client occupies no
  * job thread, and a slow disk no HTTP thread.  Cached files and small writes need no job
- * (gateway/server/plain.h, gateway/quick.h).
+ * (gateway/server/direct.h, gateway/quick.h).
  *
  * Before authentication, a request stores no body, takes no thread from other requests, and has a
- * deadline (gateway/http/lobby.h).
+ * deadline (gateway/http/admission.h).
  */
 
 #include "base/system/listener.h"
@@ -30,21 +30,21 @@ struct gateway {
     const struct conf *conf;
     const struct protocol *protocol; /* gateway/http/protocol.h */
     struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
-    const struct conf_listener *door;
+    const struct conf_listener *listener_conf;
     struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */
     struct jobs
         *readers; /* the same for public reads, which must not fill the queues of the server */
     struct sessions *sessions;
-    char *uploads;       /* directory for bodies that are too large for memory */
-    struct watch *watch; /* the state of the backups */
-    struct kept *kept;   /* gateway/ovpack/kept.h */
-    int root;            /* the primary's directory, or -1: gateway/server/plain.h */
+    char *uploads;                 /* directory for bodies that are too large for memory */
+    struct monitor *monitor;       /* the state of the backups */
+    struct temp_files *temp_files; /* gateway/ovpack/temp_files.h */
+    int root;                      /* the primary's directory, or -1: gateway/server/direct.h */
     char url[LISTENER_URL_BYTES];
     int listener;
     struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
-    atomic_bool is_leaving;           /* every answer ends its connection */
+    atomic_bool is_draining;          /* every answer ends its connection */
     size_t connections_max;
     atomic_size_t connections; /* open */
     atomic_size_t unanswered;  /* open connections without a first answer */
@@ -66,7 +66,7 @@ enum outcome gateway_start(struct gateway *, const struct conf *, const struct c
  * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way,
  * until `by_ms` at the latest.
  */
-void gateway_leave(struct gateway *);
+void gateway_drain(struct gateway *);
 void gateway_finish(struct gateway *, uint64_t by_ms);
 
 #endif

@@ -66,7 +66,7 @@ block_signals(sigset_t *ends)
  * next server would take this process for an operator.  False: the server has already ended.
  */
 static bool
-follow(int server)
+end_with_server(int server)
 {
     return prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == server;
 }
@@ -89,13 +89,13 @@ has_clients(const struct gateway *gateway)
 static _Noreturn void
 wait_for_end(struct gateway *gateway, const sigset_t *ends)
 {
-    const struct timespec while_leaving = { 1, 0 };
+    const struct timespec while_draining = { 1, 0 };
     int number = 0;
 
     sigwait(ends, &number);
-    gateway_leave(gateway);
+    gateway_drain(gateway);
     while (number == SIGHUP && has_clients(gateway))
-        if (sigtimedwait(ends, NULL, &while_leaving) == SIGTERM)
+        if (sigtimedwait(ends, NULL, &while_draining) == SIGTERM)
             number = SIGTERM;
     gateway_finish(gateway, clock_ms() + STOP_MS);
     fflush(NULL);
@@ -103,7 +103,7 @@ wait_for_end(struct gateway *gateway, const sigset_t *ends)
 }
 
 static int
-listen_as(const struct conf *conf, bool is_s3, struct report *report)
+open_listener(const struct conf *conf, bool is_s3, struct report *report)
 {
     if (!is_s3)
         return listener_open(conf->http.host, (unsigned) conf->http.port, report);
@@ -128,7 +128,7 @@ serve(const struct options *options)
         return EXIT_USAGE;
     }
     block_signals(&ends);
-    if (options->server && !follow(options->server))
+    if (options->server && !end_with_server(options->server))
         return EXIT_DONE;
     if (conf->encrypts) {
         prctl(PR_SET_DUMPABLE, 0); /* the memory has file content */
@@ -136,7 +136,7 @@ serve(const struct options *options)
     }
     log_setup((enum log_level) conf->log_level, conf->log_json);
     if (!listener)
-        listener = listen_as(conf, options->is_s3, &report);
+        listener = open_listener(conf, options->is_s3, &report);
     if (listener < 0 ||
         gateway_start(&gateway, conf, &key, options->is_s3, listener, &report) != DONE) {
         fprintf(stderr, "%sknarr-gateway: %s\n", log_priority(LEVEL_ERROR), report.text);
@@ -170,7 +170,7 @@ load_client_key(const struct conf *conf, struct client_key *key)
 
 /* This process has read all secrets.  A new program image forgets them. */
 static int
-start_again(const struct conf *conf, bool is_s3)
+exec_with_excerpt(const struct conf *conf, bool is_s3)
 {
     char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt",
         is_s3 ? "--s3" : NULL, NULL };
@@ -228,7 +228,7 @@ run(const struct options *options, poptContext words)
         fprintf(stderr, "knarr-gateway: %s: server.root_api_key names a variable that is not set\n",
             conf->file);
     else
-        status = command ? print_key(conf, options, user) : start_again(conf, options->is_s3);
+        status = command ? print_key(conf, options, user) : exec_with_excerpt(conf, options->is_s3);
     conf_free(&conf);
     return status;
 }

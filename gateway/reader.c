@@ -1,14 +1,14 @@
 #include "gateway/reader.h"
 
 #include "base/outcome.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 
 #include <stdio.h>
 #include <string.h>
 
 struct part {
     char *into;
-    size_t length, room;
+    size_t length, capacity;
     uint64_t size; /* of the whole file */
 };
 
@@ -18,8 +18,8 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     struct part *part = context;
 
     part->size = size;
-    if (length > part->room - part->length)
-        length = part->room - part->length;
+    if (length > part->capacity - part->length)
+        length = part->capacity - part->length;
     memcpy(part->into + part->length, bytes, length);
     part->length += length;
     return true;
@@ -37,18 +37,19 @@ report_changed(struct reader *self)
 }
 
 ssize_t
-reader_more(void *reader, void *into, size_t room)
+reader_more(void *reader, void *into, size_t capacity)
 {
     struct reader *self = reader;
-    const struct knarr_read_options need = { .consistency = self->consistency,
+    const struct knarr_read_options options = { .consistency = self->consistency,
         .min_seq = self->min_seq,
         .backup = self->backup,
         .version = self->version };
-    struct part part = { .into = into, .room = room < self->length ? room : (size_t) self->length };
+    struct part part = { .into = into,
+        .capacity = capacity < self->length ? capacity : (size_t) self->length };
 
-    if (part.room == 0)
+    if (part.capacity == 0)
         return 0;
-    if (knarr_get(self->knarr, self->uri, self->offset, part.room, take, &part, &need,
+    if (knarr_get(self->knarr, self->uri, self->offset, part.capacity, take, &part, &options,
             &self->result) != KNARR_DONE)
         return -1;
     self->version = self->result.version;
@@ -64,12 +65,12 @@ reader_more(void *reader, void *into, size_t room)
 }
 
 ssize_t
-reader_more_plain(struct reader *self, const struct request *request, int fd, void *into,
-    size_t room)
+reader_more_direct(struct reader *self, const struct request *request, int fd, void *into,
+    size_t capacity)
 {
-    const size_t length = room < self->length ? room : (size_t) self->length;
+    const size_t length = capacity < self->length ? capacity : (size_t) self->length;
 
-    if (fd < 0 || plain_read(request, fd, into, length, self->offset) != (ssize_t) length)
+    if (fd < 0 || direct_read(request, fd, into, length, self->offset) != (ssize_t) length)
         return -1;
     self->offset += length;
     self->length -= length;

@@ -26,10 +26,11 @@ struct reader {
 /*
  * Fits `more` of knarr_put(), with a struct reader as the context.  -1: see the reader's `result`.
  */
-ssize_t reader_more(void *reader, void *into, size_t room);
+ssize_t reader_more(void *reader, void *into, size_t capacity);
 
 /* The same from `fd`, a result of plain_open() for this request.  -1: ask the server. */
 struct request;
-ssize_t reader_more_plain(struct reader *, const struct request *, int fd, void *into, size_t room);
+ssize_t reader_more_direct(struct reader *, const struct request *, int fd, void *into,
+    size_t capacity);
 
 #endif

@@ -69,7 +69,7 @@ request_any_header(const struct request *request, const char *name,
 
 /* OpenViking's structure and wording. */
 static bool
-wrong(struct request *request, const char *name, const char *why, const char *type)
+refuse_parameter(struct request *request, const char *name, const char *why, const char *type)
 {
     const char *where = request->json ? "body" : "query";
     json_t *errors = json_pack("{s:[{s:[s, s], s:s, s:s}]}", "validation_errors", "loc", where,
@@ -96,9 +96,9 @@ request_option(struct request *request, const char *name, const char **value)
     const char *text = request->json ? json_string_value(found) : request_query(request, name);
 
     if (found && !text)
-        return wrong(request, name, "Input should be a valid string", "string_type");
+        return refuse_parameter(request, name, "Input should be a valid string", "string_type");
     if (found && strlen(text) != json_string_length(found) && strcmp(name, "content") != 0)
-        return wrong(request, name, "Input should have no NUL", "string_type");
+        return refuse_parameter(request, name, "Input should have no NUL", "string_type");
     if (text)
         *value = text;
     return true;
@@ -110,7 +110,7 @@ request_text(struct request *request, const char *name, const char **value)
     *value = NULL;
     if (!request_option(request, name, value))
         return false;
-    return *value ? true : wrong(request, name, "Field required", "missing");
+    return *value ? true : refuse_parameter(request, name, "Field required", "missing");
 }
 
 bool
@@ -136,7 +136,7 @@ request_choice(struct request *request, const char *name, const char *choices, c
     if (!request_option(request, name, value))
         return false;
     snprintf(why, sizeof why, "Input should be one of: %s", choices);
-    return is_among(*value, choices) || wrong(request, name, why, "literal_error");
+    return is_among(*value, choices) || refuse_parameter(request, name, why, "literal_error");
 }
 
 static const char *const flag_words[][2] = { { "false", "true" }, { "0", "1" }, { "no", "yes" },
@@ -158,7 +158,7 @@ request_flag(struct request *request, const char *name, bool *value)
                 *value = flag;
                 return true;
             }
-    return wrong(request, name, "Input should be a valid boolean", "bool_parsing");
+    return refuse_parameter(request, name, "Input should be a valid boolean", "bool_parsing");
 }
 
 bool
@@ -177,7 +177,7 @@ request_number(struct request *request, const char *name, int64_t *value)
         *value = strtoll(text, &end, 10);
     if (text && *text && !*end && errno == 0)
         return true;
-    return wrong(request, name, "Input should be a valid integer", "int_parsing");
+    return refuse_parameter(request, name, "Input should be a valid integer", "int_parsing");
 }
 
 bool
@@ -193,7 +193,7 @@ request_seconds(struct request *request, const char *name, double *value)
     if (text)
         seconds = strtod(text, &end);
     if (*end || (found && !json_is_number(found)) || !(seconds >= 0))
-        return wrong(request, name, "Input should be a valid number", "float_parsing");
+        return refuse_parameter(request, name, "Input should be a valid number", "float_parsing");
     *value = seconds;
     return true;
 }
@@ -214,7 +214,8 @@ request_has_only(struct request *request, const char *names)
 {
     const char *unknown = unknown_member(request->json, names);
 
-    return !unknown || wrong(request, unknown, "Extra inputs are not permitted", "extra_forbidden");
+    return !unknown ||
+        refuse_parameter(request, unknown, "Extra inputs are not permitted", "extra_forbidden");
 }
 
 static bool

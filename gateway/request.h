@@ -24,7 +24,7 @@
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"
-#include "gateway/users/pass.h"
+#include "gateway/users/credential.h"
 
 #include <jansson.h>
 
@@ -44,15 +44,15 @@ struct request {
     const char *rest;   /* the part of the path for the `*` in the pattern, or "" */
     const char *text;   /* the text in the route's row, or NULL */
     struct identity identity;
-    struct pass pass;
+    struct credential credential;
     struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */
 
-    struct plain_file {
+    struct direct_file {
         struct sums sums;
         uint64_t version; /* for a read from the server */
-    } plain;              /* the last file of plain_open() */
+    } direct;             /* the last file of plain_open() */
 
     void *state;               /* of the protocol */
     struct exchange *exchange; /* private: gateway/http/exchange.h */

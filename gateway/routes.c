@@ -6,8 +6,8 @@
 #include <string.h>
 
 static const struct route routes[] = {
-#define ROUTE(method, pattern, handler, least, flags, text) \
-    { method, pattern, handler, least, flags, text },
+#define ROUTE(method, pattern, handler, min_role, flags, text) \
+    { method, pattern, handler, min_role, flags, text },
 #include "gateway/routes.def"
 };
 
@@ -19,7 +19,7 @@ route_at(size_t row)
 
 /* A pattern has at most one star, so there is only one way to match. */
 static bool
-fits(const char *pattern, const char *path, struct view *rest)
+matches(const char *pattern, const char *path, struct view *rest)
 {
     size_t length, after;
 
@@ -59,7 +59,7 @@ route_find(const char *method, const char *path, char **rest, char methods[128])
     *methods = '\0';
     *rest = NULL;
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
-        if (!fits(routes[i].pattern, path, &part))
+        if (!matches(routes[i].pattern, path, &part))
             continue;
         if (has_method(&routes[i], method)) {
             *rest = view_dup(part);

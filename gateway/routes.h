@@ -23,13 +23,13 @@ enum {              /* flags of a row */
 struct route {
     const char *method, *pattern;
     void (*handle)(struct request *);
-    enum role least;
+    enum role min_role;
     int flags;
     const char *text; /* request->text, for a handler with several rows */
 };
 
 /* Several rows may have the same handler. */
-#define ROUTE(method, pattern, handler, least, flags, text) void handler(struct request *);
+#define ROUTE(method, pattern, handler, min_role, flags, text) void handler(struct request *);
 #include "gateway/routes.def"
 
 /* The rows of gateway/routes.def, in order. */

@@ -9,7 +9,7 @@
 
 /* A view may end in the middle of a character, and has no final NUL. */
 static bool
-is_sound(struct view text)
+is_utf8(struct view text)
 {
     json_t *json = json_stringn(text.at, text.length);
 
@@ -18,10 +18,10 @@ is_sound(struct view text)
 }
 
 static size_t
-sound_length(struct view text, size_t at)
+character_length(struct view text, size_t at)
 {
     for (size_t length = 1; length <= 4 && at + length <= text.length; length++)
-        if (is_sound((struct view){ text.at + at, length }))
+        if (is_utf8((struct view){ text.at + at, length }))
             return length;
     return 0;
 }
@@ -30,18 +30,18 @@ json_t *
 text_json_of(struct view text)
 {
     json_t *json = json_stringn(text.length ? text.at : "", text.length);
-    struct bytes sound = { NULL, 0, 0 };
+    struct bytes valid = { NULL, 0, 0 };
 
     if (json)
         return json;
     for (size_t at = 0; at < text.length;) {
-        const size_t length = sound_length(text, at);
+        const size_t length = character_length(text, at);
 
-        bytes_add(&sound, length ? (struct view){ text.at + at, length } : view_of("\xef\xbf\xbd"));
+        bytes_add(&valid, length ? (struct view){ text.at + at, length } : view_of("\xef\xbf\xbd"));
         at += length ? length : 1;
     }
-    json = json_stringn_nocheck(sound.at, sound.length);
-    bytes_free(&sound);
+    json = json_stringn_nocheck(valid.at, valid.length);
+    bytes_free(&valid);
     return json;
 }
 

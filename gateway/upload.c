@@ -11,7 +11,7 @@
 #include <openssl/rand.h>
 #include <string.h>
 
-enum { SPOOL_BYTES = 256 << 10, ROOM_LEFT_BYTES = 128 << 20 };
+enum { SPOOL_BYTES = 256 << 10, RESERVE_BYTES = 128 << 20 };
 
 static bool encrypts;
 
@@ -56,7 +56,7 @@ upload_fini(struct upload *self)
 }
 
 static enum outcome
-open_nameless(struct upload *self, const char *directory, struct report *report)
+open_temporary(struct upload *self, const char *directory, struct report *report)
 {
     if (encrypts && RAND_bytes(self->key, sizeof self->key) != 1)
         return report_set(report, RETRY, CAUSE_IO, "the system has no random bytes for a key");
@@ -67,14 +67,14 @@ open_nameless(struct upload *self, const char *directory, struct report *report)
 }
 
 static enum outcome
-check_room(const struct upload *self, const char *directory, struct report *report)
+check_space(const struct upload *self, const char *directory, struct report *report)
 {
     const uint64_t left = self->expected > self->stored ? self->expected - self->stored : 0;
     const uint64_t wanted = left > self->buffer.length ? left : self->buffer.length;
     struct statvfs space;
 
     if (disk->space(self->fd, &space) != 0 ||
-        (uint64_t) space.f_bavail * space.f_frsize >= wanted + ROOM_LEFT_BYTES)
+        (uint64_t) space.f_bavail * space.f_frsize >= wanted + RESERVE_BYTES)
         return DONE;
     return report_set(report, RETRY, CAUSE_NO_SPACE,
         "%s: no room for an upload of %" PRIu64 " bytes", directory, self->stored + wanted);
@@ -83,10 +83,10 @@ check_room(const struct upload *self, const char *directory, struct report *repo
 enum outcome
 upload_store(struct upload *self, const char *directory, struct report *report)
 {
-    enum outcome outcome = self->fd < 0 ? open_nameless(self, directory, report) : DONE;
+    enum outcome outcome = self->fd < 0 ? open_temporary(self, directory, report) : DONE;
 
     if (outcome == DONE)
-        outcome = check_room(self, directory, report);
+        outcome = check_space(self, directory, report);
     if (outcome != DONE)
         return outcome;
     apply_key(self, self->stored, self->buffer.at, self->buffer.length);
@@ -107,33 +107,33 @@ upload_spool(struct upload *self, const char *directory, struct report *report)
 }
 
 ssize_t
-upload_read(const struct upload *self, uint64_t offset, void *into, size_t room)
+upload_read(const struct upload *self, uint64_t offset, void *into, size_t capacity)
 {
     ssize_t got = 0;
     uint64_t skipped;
     size_t length;
 
-    if (offset < self->stored && room > 0) {
-        length = self->stored - offset < room ? (size_t) (self->stored - offset) : room;
+    if (offset < self->stored && capacity > 0) {
+        length = self->stored - offset < capacity ? (size_t) (self->stored - offset) : capacity;
         got = disk_read_all(self->fd, into, length, (off_t) offset);
         apply_key(self, offset, into, got > 0 ? (size_t) got : 0);
         if (got < (ssize_t) length)
             return got;
     }
     skipped = offset + (uint64_t) got - self->stored; /* of the buffer */
-    if ((size_t) got == room || skipped >= self->buffer.length)
+    if ((size_t) got == capacity || skipped >= self->buffer.length)
         return got;
     length = self->buffer.length - (size_t) skipped;
-    length = length < room - (size_t) got ? length : room - (size_t) got;
+    length = length < capacity - (size_t) got ? length : capacity - (size_t) got;
     memcpy((char *) into + got, self->buffer.at + skipped, length);
     return got + (ssize_t) length;
 }
 
 ssize_t
-upload_more(void *upload, void *into, size_t room)
+upload_more(void *upload, void *into, size_t capacity)
 {
     struct upload *self = upload;
-    const ssize_t got = upload_read(self, self->read, into, room);
+    const ssize_t got = upload_read(self, self->read, into, capacity);
 
     if (got > 0)
         self->read += (uint64_t) got;

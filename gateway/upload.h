@@ -39,10 +39,10 @@ upload_size(const struct upload *upload)
  * Reads any part, at any time.  Returns the number of bytes, or -1.  The number is lower only at
  * the end.
  */
-ssize_t upload_read(const struct upload *, uint64_t offset, void *into, size_t room);
+ssize_t upload_read(const struct upload *, uint64_t offset, void *into, size_t capacity);
 
 /* Reads the next part.  Fits `more` of knarr_put(), with a struct upload as the context. */
-ssize_t upload_more(void *upload, void *into, size_t room);
+ssize_t upload_more(void *upload, void *into, size_t capacity);
 
 /*
  * A spool is an upload that the gateway itself writes into the buffer.  Call this after each

@@ -8,14 +8,14 @@
 #include <poll.h>
 #include <string.h>
 
-enum { LOOK_AGAIN_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
+enum { POLL_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
 
 bool
-patience_read(struct request *request, struct patience *self)
+wait_options_read(struct request *request, struct wait_options *self)
 {
     double seconds = INFINITY;
 
-    *self = (struct patience){ .timeout_ms = UINT64_MAX };
+    *self = (struct wait_options){ .timeout_ms = UINT64_MAX };
     if (!request_flag(request, "wait", &self->waits) ||
         !request_seconds(request, "timeout", &seconds))
         return false;
@@ -45,7 +45,8 @@ is_late(const struct knarr_result *result)
 }
 
 static bool
-wait(struct request *request, const struct patience *self, uint64_t seq, const char *uri)
+poll_backups(struct request *request, const struct wait_options *self, uint64_t seq,
+    const char *uri)
 {
     const uint64_t began_ms = clock_ms();
     struct knarr_result result;
@@ -55,9 +56,9 @@ wait(struct request *request, const struct patience *self, uint64_t seq, const c
         const uint64_t left_ms = self->timeout_ms - waited_ms;
 
         knarr_sync_wait(request->knarr, seq, uri, NULL,
-            left_ms == 0                  ? 1
-                : left_ms < LOOK_AGAIN_MS ? left_ms
-                                          : LOOK_AGAIN_MS,
+            left_ms == 0            ? 1
+                : left_ms < POLL_MS ? left_ms
+                                    : POLL_MS,
             &result);
         waited_ms = clock_ms() - began_ms;
         if (!is_late(&result))
@@ -78,17 +79,18 @@ wait(struct request *request, const struct patience *self, uint64_t seq, const c
 
 /* Every wait occupies a job thread, so the number of waits is limited. */
 bool
-patience_wait(struct request *request, const struct patience *self, uint64_t seq, const char *uri)
+wait_for_backups(struct request *request, const struct wait_options *self, uint64_t seq,
+    const char *uri)
 {
     atomic_size_t *waits = &request->gateway->waits;
-    bool is_there = false;
+    bool has_arrived = false;
 
     if (atomic_fetch_add(waits, 1) < WAITS_MAX)
-        is_there = wait(request, self, seq, uri);
+        has_arrived = poll_backups(request, self, seq, uri);
     else
         answer_error(request, CAUSE_BUSY, NULL,
             "%d requests wait for backups already; what was written is safe on the primary",
             WAITS_MAX);
     atomic_fetch_sub(waits, 1);
-    return is_there;
+    return has_arrived;
 }

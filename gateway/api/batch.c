@@ -26,7 +26,7 @@ enum { OPERATIONS_MAX = 256, FILE_BYTES_MAX = 8 << 20, ALL_BYTES_MAX = 16 << 20 
     "processing_mode edit_source"
 #define OPERATION_MEMBERS "uri content content_base64 mode expected_sha256 tags tag_mode acl"
 
-enum fate { TO_WRITE, UNCHANGED, IN_CONFLICT };
+enum action { TO_WRITE, UNCHANGED, IN_CONFLICT };
 
 struct operation {
     const json_t *json;
@@ -39,7 +39,7 @@ struct operation {
     size_t length;
     const char *expected_sha256; /* or NULL */
     uint64_t version;            /* of the file with that hash */
-    enum fate fate;
+    enum action action;
 };
 
 struct batch {
@@ -146,12 +146,12 @@ is_below(struct request *request, const char *root, const char *uri)
 {
     char *above = request_canonical(request, root), *below = request_canonical(request, uri);
     const size_t length = strlen(above);
-    const bool is_so =
+    const bool is_inside =
         strncmp(below, above, length) == 0 && (text_ends_with_slash(above) || below[length] == '/');
 
     free(above);
     free(below);
-    return is_so;
+    return is_inside;
 }
 
 static const char *
@@ -206,12 +206,12 @@ read_batch(struct request *request, struct batch *batch, const char *root)
 
 /* False: the conflict is the answer. */
 static bool
-skip(struct request *request, struct batch *batch, struct operation *operation, enum cause cause,
-    const char *what)
+add_conflict(struct request *request, struct batch *batch, struct operation *operation,
+    enum cause cause, const char *what)
 {
     char *message = memory_print("%s: %s", what, operation->uri);
 
-    operation->fate = IN_CONFLICT;
+    operation->action = IN_CONFLICT;
     json_array_append_new(batch->conflicts,
         json_pack("{s:o, s:s, s:o}", "uri", text_json(operation->uri), "code", "CONFLICT",
             "message", text_json(message)));
@@ -224,32 +224,33 @@ skip(struct request *request, struct batch *batch, struct operation *operation, 
 }
 
 static bool
-skip_changed(struct request *request, struct batch *batch, struct operation *operation)
+add_hash_conflict(struct request *request, struct batch *batch, struct operation *operation)
 {
-    return skip(request, batch, operation, CAUSE_CONFLICT,
+    return add_conflict(request, batch, operation, CAUSE_CONFLICT,
         "The file does not have the expected_sha256");
 }
 
 /* False: the error is answered.  Clears the result. */
 static bool
-settle(struct request *request, struct batch *batch, struct operation *operation,
+accept_result(struct request *request, struct batch *batch, struct operation *operation,
     struct knarr_result *result)
 {
-    const bool is_overtaken = strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
+    const bool has_changed = strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
         strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
         strcmp(result->cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0;
     const bool is_taken = strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0;
     const bool is_done = result->outcome == KNARR_DONE;
 
-    if (!is_done && !is_taken && !(is_overtaken && operation->expected_sha256)) {
+    if (!is_done && !is_taken && !(has_changed && operation->expected_sha256)) {
         answer_failure(request, result, operation->uri);
         return false;
     }
     knarr_result_clear(result);
     if (is_done)
         return true;
-    return is_taken ? skip(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists")
-                    : skip_changed(request, batch, operation);
+    return is_taken
+        ? add_conflict(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists")
+        : add_hash_conflict(request, batch, operation);
 }
 
 static bool
@@ -271,29 +272,29 @@ writes_same(const struct operation *operation)
 }
 
 static bool
-compare(struct request *request, struct batch *batch, struct operation *operation)
+check_expected_hash(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_read_options need = { .consistency = KNARR_PRIMARY };
+    const struct knarr_read_options options = { .consistency = KNARR_PRIMARY };
     EVP_MD_CTX *hash = sha256_new();
     struct knarr_result result;
     char found[SHA256_TEXT];
 
-    knarr_get(request->knarr, operation->uri, 0, UINT64_MAX, add_to_hash, hash, &need, &result);
+    knarr_get(request->knarr, operation->uri, 0, UINT64_MAX, add_to_hash, hash, &options, &result);
     sha256_finish(hash, found);
     operation->version = result.version;
     if (result.outcome != KNARR_DONE)
-        return settle(request, batch, operation, &result);
+        return accept_result(request, batch, operation, &result);
     knarr_result_clear(&result);
     if (strcmp(found, operation->expected_sha256) != 0)
-        return skip_changed(request, batch, operation);
+        return add_hash_conflict(request, batch, operation);
     if (batch->skips_conflicts && writes_same(operation))
-        operation->fate = UNCHANGED;
+        operation->action = UNCHANGED;
     return true;
 }
 
 /* False: the server would refuse the write, and the error is answered. */
 static bool
-look(struct request *request, struct batch *batch, struct operation *operation)
+check_target(struct request *request, struct batch *batch, struct operation *operation)
 {
     struct knarr_result result;
     enum presence presence;
@@ -310,10 +311,11 @@ look(struct request *request, struct batch *batch, struct operation *operation)
         return false;
     }
     if (presence != IS_ABSENT && operation->how == KNARR_CREATE)
-        return skip(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists");
+        return add_conflict(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists");
     if (presence == IS_DIRECTORY)
-        return skip(request, batch, operation, CAUSE_IS_A_DIRECTORY, "The target is a directory");
-    return !operation->expected_sha256 || compare(request, batch, operation);
+        return add_conflict(request, batch, operation, CAUSE_IS_A_DIRECTORY,
+            "The target is a directory");
+    return !operation->expected_sha256 || check_expected_hash(request, batch, operation);
 }
 
 /* ---- writing ----------------------------------------------------------------------------- */
@@ -321,16 +323,16 @@ look(struct request *request, struct batch *batch, struct operation *operation)
 static bool
 write_one(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED,
+    const struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED,
         .how = operation->how,
         .version = operation->version };
     struct knarr_result result;
 
-    if (operation->fate != TO_WRITE)
+    if (operation->action != TO_WRITE)
         return true;
     tags_write(request, operation->json, operation->uri,
-        (struct view){ operation->bytes, operation->length }, wish, &result);
-    return settle(request, batch, operation, &result);
+        (struct view){ operation->bytes, operation->length }, options, &result);
+    return accept_result(request, batch, operation, &result);
 }
 
 /*
@@ -338,7 +340,7 @@ write_one(struct request *request, struct batch *batch, struct operation *operat
  * first write, and the loser has written nothing.
  */
 static int
-by_turn(const void *first, const void *second)
+by_write_order(const void *first, const void *second)
 {
     const struct operation *a = *(struct operation *const *) first;
     const struct operation *b = *(struct operation *const *) second;
@@ -353,27 +355,27 @@ by_turn(const void *first, const void *second)
 static bool
 write_all(struct request *request, struct batch *batch)
 {
-    struct operation *turns[OPERATIONS_MAX];
+    struct operation *ordered[OPERATIONS_MAX];
 
     for (size_t i = 0; i < batch->count; i++) {
-        turns[i] = &batch->at[i];
-        if (!access_allows(request, turns[i]->uri) || !look(request, batch, turns[i]))
+        ordered[i] = &batch->at[i];
+        if (!access_allows(request, ordered[i]->uri) || !check_target(request, batch, ordered[i]))
             return false;
     }
-    qsort(turns, batch->count, sizeof(struct operation *), by_turn);
+    qsort(ordered, batch->count, sizeof(struct operation *), by_write_order);
     for (size_t i = 0; i < batch->count; i++)
-        if (!write_one(request, batch, turns[i]))
+        if (!write_one(request, batch, ordered[i]))
             return false;
     return true;
 }
 
 static json_t *
-uris_of(const struct batch *batch, enum fate fate, bool existed)
+uris_of(const struct batch *batch, enum action action, bool existed)
 {
     json_t *uris = json_array();
 
     for (size_t i = 0; i < batch->count; i++)
-        if (batch->at[i].fate == fate && batch->at[i].exists == existed)
+        if (batch->at[i].action == action && batch->at[i].exists == existed)
             json_array_append_new(uris, text_json(batch->at[i].uri));
     return uris;
 }
@@ -406,16 +408,15 @@ void
 content_batch_write(struct request *request)
 {
     struct batch batch = { .conflicts = json_array() };
-    struct patience patience;
+    struct wait_options wait;
     const char *root;
 
     if (!json_object_get(request->json, "wait"))
         json_object_set_new(request->json, "wait", json_true()); /* the default here */
     if (request_has_only(request, BATCH_MEMBERS) && request_text(request, "root_uri", &root) &&
         request_flag(request, "skip_conflicts", &batch.skips_conflicts) &&
-        patience_read(request, &patience) && read_batch(request, &batch, root) &&
-        write_all(request, &batch) &&
-        (!patience.waits || patience_wait(request, &patience, 0, root)))
+        wait_options_read(request, &wait) && read_batch(request, &batch, root) &&
+        write_all(request, &batch) && (!wait.waits || wait_for_backups(request, &wait, 0, root)))
         answer_batch(request, &batch, root);
     batch_fini(&batch);
 }

@@ -11,7 +11,7 @@
 #include "gateway/api/tags.h"
 #include "gateway/quick.h"
 #include "gateway/routes.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/text.h"
 #include "gateway/wait.h"
 
@@ -121,7 +121,7 @@ content_download(struct request *request)
 /* ---- OpenViking's summaries -------------------------------------------------------------- */
 
 static bool
-note_kind(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
     *(bool *) context = entry->is_directory;
     return true;
@@ -138,7 +138,7 @@ answer_summary(struct request *request, const char *file, const char *what)
 
     if (!request_text(request, "uri", &given))
         return;
-    if (knarr_stat(request->knarr, given, note_kind, &is_directory, &result) != KNARR_DONE) {
+    if (knarr_stat(request->knarr, given, on_entry, &is_directory, &result) != KNARR_DONE) {
         answer_failure(request, &result, given);
         return;
     }
@@ -200,7 +200,7 @@ parent_of(const char *uri)
 
 static void
 answer_written(struct request *request, const char *uri, size_t length, uint64_t seq,
-    const struct patience *patience)
+    const struct wait_options *wait)
 {
     const char *mode = "replace";
     json_t *result;
@@ -210,8 +210,8 @@ answer_written(struct request *request, const char *uri, size_t length, uint64_t
         "root_uri", parent_of(uri), "context_type", "resource", "mode", mode, "written_bytes",
         (json_int_t) length, "content_updated", 1, "semantic_status", "skipped", "vector_status",
         "skipped");
-    json_object_set_new(result, "queue_status", patience->waits ? system_queues(0) : json_null());
-    if (!patience->waits)
+    json_object_set_new(result, "queue_status", wait->waits ? system_queues(0) : json_null());
+    if (!wait->waits)
         json_object_set_new(result, "task_id", system_task_id(seq));
     answer_result(request, result);
 }
@@ -225,21 +225,21 @@ content_length(const struct request *request)
 static void
 end_write(struct request *request, const char *uri, struct knarr_result *result)
 {
-    struct patience patience;
+    struct wait_options wait;
 
     if (result->outcome != KNARR_DONE) {
         answer_failure(request, result, uri);
         return;
     }
     knarr_result_clear(result);
-    if (patience_read(request, &patience) &&
-        (!patience.waits || patience_wait(request, &patience, result->seq, uri)))
-        answer_written(request, uri, content_length(request), result->seq, &patience);
+    if (wait_options_read(request, &wait) &&
+        (!wait.waits || wait_for_backups(request, &wait, result->seq, uri)))
+        answer_written(request, uri, content_length(request), result->seq, &wait);
 }
 
 /* An existing file may have tags to keep.  Without an answer, a job writes that file. */
 static void
-end_trial(struct request *request, const char *uri, struct knarr_result *result)
+end_tentative_create(struct request *request, const char *uri, struct knarr_result *result)
 {
     if (strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0)
         knarr_result_clear(result);
@@ -250,25 +250,26 @@ end_trial(struct request *request, const char *uri, struct knarr_result *result)
 void
 content_write(struct request *request)
 {
-    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
     struct knarr_result result;
-    struct patience patience;
+    struct wait_options wait;
     const char *uri, *content;
 
     if (!request_has_only(request, WRITE_MEMBERS) || !request_has_no_acl(request, request->json) ||
         !request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
-        !read_mode(request, &wish.how) || !tags_are_valid(request, request->json) ||
-        !patience_read(request, &patience))
+        !read_mode(request, &options.how) || !tags_are_valid(request, request->json) ||
+        !wait_options_read(request, &wait))
         return;
     if (request->knarr) {
         tags_write(request, request->json, uri, (struct view){ content, content_length(request) },
-            wish, &result);
+            options, &result);
         end_write(request, uri, &result);
-    } else if (!patience.waits && !tags_are_wanted(request)) {
-        const bool is_trial = wish.how != KNARR_CREATE && !plain_is_bare(request, uri);
+    } else if (!wait.waits && !tags_are_wanted(request)) {
+        const bool tries_create =
+            options.how != KNARR_CREATE && !direct_lacks_attributes(request, uri);
 
-        wish.how = is_trial ? KNARR_CREATE : wish.how;
-        quick_write(request, uri, (struct view){ content, content_length(request) }, &wish,
-            is_trial ? end_trial : end_write);
+        options.how = tries_create ? KNARR_CREATE : options.how;
+        quick_write(request, uri, (struct view){ content, content_length(request) }, &options,
+            tries_create ? end_tentative_create : end_write);
     }
 }

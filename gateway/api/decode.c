@@ -11,15 +11,15 @@ decode_as(const char *encoding, struct view text)
 {
     iconv_t converter = iconv_open("UTF-8", encoding);
     struct bytes decoded = { NULL, 0, 0 };
-    size_t left = text.length, room = 3 * text.length + 4;
-    char *from = (char *) (uintptr_t) text.at, *into = bytes_more(&decoded, room);
+    size_t left = text.length, capacity = 3 * text.length + 4;
+    char *from = (char *) (uintptr_t) text.at, *into = bytes_more(&decoded, capacity);
     json_t *json = NULL;
 
     if (converter == (iconv_t) -1) { /* unknown to this system */
         bytes_free(&decoded);
         return NULL;
     }
-    if (iconv(converter, &from, &left, &into, &room) != (size_t) -1 && left == 0)
+    if (iconv(converter, &from, &left, &into, &capacity) != (size_t) -1 && left == 0)
         json = json_stringn(decoded.at, (size_t) (into - decoded.at));
     iconv_close(converter);
     bytes_free(&decoded);

@@ -12,7 +12,7 @@
 #include <strings.h>
 #include <time.h>
 
-enum { KEPT_LEAST = 1024 };
+enum { CAPACITY_MIN = 1024 };
 
 /* ---- the order ------------------------------------------------------------------------------- */
 
@@ -93,9 +93,9 @@ sort(struct entries *self)
 }
 
 static size_t
-room_of(const struct entries *self)
+capacity_of(const struct entries *self)
 {
-    return 2 * (self->offset + self->limit) + KEPT_LEAST;
+    return 2 * (self->offset + self->limit) + CAPACITY_MIN;
 }
 
 struct entry
@@ -118,7 +118,7 @@ entries_add(void *entries, const struct knarr_entry *entry)
     if ((self->directories_only && !entry->is_directory) ||
         (self->request && !tags_match(self->request, entry->uri)))
         return true;
-    if (self->count == room_of(self))
+    if (self->count == capacity_of(self))
         sort(self);
     if ((self->count & (self->count - 1)) == 0) /* a power of two: the memory is full */
         self->at = memory_resize(self->at, (self->count ? 2 * self->count : 1) * sizeof *self->at);
@@ -159,11 +159,11 @@ entry_form_read(struct request *request, struct entry_form *form)
     const char *output = "agent", *field;
     size_t at = 0;
 
-    form->abstract_most = 256;
-    form->overview_most = 4000;
+    form->abstract_max = 256;
+    form->overview_max = 4000;
     if (!request_choice(request, "output", "agent original", &output) ||
-        !request_number(request, "overview_limit", &form->overview_most) ||
-        !request_number(request, "abs_limit", &form->abstract_most) ||
+        !request_number(request, "overview_limit", &form->overview_max) ||
+        !request_number(request, "abs_limit", &form->abstract_max) ||
         !request_flag(request, "include_tags", &form->has_tags))
         return false;
     form->is_original = strcmp(output, "original") == 0;
@@ -233,12 +233,12 @@ entry_json(struct request *request, const struct entry *entry, size_t base,
     if (form->has_overview && entry->is_directory)
         json_object_set_new(json, "overview",
             summary_cut(summary_read(request, entry->uri, ".overview.md", "overview"),
-                form->overview_most));
+                form->overview_max));
     if (form->has_abstract)
         json_object_set_new(json, "abstract",
             entry->is_directory
                 ? summary_cut(summary_read(request, entry->uri, ".abstract.md", "abstract"),
-                      form->abstract_most)
+                      form->abstract_max)
                 : json_string(""));
     if (form->has_path)
         json_object_set_new(json, "rel_path", text_json(entry->uri + base));

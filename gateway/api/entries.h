@@ -41,10 +41,10 @@ struct entry_form {
     bool is_original; /* output=original: numbers for programs; else for agents */
     bool has_count;   /* of a directory: the number of entries */
     bool has_tags;
-    bool has_path;                        /* tree: rel_path */
-    bool is_full;                         /* all members, whatever `output` says */
-    bool has_abstract, has_overview;      /* of directories */
-    int64_t abstract_most, overview_most; /* length limits, in characters */
+    bool has_path;                      /* tree: rel_path */
+    bool is_full;                       /* all members, whatever `output` says */
+    bool has_abstract, has_overview;    /* of directories */
+    int64_t abstract_max, overview_max; /* length limits, in characters */
 };
 
 /*

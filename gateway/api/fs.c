@@ -126,16 +126,17 @@ fs_tree(struct request *request)
 /* ---- one file or directory --------------------------------------------------------------- */
 
 static bool
-keep(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
     *(struct entry *) context = entry_copy(entry);
     return true;
 }
 
 static bool
-find(struct request *request, const char *uri, struct entry *entry, struct knarr_result *result)
+find_entry(struct request *request, const char *uri, struct entry *entry,
+    struct knarr_result *result)
 {
-    if (knarr_stat(request->knarr, uri, keep, entry, result) != KNARR_DONE &&
+    if (knarr_stat(request->knarr, uri, on_entry, entry, result) != KNARR_DONE &&
         request_is_preset(request, uri, result))
         *entry = (struct entry){ request_canonical(request, uri), true, .mode = 0755 };
     return entry->uri;
@@ -151,7 +152,7 @@ fs_stat(struct request *request)
 
     if (!request_text(request, "uri", &uri))
         return;
-    if (find(request, uri, &entry, &result)) {
+    if (find_entry(request, uri, &entry, &result)) {
         answer_result(request, entry_json(request, &entry, 0, &form));
         knarr_result_clear(&result);
     } else {
@@ -169,7 +170,7 @@ fs_attrs(struct request *request)
 
     if (!request_text(request, "uri", &uri))
         return;
-    if (find(request, uri, &entry, &result)) {
+    if (find_entry(request, uri, &entry, &result)) {
         answer_result(request,
             json_pack("{s:o, s:s, s:{s:o}}", "uri", text_json(entry.uri), "context_type",
                 "resource", "attrs", "tags", tags_of(request, uri)));
@@ -187,7 +188,7 @@ fs_attrs(struct request *request)
  * answered.
  */
 static bool
-describe(struct request *request, const char *uri, const char *description)
+write_description(struct request *request, const char *uri, const char *description)
 {
     char *file = memory_print("%s/.abstract.md", uri);
     struct knarr_result result;
@@ -235,7 +236,7 @@ fs_mkdir(struct request *request)
         return;
     }
     knarr_result_clear(&result);
-    if (!description || !*description || describe(request, uri, description))
+    if (!description || !*description || write_description(request, uri, description))
         answer_result(request, json_pack("{s:o}", "uri", text_json(uri)));
 }
 
@@ -278,13 +279,13 @@ fs_rm(struct request *request)
 {
     bool is_recursive = false;
     struct knarr_result result;
-    struct patience patience;
+    struct wait_options wait;
     json_int_t counted;
     const char *uri;
     uint64_t seq;
 
     if (!request_text(request, "uri", &uri) || !request_flag(request, "recursive", &is_recursive) ||
-        !patience_read(request, &patience))
+        !wait_options_read(request, &wait))
         return;
     counted = count_below(request, uri);
     if (knarr_remove(request->knarr, uri, is_recursive, NULL, &result) != KNARR_DONE) {
@@ -298,7 +299,7 @@ fs_rm(struct request *request)
     }
     seq = result.seq;
     knarr_result_clear(&result);
-    if (!patience.waits || patience_wait(request, &patience, seq, uri))
+    if (!wait.waits || wait_for_backups(request, &wait, seq, uri))
         answer_result(request,
             json_pack("{s:o, s:I, s:o}", "uri", text_json(uri), "estimated_deleted_count", counted,
                 "task_id", system_task_id(seq)));
@@ -329,7 +330,7 @@ refuse(struct transfer *self, const char *why)
 }
 
 static bool
-note(struct transfer *self, struct knarr_result *result, const char *uri)
+accept_result(struct transfer *self, struct knarr_result *result, const char *uri)
 {
     if (result->outcome != KNARR_DONE) {
         self->has_failed = true;
@@ -350,7 +351,7 @@ transfer_run(struct transfer *self, bool is_directory)
     struct copy copy = { self->from, self->to, .replaces = target == IS_FILE };
 
     if (target == IS_UNKNOWN)
-        return note(self, &result, self->to);
+        return accept_result(self, &result, self->to);
     if (target != IS_ABSENT && is_directory != (target == IS_DIRECTORY))
         return refuse(self, "a file and a directory cannot replace each other");
     if (self->depth > MERGE_DEPTH_MAX)
@@ -361,11 +362,11 @@ transfer_run(struct transfer *self, bool is_directory)
         copy_tree(self->request, &copy, &result);
     self->files = copy.files;
     if (target != IS_DIRECTORY || (self->moves && !is_cause(&result, CAUSE_ALREADY_EXISTS)))
-        return note(self, &result, self->from);
+        return accept_result(self, &result, self->from);
     access_list(self->request, knarr, self->from, 1, true, merge_entry, self, &result);
     if (result.outcome == KNARR_DONE && !self->has_failed && self->moves)
         knarr_remove_empty(knarr, self->from, NULL, &result);
-    return note(self, &result, self->from);
+    return accept_result(self, &result, self->from);
 }
 
 static void
@@ -389,15 +390,15 @@ merge_entry(void *context, const struct knarr_entry *entry)
 }
 
 static bool
-look(struct transfer *self, const char *uri, bool *is_directory)
+require_entry(struct transfer *self, const char *uri, bool *is_directory)
 {
     struct entry entry = { 0 };
     struct knarr_result result;
-    const bool exists = find(self->request, uri, &entry, &result);
+    const bool exists = find_entry(self->request, uri, &entry, &result);
 
     *is_directory = entry.is_directory;
     free(entry.uri);
-    return exists || note(self, &result, uri);
+    return exists || accept_result(self, &result, uri);
 }
 
 /* A directory in the place of viking://user or s3:// would bring files for other users. */
@@ -410,7 +411,7 @@ transfer_init(struct transfer *self, const char **from, const char **to, bool *i
         return false;
     self->from = request_canonical(self->request, *from);
     self->to = request_canonical(self->request, *to);
-    if (!look(self, self->from, is_directory))
+    if (!require_entry(self, self->from, is_directory))
         return false;
     if (copy_overlaps(self->from, self->to))
         return refuse(self, "the target is inside of the source, or the reverse");
@@ -439,7 +440,7 @@ has_parent(struct transfer *self)
 {
     const char *slash = strrchr(self->to, '/');
     char *parent = memory_copy(self->to, slash ? (size_t) (slash - self->to) : 0);
-    const bool exists = !strstr(parent, "://") || look(self, parent, &(bool){ false });
+    const bool exists = !strstr(parent, "://") || require_entry(self, parent, &(bool){ false });
 
     free(parent);
     return exists;

@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "gateway/http/conditions.h"
 #include "gateway/http/exchange.h"
-#include "gateway/users/guard.h"
 #include "gateway/users/identity.h"
+#include "gateway/users/origin.h"
 
 #include <inttypes.h>
 
@@ -17,7 +17,7 @@ answer_preflight(struct request *request)
     const char *headers = request_header(request, "Access-Control-Request-Headers");
 
     if (strcmp(request->method, "OPTIONS") != 0 ||
-        !request_header(request, "Access-Control-Request-Method") || !guard_origin(request))
+        !request_header(request, "Access-Control-Request-Method") || !origin_for_cors(request))
         return false;
     answer_empty(request, MHD_HTTP_NO_CONTENT);
     answer_header(request, "Access-Control-Allow-Methods", "%s",
@@ -71,7 +71,7 @@ admit(struct request *request)
 
     if (!self->route)
         find_route(request);
-    return self->answer.status != 0 || identity_find(request, self->route->least);
+    return self->answer.status != 0 || identity_find(request, self->route->min_role);
 }
 
 static bool
@@ -88,7 +88,7 @@ static void
 finish(struct request *request)
 {
     static atomic_uint_least64_t count;
-    const char *id = request_header(request, "X-Request-ID"), *origin = guard_origin(request);
+    const char *id = request_header(request, "X-Request-ID"), *origin = origin_for_cors(request);
     const uint64_t began_ns = request->exchange->began_ns, took_us = (clock_ns() - began_ns) / 1000;
 
     if (id && *id && is_request_id(id))
@@ -109,7 +109,7 @@ finish(struct request *request)
 const struct protocol api_protocol = {
     .parse = target_parse,
     .admit = admit,
-    .look = identity_look,
+    .lookup = identity_lookup,
     .finish = finish,
     .has_metrics = true,
 };

@@ -17,7 +17,7 @@ enum { MATCHES_MAX = 100000, LINE_OBJECT_BYTES = 100 };
 
 /* ---- glob -------------------------------------------------------------------------------- */
 
-struct globbing {
+struct glob_search {
     struct request *request;
     struct entry_form form;
     json_t *matches;
@@ -28,7 +28,7 @@ struct globbing {
 static bool
 add_match(void *context, const struct knarr_entry *entry)
 {
-    struct globbing *self = context;
+    struct glob_search *self = context;
     const bool is_hidden = !entry->is_directory && strrchr(entry->uri, '/')[1] == '.';
 
     struct entry found;
@@ -66,16 +66,16 @@ form_of(struct request *request)
 
 /* "./a//b/" means "a/b".  The caller frees the result. */
 static char *
-plain_pattern(const char *given)
+normalize_pattern(const char *given)
 {
-    char *plain = memory_new(strlen(given) + 1), *end = plain;
+    char *normalized = memory_new(strlen(given) + 1), *end = normalized;
 
     for (size_t length; *given; given += length + (given[length] == '/')) {
         length = strcspn(given, "/");
         if (length > 1 || (length == 1 && *given != '.'))
-            end = mempcpy(stpcpy(end, end > plain ? "/" : ""), given, length);
+            end = mempcpy(stpcpy(end, end > normalized ? "/" : ""), given, length);
     }
-    return plain;
+    return normalized;
 }
 
 static bool
@@ -93,19 +93,19 @@ void
 search_glob(struct request *request)
 {
     const char *uri = "viking://", *pattern;
-    struct globbing found = { request, .form = form_of(request) };
-    char *plain;
+    struct glob_search found = { request, .form = form_of(request) };
+    char *normalized;
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
         !read_limit(request, &found.limit) || !tags_are_valid(request, request->json))
         return;
-    plain = plain_pattern(pattern);
+    normalized = normalize_pattern(pattern);
     found.matches = json_array();
-    found.wants_hidden = *plain == '.' || strstr(plain, "/.");
+    found.wants_hidden = *normalized == '.' || strstr(normalized, "/.");
     access_confine(request, request->knarr);
-    if (knarr_glob(request->knarr, uri, *plain ? plain : pattern, add_match, &found, &result) ==
-            KNARR_DONE ||
+    if (knarr_glob(request->knarr, uri, *normalized ? normalized : pattern, add_match, &found,
+            &result) == KNARR_DONE ||
         request_is_preset(request, uri, &result)) {
         answer_result(request,
             json_pack("{s:O, s:I}", "matches", found.matches, "count",
@@ -115,12 +115,12 @@ search_glob(struct request *request)
         answer_failure(request, &result, uri);
     }
     json_decref(found.matches);
-    free(plain);
+    free(normalized);
 }
 
 /* ---- grep -------------------------------------------------------------------------------- */
 
-struct grepping {
+struct grep_search {
     struct request *request;
     json_t *matches;
     size_t limit;
@@ -135,7 +135,7 @@ struct grepping {
 };
 
 static bool
-is_excluded(const struct grepping *self, const char *uri)
+is_excluded(const struct grep_search *self, const char *uri)
 {
     const size_t length = self->excluded ? strlen(self->excluded) : 0;
 
@@ -145,7 +145,7 @@ is_excluded(const struct grepping *self, const char *uri)
 
 /* Takes up to `count` lines from `text`, whose first line has the number `line`. */
 static json_t *
-take_context(struct grepping *self, struct view *text, int64_t line, int64_t count)
+take_context(struct grep_search *self, struct view *text, int64_t line, int64_t count)
 {
     json_t *lines = json_array();
 
@@ -162,7 +162,7 @@ take_context(struct grepping *self, struct view *text, int64_t line, int64_t cou
 }
 
 static void
-add_context(struct grepping *self, json_t *match, int64_t line)
+add_context(struct grep_search *self, json_t *match, int64_t line)
 {
     const int64_t first = line > self->before ? line - self->before : 1;
     struct view text;
@@ -187,7 +187,7 @@ add_context(struct grepping *self, json_t *match, int64_t line)
 static bool
 add_line(void *context, const char *uri, uint64_t line, const char *text)
 {
-    struct grepping *self = context;
+    struct grep_search *self = context;
     json_t *match;
 
     if (self->limit == 0 || is_excluded(self, uri) || !tags_match(self->request, uri))
@@ -210,7 +210,7 @@ add_line(void *context, const char *uri, uint64_t line, const char *text)
 }
 
 static void
-answer_lines(struct request *request, struct grepping *found)
+answer_lines(struct request *request, struct grep_search *found)
 {
     const json_int_t count = (json_int_t) json_array_size(found->matches);
 
@@ -233,7 +233,7 @@ void
 search_grep(struct request *request)
 {
     const char *uri, *pattern, *excluded = NULL;
-    struct grepping found = { .request = request };
+    struct grep_search found = { .request = request };
     struct knarr_result result;
     bool ignores_case = false;
     int64_t levels = 10;

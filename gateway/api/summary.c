@@ -65,12 +65,12 @@ summary_read(struct request *request, const char *directory, const char *file, c
 }
 
 json_t *
-summary_cut(json_t *take_whole, int64_t most)
+summary_cut(json_t *take_whole, int64_t max)
 {
     const char *text = json_string_value(take_whole), *end = text;
     json_t *cut;
 
-    for (int64_t count = 0; *end && count < most; count++)
+    for (int64_t count = 0; *end && count < max; count++)
         end += utf8_length(end) ? utf8_length(end) : 1;
     if (!*end)
         return take_whole;

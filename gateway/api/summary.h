@@ -12,6 +12,6 @@
 json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);
 
 /* A summary for a list, cut to `most` characters. */
-json_t *summary_cut(json_t *take_whole, int64_t most);
+json_t *summary_cut(json_t *take_whole, int64_t max);
 
 #endif

@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-struct syncing {
+struct sync_report {
     json_t *all, *entries, *backups;
     json_t *entry; /* the last entry */
     json_int_t pending;
@@ -22,28 +22,29 @@ struct syncing {
 /* ---- status ------------------------------------------------------------------------------ */
 
 static bool
-add_primary_status(void *context, const struct knarr_primary_status *tally)
+add_primary_status(void *context, const struct knarr_primary_status *primary_status)
 {
-    struct syncing *self = context;
+    struct sync_report *self = context;
 
     json_object_set_new(self->all, "read_route_metrics",
-        json_pack("{s:I, s:I, s:I, s:I, s:I}", "cache_hits", (json_int_t) tally->cache,
-            "backup_hits", (json_int_t) tally->backup, "primary_hits", (json_int_t) tally->primary,
-            "redirect_hits", (json_int_t) tally->redirect, "misses", (json_int_t) tally->misses));
+        json_pack("{s:I, s:I, s:I, s:I, s:I}", "cache_hits", (json_int_t) primary_status->cache,
+            "backup_hits", (json_int_t) primary_status->backup, "primary_hits",
+            (json_int_t) primary_status->primary, "redirect_hits",
+            (json_int_t) primary_status->redirect, "misses", (json_int_t) primary_status->misses));
     return true;
 }
 
 static bool
-add_backup(void *context, const struct knarr_backup_status *lag)
+add_backup(void *context, const struct knarr_backup_status *status)
 {
-    struct syncing *self = context;
+    struct sync_report *self = context;
 
     json_array_append_new(self->backups,
-        json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:o, s:I, s:I}", "name", text_json(lag->backup),
-            "kind", lag->kind, "state", lag->state, "pending", (json_int_t) lag->pending,
-            "pending_bytes", (json_int_t) lag->pending_bytes, "lag_ms", (json_int_t) lag->lag_ms,
-            "reason", text_json(lag->reason), "quarantined", (json_int_t) lag->quarantined, "dead",
-            (json_int_t) lag->dead));
+        json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:o, s:I, s:I}", "name",
+            text_json(status->backup), "kind", status->kind, "state", status->state, "pending",
+            (json_int_t) status->pending, "pending_bytes", (json_int_t) status->pending_bytes,
+            "lag_ms", (json_int_t) status->lag_ms, "reason", text_json(status->reason),
+            "quarantined", (json_int_t) status->quarantined, "dead", (json_int_t) status->dead));
     return true;
 }
 
@@ -58,7 +59,7 @@ op_json(const struct knarr_path_status *target)
 }
 
 static json_t *
-entry_of(struct syncing *self, const struct knarr_path_status *target)
+entry_of(struct sync_report *self, const struct knarr_path_status *target)
 {
     const char *last = json_string_value(json_object_get(self->entry, "path"));
     json_t *path = text_json(target->path);
@@ -77,18 +78,18 @@ entry_of(struct syncing *self, const struct knarr_path_status *target)
 static bool
 add_target(void *context, const struct knarr_path_status *target)
 {
-    struct syncing *self = context;
-    json_t *entry = entry_of(self, target), *told;
+    struct sync_report *self = context;
+    json_t *entry = entry_of(self, target), *json;
 
     if (*target->excluded)
         return true;
-    told =
+    json =
         json_pack("{s:o, s:I, s:I, s:b, s:b, s:b}", "name", text_json(target->backup), "acked_seq",
             (json_int_t) target->acked_seq, "retry_failures", (json_int_t) target->failures,
             "quarantined", target->quarantined, "primary_committed", 1, "in_sync", target->in_sync);
     if (*target->reason)
-        json_object_set_new(told, "reason", text_json(target->reason));
-    json_array_append_new(json_object_get(entry, "targets"), told);
+        json_object_set_new(json, "reason", text_json(target->reason));
+    json_array_append_new(json_object_get(entry, "targets"), json);
     if (!target->in_sync)
         json_object_set_new(entry, "all_synced", json_false());
     self->pending += !target->in_sync && !target->quarantined;
@@ -109,7 +110,7 @@ path_json(const struct request *request, const char *uri)
 }
 
 static bool
-note(void *context, const struct knarr_entry *entry)
+ignore_entry(void *context, const struct knarr_entry *entry)
 {
     (void) context;
     (void) entry;
@@ -130,12 +131,12 @@ has_backups(struct request *request, const char *uri)
 static void
 answer_status(struct request *request, const char *uri)
 {
-    struct syncing self = { .entries = json_array(), .backups = json_array() };
+    struct sync_report self = { .entries = json_array(), .backups = json_array() };
     struct knarr_result result;
 
     self.all = json_pack("{s:o, s:O, s:O, s:{s:b}}", "path", path_json(request, uri), "entries",
         self.entries, "backups", self.backups, "capabilities", "multi_instance_safe", 0);
-    if (knarr_stat(request->knarr, uri, note, NULL, &result) == KNARR_DONE)
+    if (knarr_stat(request->knarr, uri, ignore_entry, NULL, &result) == KNARR_DONE)
         knarr_status(request->knarr, uri, add_primary_status, add_backup, add_target, &self,
             &result);
     json_object_set_new(self.all, "entry_count",

@@ -63,7 +63,7 @@ ready(struct request *request)
     if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
         answer_ready(request, false, result.reason, "error");
     else if (!conf->cluster.name &&
-        watch_is_late(request->gateway->watch, late)) /* no other node serves */
+        monitor_is_late(request->gateway->monitor, late)) /* no other node serves */
         answer_ready(request, false, "ok", late);
     else
         answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");
@@ -80,7 +80,7 @@ debug_health(struct request *request)
 
 /* The row's text is the result. */
 void
-constant(struct request *request)
+constant_result(struct request *request)
 {
     answer_result(request, json_loads(request->text, 0, NULL));
 }
@@ -107,9 +107,9 @@ system_queues(json_int_t processed)
 void
 system_wait(struct request *request)
 {
-    struct patience patience;
+    struct wait_options wait;
 
-    if (patience_read(request, &patience) && patience_wait(request, &patience, 0, NULL))
+    if (wait_options_read(request, &wait) && wait_for_backups(request, &wait, 0, NULL))
         answer_result(request, system_queues(0));
 }
 

@@ -49,7 +49,7 @@ past_init(struct past *self, struct request *request)
 }
 
 static bool
-keep(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
     struct past *self = context;
 
@@ -79,7 +79,7 @@ fs_versions(struct request *request)
     self.list = json_array();
     for (uint64_t at_ns = PAST_NEWEST; self.names++ < VERSIONS_MAX;
          at_ns = self.entry.since_ns - 1) {
-        list_at(&self, at_ns, true, keep);
+        list_at(&self, at_ns, true, on_entry);
         if (self.result.outcome != KNARR_DONE || self.entry.since_ns <= 1 ||
             self.entry.since_ns > at_ns)
             break;
@@ -125,45 +125,46 @@ fs_deleted(struct request *request)
 
 /* True if the backup has the content of the primary, and so will keep that content as a version. */
 static bool
-has_present(struct past *self)
+backup_has_current(struct past *self)
 {
-    struct content_hash *here = content_hash_new(), *there = content_hash_new();
+    struct content_hash *primary_hash = content_hash_new(), *backup_hash = content_hash_new();
     const struct knarr_read_options fresh = { KNARR_FRESH, .version = self->entry.version },
-                                    kept = { .backup = self->backup };
+                                    from_backup = { .backup = self->backup };
     struct knarr *knarr = self->request->knarr;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool is_same;
 
-    if (knarr_get(knarr, self->path, 0, UINT64_MAX, content_hash_take, there, &kept,
+    if (knarr_get(knarr, self->path, 0, UINT64_MAX, content_hash_take, backup_hash, &from_backup,
             &self->result) == KNARR_DONE)
-        knarr_get(knarr, self->uri, 0, UINT64_MAX, content_hash_take, here, &fresh, &self->result);
-    content_hash_result(here, hash);
-    is_same = self->result.outcome == KNARR_DONE && content_hash_is(there, hash);
-    content_hash_free(&here);
-    content_hash_free(&there);
+        knarr_get(knarr, self->uri, 0, UINT64_MAX, content_hash_take, primary_hash, &fresh,
+            &self->result);
+    content_hash_result(primary_hash, hash);
+    is_same = self->result.outcome == KNARR_DONE && content_hash_is(backup_hash, hash);
+    content_hash_free(&primary_hash);
+    content_hash_free(&backup_hash);
     return is_same;
 }
 
 /* Replaces only the file in self->entry.  Reads and writes overlap, so each has a session. */
 static void
-put_back(struct past *self, uint64_t at_ns)
+restore_version(struct past *self, uint64_t at_ns)
 {
     const struct request *request = self->request;
     const struct identity *who = &request->identity;
     char *path = past_path(at_ns, self->path);
     struct reader reader = { .uri = path, .backup = self->backup, .length = UINT64_MAX };
-    struct knarr_write_options wish = { self->entry.version ? KNARR_REPLACE : KNARR_CREATE,
+    struct knarr_write_options options = { self->entry.version ? KNARR_REPLACE : KNARR_CREATE,
         .acks = KNARR_ACKS_CONFIGURED, .attributes = self->attributes,
         .version = self->entry.version };
 
     reader.knarr = session_take(request->gateway->sessions, who->account, who->user, &self->result);
     if (reader.knarr &&
-        knarr_describe_copy(reader.knarr, self->backup, path, keep, self, &self->result) ==
+        knarr_describe_copy(reader.knarr, self->backup, path, on_entry, self, &self->result) ==
             KNARR_DONE &&
         !self->entry.is_directory) {
-        wish.mode = self->entry.mode;
-        wish.mtime_ns = self->entry.mtime_ns > 0 ? self->entry.mtime_ns : 1;
-        knarr_put(request->knarr, self->uri, KNARR_SIZE_UNKNOWN, reader_more, &reader, &wish,
+        options.mode = self->entry.mode;
+        options.mtime_ns = self->entry.mtime_ns > 0 ? self->entry.mtime_ns : 1;
+        knarr_put(request->knarr, self->uri, KNARR_SIZE_UNKNOWN, reader_more, &reader, &options,
             &self->result);
     }
     answer_outcome(self->request,
@@ -187,12 +188,13 @@ fs_restore(struct request *request)
         return;
     if (since[strspn(since, "0123456789")] || strtoll(since, NULL, 10) == 0)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "since_ns must come from fs/versions");
-    else if (knarr_describe(request->knarr, self.uri, keep, &self, &self.result) == KNARR_DONE &&
-        !has_present(&self))
+    else if (knarr_describe(request->knarr, self.uri, on_entry, &self, &self.result) ==
+            KNARR_DONE &&
+        !backup_has_current(&self))
         answer_error(request, CAUSE_CONFLICT, NULL,
             "'%.140s' does not have the present version, which would be lost. "
             "Wait for the backup, or rename the file first",
             self.backup);
     else
-        put_back(&self, (uint64_t) strtoll(since, NULL, 10));
+        restore_version(&self, (uint64_t) strtoll(since, NULL, 10));
 }

@@ -15,13 +15,13 @@
 #include <inttypes.h>
 
 enum { REFUSALS_PER_MINUTE = 10 };
-enum verdict { NO_KEY, WRONG_KEY, UNKNOWN_KEY, RIGHT_KEY, VERDICTS };
+enum key_state { NO_KEY, WRONG_KEY, UNKNOWN_KEY, RIGHT_KEY, KEY_STATES };
 
-static const char *const verdict_names[] = { "none", "wrong", "unknown", "right" };
+static const char *const key_state_names[] = { "none", "wrong", "unknown", "right" };
 
 /* The POST of a form has its signature in the body. */
 static bool
-shows_key(const struct request *request)
+has_key(const struct request *request)
 {
     return request_header(request, "X-API-Key") || request_header(request, "Authorization") ||
         request_query(request, "X-Amz-Signature") || request_query(request, "Signature") ||
@@ -29,12 +29,12 @@ shows_key(const struct request *request)
         (request->gateway->s3 && strcmp(request->exchange->method, "POST") == 0);
 }
 
-static enum verdict
-verdict_of(const struct request *request)
+static enum key_state
+key_state_of(const struct request *request)
 {
     if (request->exchange->has_unknown_key)
         return UNKNOWN_KEY;
-    if (!shows_key(request))
+    if (!has_key(request))
         return NO_KEY;
     return request->identity.role != ROLE_ANYONE || request->exchange->access_key ? RIGHT_KEY
                                                                                   : WRONG_KEY;
@@ -74,25 +74,25 @@ caller_of(const struct exchange *self)
 void
 audit_request(const struct exchange *self)
 {
-    static struct log_budget budgets[VERDICTS]; /* requests without a key cannot hide guesses */
+    static struct log_budget budgets[KEY_STATES]; /* requests without a key cannot hide guesses */
     const struct request *request = &self->request;
     const struct gateway *gateway = request->gateway;
     const int status = self->status ? self->status : self->answer.status;
     const bool is_refused =
         status == MHD_HTTP_UNAUTHORIZED || status == MHD_HTTP_FORBIDDEN || self->has_unknown_key;
     char address[INET6_ADDRSTRLEN];
-    enum verdict verdict;
+    enum key_state key_state;
 
-    if (!is_refused && !gateway->door->has_access_log)
+    if (!is_refused && !gateway->listener_conf->has_access_log)
         return;
-    verdict = verdict_of(request);
+    key_state = key_state_of(request);
     print_address(self->connection, address);
-    if (is_refused && log_budget_take(&budgets[verdict], address, REFUSALS_PER_MINUTE))
+    if (is_refused && log_budget_take(&budgets[key_state], address, REFUSALS_PER_MINUTE))
         LOG(WARN, gateway->s3 ? "s3_refused" : "http_refused",
             "address=%s key=%s status=%d user=%s method=%s path=%s forwarded_for=%s", address,
-            verdict_names[verdict], status, quoted(caller_of(self)), quoted(self->method),
+            key_state_names[key_state], status, quoted(caller_of(self)), quoted(self->method),
             quoted(request->path), quoted(request_header(request, "X-Forwarded-For")));
-    if (gateway->door->has_access_log)
+    if (gateway->listener_conf->has_access_log)
         LOG(INFO, gateway->s3 ? "s3_request" : "http_request",
             "address=%s status=%d ms=%" PRIu64
             " user=%s method=%s path=%s uri=%s host=%s forwarded_for=%s",

@@ -2,10 +2,10 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "gateway/json_weight.h"
 #include "gateway/metrics/traffic.h"
 #include "gateway/users/access.h"
 #include "gateway/users/identity.h"
-#include "gateway/weight.h"
 
 enum {
     JSON_BYTES_MAX = 32 << 20,
@@ -13,7 +13,7 @@ enum {
     BUFFERED_MS_MAX = 10000,
     KEY_IN_BODY_BYTES = 24 << 10, /* a stranger sends this much within STRANGER_MS */
     QUICK_BYTES_MAX = 16 << 10,   /* of a body that the HTTP thread handles */
-    WAITING_PARTS =
+    WAITING_DIVISOR =
         4, /* the strangers of an address that wait for a job, as a part of all connections */
 };
 
@@ -29,9 +29,9 @@ exchange_begin(void *context, const char *target, struct MHD_Connection *connect
     atomic_fetch_add(&gateway->requests, 1);
     self->protocol = gateway->protocol;
     self->connection = connection;
-    self->visitor = visitor_of(connection);
-    visitor_asks(self->visitor);
-    self->loop = loop_own();
+    self->client = http_client_of(connection);
+    http_client_begin_request(self->client);
+    self->loop = loop_current();
     self->users = 1;
     self->began_ns = clock_ns();
     self->request.gateway = gateway;
@@ -56,7 +56,7 @@ exchange_drop(struct exchange *self)
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     upload_fini(&self->request.upload);
     identity_fini(&self->request.identity);
-    pass_drop(&self->request.pass);
+    credential_drop(&self->request.credential);
     json_decref(self->request.json);
     target_fini(&self->target);
     free(self->rest);
@@ -76,7 +76,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     if (self->has_begun)
         audit_request(self);
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
-    visitor_is_answered(self->visitor);
+    http_client_end_request(self->client);
     if (self->has_begun && self->protocol->has_metrics)
         traffic_end(self->route, self->status, clock_ns() - self->began_ns);
     exchange_drop(self);
@@ -86,7 +86,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
 static bool
-is_stranger(const struct exchange *self)
+is_unauthenticated(const struct exchange *self)
 {
     return self->request.identity.role == ROLE_ANYONE;
 }
@@ -101,11 +101,11 @@ refuse_as_busy(struct exchange *self)
 }
 
 static void
-run_for_stranger(struct job *job)
+run_unless_late(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    if ((clock_ns() - self->began_ns) / 1000000 > STRANGER_MS)
+    if ((clock_ns() - self->began_ns) / 1000000 > LOGIN_TIMEOUT_MS)
         refuse_as_busy(self);
     else
         self->run(job);
@@ -115,29 +115,29 @@ run_for_stranger(struct job *job)
  * Suspends the connection before the job starts, because a fast job resumes the connection at once.
  */
 static void
-sleep_for(struct exchange *self, void (*run)(struct job *))
+suspend_for_job(struct exchange *self, void (*run)(struct job *))
 {
     const struct gateway *gateway = self->request.gateway;
 
     MHD_suspend_connection(self->connection);
     self->job.run = self->run = run;
     if (self->is_anonymous) {
-        jobs_add_fairly(gateway->readers, &self->job, self->visitor->address, SIZE_MAX);
+        jobs_add_fairly(gateway->readers, &self->job, self->client->address, SIZE_MAX);
         return;
     }
-    if (!is_stranger(self)) {
+    if (!is_unauthenticated(self)) {
         jobs_add(gateway->jobs, &self->job);
         return;
     }
-    self->job.run = run_for_stranger;
-    self->visitor->is_served = true;
+    self->job.run = run_unless_late;
+    self->client->has_job = true;
     if (!jobs_add_fairly(self->needs_hash ? gateway->hashes : gateway->checks, &self->job,
-            self->visitor->address, gateway->connections_max / WAITING_PARTS))
+            self->client->address, gateway->connections_max / WAITING_DIVISOR))
         refuse_as_busy(self);
 }
 
 bool
-exchange_act(struct exchange *self, void (*act)(void *), void *context)
+exchange_with_session(struct exchange *self, void (*act)(void *), void *context)
 {
     struct request *request = &self->request;
     const struct identity *who = &request->identity;
@@ -160,18 +160,18 @@ exchange_act(struct exchange *self, void (*act)(void *), void *context)
 
 struct json_body {
     struct upload *upload;
-    struct weight weight;
+    struct json_weight weight;
 };
 
 static size_t
-json_piece(void *into, size_t room, void *context)
+json_piece(void *into, size_t capacity, void *context)
 {
     struct json_body *body = context;
-    const ssize_t got = upload_more(body->upload, into, room);
+    const ssize_t got = upload_more(body->upload, into, capacity);
 
     if (got < 0)
         return (size_t) -1;
-    weight_add(&body->weight, (struct view){ into, (size_t) got });
+    json_weight_add(&body->weight, (struct view){ into, (size_t) got });
     return body->weight.bytes > JSON_WEIGHT_MAX ? (size_t) -1 : (size_t) got;
 }
 
@@ -215,8 +215,8 @@ handle(void *context)
 
     if (access_admits(&self->request))
         self->route->handle(&self->request);
-    if (self->answer.feed)
-        feed_begin(self);
+    if (self->answer.streamer)
+        streamer_begin(self);
     if (self->answer.status == 0)
         answer_error(&self->request, CAUSE_INTERNAL, NULL, "%s was not answered",
             self->request.path);
@@ -227,14 +227,14 @@ run_handler(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    if (pass_admits(&self->request) && has_parameters(self))
-        exchange_act(self, handle, self);
+    if (credential_admits(&self->request) && has_parameters(self))
+        exchange_with_session(self, handle, self);
     self->is_answered = true;
     loop_resume(self->loop, self->connection);
 }
 
 void
-exchange_go_on(struct exchange *self)
+exchange_resume(struct exchange *self)
 {
     self->is_answered = self->answer.status != 0;
     self->job.run = run_handler;
@@ -245,22 +245,22 @@ exchange_go_on(struct exchange *self)
 }
 
 static void
-run_look(struct job *job)
+run_lookup(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
-    const bool is_for_list = self->request.pass.wants_list;
+    const bool is_for_list = self->request.credential.wants_list;
 
-    if (pass_admits(&self->request) && !is_for_list)
-        self->protocol->look(&self->request);
+    if (credential_admits(&self->request) && !is_for_list)
+        self->protocol->lookup(&self->request);
     loop_resume(self->loop, self->connection);
 }
 
 static void
-run_look_at_body(struct job *job)
+run_body_lookup(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    self->protocol->look(&self->request);
+    self->protocol->lookup(&self->request);
     self->has_key_in_body = false;
     self->is_answered = self->answer.status != 0;
     loop_resume(self->loop, self->connection);
@@ -275,7 +275,7 @@ run_store(struct job *job)
 
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     self->buffered = 0;
-    if (pass_admits(&self->request) && self->protocol->take)
+    if (credential_admits(&self->request) && self->protocol->take)
         self->protocol->take(&self->request);
     if (self->answer.status == 0 && upload->buffer.length > 0 &&
         upload_store(upload, self->request.gateway->uploads, &report) != DONE)
@@ -294,7 +294,7 @@ respond(struct exchange *self)
     enum MHD_Result result;
 
     self->protocol->finish(&self->request);
-    if (framing_is_chunked(self->connection) || self->request.gateway->is_leaving)
+    if (framing_is_chunked(self->connection) || self->request.gateway->is_draining)
         answer_header(&self->request, "Connection", "close");
     response = answer_response(&self->answer);
     MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);
@@ -320,12 +320,12 @@ begin(struct exchange *self, const char *method, const char *version)
     if (problem)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
     if (self->answer.status == 0 && !self->protocol->admit(&self->request)) {
-        sleep_for(self, run_look); /* then the library calls again */
+        suspend_for_job(self, run_lookup); /* then the library calls again */
         return MHD_YES;
     }
     self->has_begun = true;
-    if (!is_stranger(self))
-        visitor_is_known(self->visitor, !self->is_anonymous);
+    if (!is_unauthenticated(self))
+        http_client_admit(self->client, !self->is_anonymous);
     self->request.upload.expected = framing_length(self->connection);
     if (self->protocol->has_metrics)
         traffic_begin(self->route);
@@ -355,11 +355,11 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
 {
     struct gateway *gateway = self->request.gateway;
     struct bytes *buffer = &self->request.upload.buffer;
-    const size_t most = is_overdue(self) ? 0
-        : self->has_key_in_body          ? KEY_IN_BODY_BYTES
-                                         : gateway_buffer_bytes(gateway);
-    const size_t room = buffer->length < most ? most - buffer->length : 0;
-    const size_t taken = *length < room ? *length : room;
+    const size_t max = is_overdue(self) ? 0
+        : self->has_key_in_body         ? KEY_IN_BODY_BYTES
+                                        : gateway_buffer_bytes(gateway);
+    const size_t capacity = buffer->length < max ? max - buffer->length : 0;
+    const size_t taken = *length < capacity ? *length : capacity;
     const char *problem = framing_chunk_problem(self->connection, bytes);
 
     if (problem) {
@@ -376,7 +376,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     self->buffered += taken;
     *length -= taken;
     if (*length > 0)
-        sleep_for(self, self->has_key_in_body ? run_look_at_body : run_store);
+        suspend_for_job(self, self->has_key_in_body ? run_body_lookup : run_store);
     return MHD_YES;
 }
 
@@ -389,25 +389,25 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     (void) gateway;
     (void) connection;
     (void) url;
-    self->visitor->is_served = false;
+    self->client->has_job = false;
     if (!self->has_begun)
         return begin(self, method, version);
-    if (self->visitor->standing == STRANGER && !is_stranger(self))
-        visitor_is_known(self->visitor, false); /* by the key in the body */
+    if (self->client->state == HTTP_UNAUTHENTICATED && !is_unauthenticated(self))
+        http_client_admit(self->client, false); /* by the key in the body */
     if (*length > 0)
         return take_bytes(self, bytes, length);
     if (self->is_answered)
         return respond(self);
     if (self->has_key_in_body) {
-        sleep_for(self, run_look_at_body);
+        suspend_for_job(self, run_body_lookup);
         return MHD_YES;
     }
-    if (self->route->flags & INLINE && pass_is_sure(&self->request)) {
+    if (self->route->flags & INLINE && credential_is_current(&self->request)) {
         handle(self);
         return respond(self);
     }
     if (self->route->flags & QUICK && upload_size(&self->request.upload) <= QUICK_BYTES_MAX &&
-        pass_is_sure(&self->request)) {
+        credential_is_current(&self->request)) {
         if (has_parameters(self) && access_admits(&self->request))
             self->route->handle(&self->request);
         if (self->answer.status != 0)
@@ -417,6 +417,6 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     if (self->quick)
         MHD_suspend_connection(self->connection);
     else
-        sleep_for(self, run_handler);
+        suspend_for_job(self, run_handler);
     return MHD_YES;
 }

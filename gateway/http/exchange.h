@@ -14,7 +14,7 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/http/lobby.h"
+#include "gateway/http/admission.h"
 #include "gateway/http/loop.h"
 #include "gateway/http/protocol.h"
 #include "gateway/routes.h"
@@ -22,7 +22,7 @@
 #include <microhttpd.h>
 #include <stdatomic.h>
 
-struct feed;
+struct streamer;
 struct quick;
 
 struct answer {
@@ -33,13 +33,13 @@ struct answer {
     struct view text; /* if `bytes` is empty */
     int fd;           /* or -1 */
     uint64_t offset, length;
-    struct feed *feed; /* or NULL */
+    struct streamer *streamer; /* or NULL */
 };
 
 struct exchange {
     struct request request;
     struct MHD_Connection *connection;
-    struct visitor *visitor;
+    struct http_client *client;
     struct loop *loop;
     const struct protocol *protocol;
     struct target target;
@@ -79,12 +79,12 @@ void exchange_end(void *gateway, struct MHD_Connection *, void **exchange,
 
 void exchange_drop(struct exchange *); /* one user less; the last user frees the exchange */
 /* After a quick write: sends the answer.  Without an answer, a job calls the handler. */
-void exchange_go_on(struct exchange *);
+void exchange_resume(struct exchange *);
 /*
  * Calls `act` with a session in request->knarr, if the route needs a session.  False: no session is
  * available, and the error is answered.
  */
-bool exchange_act(struct exchange *, void (*act)(void *context), void *context);
+bool exchange_with_session(struct exchange *, void (*act)(void *context), void *context);
 
 /* ---- audit.c ------------------------------------------------------------------------------ */
 
@@ -113,8 +113,8 @@ struct MHD_Response *answer_response(struct answer *);
 /* ---- stream.c ------------------------------------------------------------------------------ */
 
 /* The job that made the answer also creates the first piece.  An error may replace the answer. */
-void feed_begin(struct exchange *);
-struct MHD_Response *feed_response(struct feed *take_feed);
-void feed_free(struct feed *);
+void streamer_begin(struct exchange *);
+struct MHD_Response *streamer_response(struct streamer *take_streamer);
+void streamer_free(struct streamer *);
 
 #endif

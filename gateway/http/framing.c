@@ -54,7 +54,7 @@ is_name(const char *name, size_t length, const char *wanted)
 }
 
 static enum MHD_Result
-look(void *context, enum MHD_ValueKind kind, const char *name, size_t name_length,
+check_header(void *context, enum MHD_ValueKind kind, const char *name, size_t name_length,
     const char *value, size_t value_length)
 {
     struct framing *self = context;
@@ -98,7 +98,7 @@ framing_problem(struct MHD_Connection *connection, const char *method, const cha
 {
     struct framing self = { .next_line = (uintptr_t) version + strlen(version) + LINE_END_BYTES };
 
-    MHD_get_connection_values_n(connection, MHD_HEADER_KIND, look, &self);
+    MHD_get_connection_values_n(connection, MHD_HEADER_KIND, check_header, &self);
     if (self.problem)
         return self.problem;
     if (hides_bytes(&self, connection, method))

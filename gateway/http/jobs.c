@@ -47,7 +47,7 @@ next_job(struct jobs *self)
 }
 
 static void *
-work(void *context)
+run_thread(void *context)
 {
     struct jobs *self = context;
 
@@ -72,7 +72,7 @@ start_thread(struct jobs *self)
     pthread_attr_init(&how);
     pthread_attr_setdetachstate(&how, PTHREAD_CREATE_DETACHED);
     pthread_attr_setstacksize(&how, STACK_BYTES);
-    if (pthread_create(&thread, &how, work, self) == 0)
+    if (pthread_create(&thread, &how, run_thread, self) == 0)
         self->threads++;
     else if (self->threads == 0)
         memory_exhausted(); /* no job would ever run */

@@ -16,7 +16,7 @@ enum {
     IDLE_SECONDS = 120,
     HEADER_BYTES = 32 << 10, /* for each connection: the headers, and a part of a body */
     WRITES_MAX = 32,         /* of a loop, including the writes that jobs have taken over */
-    SILENCE_MS = 500,        /* until a job takes over a write */
+    HANDOVER_MS = 500,       /* until a job takes over a write */
 };
 
 struct quick {
@@ -24,48 +24,48 @@ struct quick {
     struct put *put;
     char *uri;
     quick_end *end;
-    uint64_t late_ms;
+    uint64_t handover_ms;
     bool may_have_answer;
 };
 
 struct loop {
     struct MHD_Daemon *daemon;
-    struct lobby lobby;
+    struct admission admission;
     int epoll;        /* of the library */
-    int bell;         /* an eventfd, for jobs */
+    int wakeup;       /* an eventfd, for jobs */
     bool has_resumed; /* the library has work without an event */
     struct exchange *watched[WRITES_MAX];
     size_t count;
     atomic_size_t writes; /* each write holds a session */
 };
 
-static _Thread_local struct loop *own_loop;
+static _Thread_local struct loop *current_loop;
 
 /* ---- quick writes ------------------------------------------------------------------------ */
 
 void
 quick_write(struct request *request, const char *uri, struct view content,
-    const struct knarr_write_options *wish, quick_end *end)
+    const struct knarr_write_options *options, quick_end *end)
 {
     const struct identity *who = &request->identity;
     struct sessions *sessions = request->gateway->sessions;
     struct quick quick = { .end = end, .may_have_answer = true };
 
-    if (own_loop->writes < WRITES_MAX)
+    if (current_loop->writes < WRITES_MAX)
         quick.session = session_take_idle(sessions, who->account, who->user);
     if (!quick.session)
         return;
     quick.uri = view_dup(view_of(uri));
-    quick.put = put_begin(quick.session, quick.uri, content, wish);
+    quick.put = put_begin(quick.session, quick.uri, content, options);
     if (!quick.put) {
         session_return(sessions, &quick.session, who->account, who->user);
         free(quick.uri);
         return;
     }
-    quick.late_ms = clock_ms() + SILENCE_MS;
+    quick.handover_ms = clock_ms() + HANDOVER_MS;
     request->exchange->quick = memory_copy(&quick, sizeof quick);
-    own_loop->writes++;
-    own_loop->watched[own_loop->count++] = request->exchange;
+    current_loop->writes++;
+    current_loop->watched[current_loop->count++] = request->exchange;
 }
 
 static void
@@ -84,18 +84,18 @@ end_write(struct job *job)
     free(quick->uri);
     free(quick);
     exchange->quick = NULL;
-    exchange_go_on(exchange);
+    exchange_resume(exchange);
 }
 
 /* False: the loop continues to watch the write. */
 static bool
-settle(struct exchange *exchange, uint64_t now_ms)
+poll_write(struct exchange *exchange, uint64_t now_ms)
 {
     struct quick *quick = exchange->quick;
     const enum put_state state = quick->may_have_answer ? put_look(quick->put) : PUT_SENT;
 
     quick->may_have_answer = false;
-    if (state == PUT_SENT && now_ms < quick->late_ms)
+    if (state == PUT_SENT && now_ms < quick->handover_ms)
         return false;
     exchange->job.run = end_write;
     if (state == PUT_ANSWERED)
@@ -106,21 +106,21 @@ settle(struct exchange *exchange, uint64_t now_ms)
 }
 
 static void
-settle_all(struct loop *self)
+poll_writes(struct loop *self)
 {
     const uint64_t now_ms = self->count > 0 ? clock_ms() : 0;
 
     for (size_t i = self->count; i-- > 0;)
-        if (settle(self->watched[i], now_ms))
+        if (poll_write(self->watched[i], now_ms))
             self->watched[i] = self->watched[--self->count];
 }
 
 /* ---- the thread -------------------------------------------------------------------------- */
 
 struct loop *
-loop_own(void)
+loop_current(void)
 {
-    return own_loop;
+    return current_loop;
 }
 
 /* The library wakes only its own threads. */
@@ -128,32 +128,32 @@ void
 loop_resume(struct loop *self, struct MHD_Connection *connection)
 {
     MHD_resume_connection(connection);
-    if (self == own_loop)
+    if (self == current_loop)
         self->has_resumed = true;
     else
-        eventfd_write(self->bell, 1);
+        eventfd_write(self->wakeup, 1);
 }
 
 /* The limit also lets the library accept again after its connection limit, without an event. */
 static int
-sleep_ms(struct loop *self, int most_ms)
+sleep_ms(struct loop *self, int max_ms)
 {
     MHD_UNSIGNED_LONG_LONG timeout_ms;
 
     if (self->has_resumed)
         return 0;
-    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < (unsigned) most_ms
+    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < (unsigned) max_ms
         ? (int) timeout_ms
-        : most_ms;
+        : max_ms;
 }
 
 static void
-await_events(struct loop *self, int most_ms)
+await_events(struct loop *self, int max_ms)
 {
-    struct pollfd all[2 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->bell, POLLIN, 0 } };
+    struct pollfd all[2 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 } };
     struct pollfd *answers = all + 2;
-    const int timeout_ms = sleep_ms(self, most_ms);
-    eventfd_t rings;
+    const int timeout_ms = sleep_ms(self, max_ms);
+    eventfd_t wakeups;
 
     if (timeout_ms == 0 && self->count == 0)
         return;
@@ -163,24 +163,24 @@ await_events(struct loop *self, int most_ms)
     for (size_t i = 0; i < self->count; i++)
         self->watched[i]->quick->may_have_answer = answers[i].revents != 0;
     if (all[1].revents)
-        eventfd_read(self->bell, &rings);
+        eventfd_read(self->wakeup, &wakeups);
 }
 
 static void *
-work(void *context)
+run_thread(void *context)
 {
     struct loop *self = context;
 
-    own_loop = self;
+    current_loop = self;
     pthread_setname_np(pthread_self(), "http");
     for (;;) {
-        const int sweep_ms = lobby_sweep(&self->lobby);
+        const int sweep_ms = admission_sweep(&self->admission);
 
-        await_events(self, sweep_ms < SILENCE_MS ? sweep_ms : SILENCE_MS);
-        settle_all(self);
+        await_events(self, sweep_ms < HANDOVER_MS ? sweep_ms : HANDOVER_MS);
+        poll_writes(self);
         self->has_resumed = false;
         MHD_run(self->daemon);
-        settle_all(self); /* the first look at new writes */
+        poll_writes(self); /* the first look at new writes */
     }
     return NULL;
 }
@@ -212,29 +212,29 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
         0, NULL, NULL, exchange_continue, gateway, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
         MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, gateway,
         MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION,
-        lobby_note, &self->lobby, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_CONNECTION_LIMIT,
-        connections_max, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) HEADER_BYTES, MHD_OPTION_ARRAY, tls,
-        MHD_OPTION_END);
-    const int bell = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+        admission_on_connection, &self->admission, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1,
+        MHD_OPTION_CONNECTION_LIMIT, connections_max, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned) IDLE_SECONDS, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) HEADER_BYTES,
+        MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    const int wakeup = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     pthread_t thread;
 
-    if (bell < 0) {
+    if (wakeup < 0) {
         free(self);
         return NULL;
     }
-    self->lobby.gateway = gateway;
+    self->admission.gateway = gateway;
     self->daemon = daemon;
-    self->bell = bell;
+    self->wakeup = wakeup;
     self->epoll = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
-    if (pthread_create(&thread, NULL, work, self) != 0)
+    if (pthread_create(&thread, NULL, run_thread, self) != 0)
         memory_exhausted();
     pthread_detach(thread);
     return self;
 }
 
 void
-loop_leave(struct loop *self)
+loop_stop_accepting(struct loop *self)
 {
     MHD_quiesce_daemon(self->daemon);
 }

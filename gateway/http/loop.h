@@ -14,12 +14,12 @@ struct loop;
 struct loop *loop_start(struct gateway *, int listener, unsigned connections_max);
 
 /* The loop of the calling HTTP thread. */
-struct loop *loop_own(void);
+struct loop *loop_current(void);
 
 /* Resumes a suspended connection of the loop, from any thread. */
 void loop_resume(struct loop *, struct MHD_Connection *);
 
 /* Accepts no more connections.  The listener stays open. */
-void loop_leave(struct loop *);
+void loop_stop_accepting(struct loop *);
 
 #endif

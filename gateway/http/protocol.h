@@ -21,7 +21,7 @@ struct protocol {
      */
     bool (*admit)(struct request *);
     /* With has_key_in_body, `look` also gets the start of the body, before any byte is stored. */
-    void (*look)(struct request *);
+    void (*lookup)(struct request *);
     /* Gets a full buffer of the body, and may answer.  The remaining bytes go to the file.  Or NULL. */
     void (*take)(struct request *);
     /* Answers with an error in the protocol's form.  NULL: OpenViking's JSON. */

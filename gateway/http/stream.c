@@ -18,51 +18,51 @@
 
 enum { BLOCK_BYTES = 64 << 10 };
 
-enum state { GOES_ON, HAS_ENDED, HAS_FAILED };
+enum state { IS_RUNNING, HAS_ENDED, HAS_FAILED };
 
 struct piece {
     char *at;
     size_t length;
 };
 
-struct feed {
+struct streamer {
     struct exchange *exchange;
     struct stream stream;
     struct job job;
     pthread_mutex_t mutex;
     struct piece ready, next;
-    size_t room;      /* of each piece */
-    size_t taken;     /* of `ready` */
-    enum state state; /* after the bytes in `next` */
-    bool is_filling;  /* a job fills `next` */
-    bool is_awaited;  /* the connection is suspended until the end of the job */
-    bool is_left;     /* not needed any more: the job frees the feed */
+    size_t capacity;   /* of each piece */
+    size_t taken;      /* of `ready` */
+    enum state state;  /* after the bytes in `next` */
+    bool is_filling;   /* a job fills `next` */
+    bool is_awaited;   /* the connection is suspended until the end of the job */
+    bool is_abandoned; /* not needed any more: the job frees the feed */
 };
 
-#define FEED_OF(job_) ((struct feed *) ((char *) (job_) -offsetof(struct feed, job)))
+#define STREAMER_OF(job_) ((struct streamer *) ((char *) (job_) -offsetof(struct streamer, job)))
 
 void
 answer_stream(struct request *request, int status, const char *type, const struct stream *stream)
 {
-    struct feed *feed = memory_new(sizeof *feed);
+    struct streamer *streamer = memory_new(sizeof *streamer);
 
     answer_empty(request, status);
-    feed->exchange = request->exchange;
-    feed->stream = *stream;
-    feed->room = gateway_buffer_bytes(request->gateway);
-    atomic_fetch_add(&request->gateway->buffered, 2 * feed->room);
-    pthread_mutex_init(&feed->mutex, NULL);
-    atomic_fetch_add(&feed->exchange->users, 1);
+    streamer->exchange = request->exchange;
+    streamer->stream = *stream;
+    streamer->capacity = gateway_buffer_bytes(request->gateway);
+    atomic_fetch_add(&request->gateway->buffered, 2 * streamer->capacity);
+    pthread_mutex_init(&streamer->mutex, NULL);
+    atomic_fetch_add(&streamer->exchange->users, 1);
     request->exchange->answer.type = type ? type : "application/octet-stream";
-    request->exchange->answer.feed = feed;
+    request->exchange->answer.streamer = streamer;
 }
 
 static void
-destroy(struct feed *self)
+destroy(struct streamer *self)
 {
     struct exchange *exchange = self->exchange;
 
-    atomic_fetch_sub(&exchange->request.gateway->buffered, 2 * self->room);
+    atomic_fetch_sub(&exchange->request.gateway->buffered, 2 * self->capacity);
     if (self->stream.end)
         self->stream.end(self->stream.context);
     free(self->ready.at);
@@ -72,7 +72,7 @@ destroy(struct feed *self)
 }
 
 void
-feed_free(struct feed *self)
+streamer_free(struct streamer *self)
 {
     bool is_filling;
 
@@ -80,7 +80,7 @@ feed_free(struct feed *self)
         return;
     pthread_mutex_lock(&self->mutex);
     is_filling = self->is_filling;
-    self->is_left = true;
+    self->is_abandoned = true;
     pthread_mutex_unlock(&self->mutex);
     if (!is_filling)
         destroy(self);
@@ -91,15 +91,15 @@ feed_free(struct feed *self)
 static void
 fill(void *context)
 {
-    struct feed *self = context;
+    struct streamer *self = context;
     struct piece *next = &self->next;
 
     if (!next->at)
-        next->at = memory_large(self->room);
+        next->at = memory_large(self->capacity);
     next->length = 0;
-    while (next->length < self->room && self->state == GOES_ON) {
+    while (next->length < self->capacity && self->state == IS_RUNNING) {
         const ssize_t got = self->stream.more(&self->exchange->request, self->stream.context,
-            next->at + next->length, self->room - next->length);
+            next->at + next->length, self->capacity - next->length);
 
         if (got <= 0)
             self->state = got < 0 ? HAS_FAILED : HAS_ENDED;
@@ -113,35 +113,35 @@ fill(void *context)
 static void
 run_fill(struct job *job)
 {
-    struct feed *self = FEED_OF(job);
-    struct report untold;
-    bool is_left;
+    struct streamer *self = STREAMER_OF(job);
+    struct report ignored;
+    bool is_abandoned;
 
-    if (pass_check(&self->exchange->request, &untold) != DONE ||
-        !exchange_act(self->exchange, fill, self))
+    if (credential_check(&self->exchange->request, &ignored) != DONE ||
+        !exchange_with_session(self->exchange, fill, self))
         self->state = HAS_FAILED;
     pthread_mutex_lock(&self->mutex);
     self->is_filling = false;
-    is_left = self->is_left;
+    is_abandoned = self->is_abandoned;
     if (self->is_awaited)
         loop_resume(self->exchange->loop, self->exchange->connection);
     self->is_awaited = false;
     pthread_mutex_unlock(&self->mutex);
-    if (is_left)
+    if (is_abandoned)
         destroy(self);
 }
 
 void
-feed_begin(struct exchange *exchange)
+streamer_begin(struct exchange *exchange)
 {
-    struct feed *self = exchange->answer.feed;
+    struct streamer *self = exchange->answer.streamer;
 
     if (strcmp(exchange->request.method, "HEAD") == 0)
         return;
     self->is_filling = true;
     fill(self);
     self->is_filling = false;
-    if (self->is_left) /* an error answer of `more` has replaced this answer */
+    if (self->is_abandoned) /* an error answer of `more` has replaced this answer */
         destroy(self);
     else if (self->state == HAS_FAILED && self->next.length == 0)
         answer_error(&exchange->request, CAUSE_IO, NULL, "the content cannot be read");
@@ -151,14 +151,14 @@ feed_begin(struct exchange *exchange)
 
 /* The filled piece becomes ready, and a job fills the empty piece. */
 static void
-turn(struct feed *self)
+swap_pieces(struct streamer *self)
 {
     const struct piece emptied = self->ready;
 
     self->ready = self->next;
     self->next = (struct piece){ emptied.at, 0 };
     self->taken = 0;
-    if (self->state != GOES_ON || (self->stream.is_quick && self->ready.length > 0))
+    if (self->state != IS_RUNNING || (self->stream.is_quick && self->ready.length > 0))
         return;
     self->is_filling = true;
     self->job.run = run_fill;
@@ -167,36 +167,36 @@ turn(struct feed *self)
 
 /* 0: a job is needed. */
 static ssize_t
-take_quickly(struct feed *self, char *into, size_t room)
+take_quickly(struct streamer *self, char *into, size_t capacity)
 {
     ssize_t got;
 
-    if (!self->stream.is_quick || self->state != GOES_ON || self->next.length > 0 ||
-        !pass_is_sure(&self->exchange->request))
+    if (!self->stream.is_quick || self->state != IS_RUNNING || self->next.length > 0 ||
+        !credential_is_current(&self->exchange->request))
         return 0;
     free(self->ready.at);
     free(self->next.at);
     self->ready = self->next = (struct piece){ NULL, 0 };
     self->taken = 0;
-    got = self->stream.more(&self->exchange->request, self->stream.context, into, room);
+    got = self->stream.more(&self->exchange->request, self->stream.context, into, capacity);
     return got > 0 ? got : 0;
 }
 
 static ssize_t
-take(struct feed *self, char *into, size_t room)
+take(struct streamer *self, char *into, size_t capacity)
 {
     size_t left;
 
     if (self->taken == self->ready.length && !self->is_filling) {
-        const ssize_t got = take_quickly(self, into, room);
+        const ssize_t got = take_quickly(self, into, capacity);
 
         if (got > 0)
             return got;
-        turn(self);
+        swap_pieces(self);
     }
     left = self->ready.length - self->taken;
     if (left > 0) {
-        const size_t length = left < room ? left : room;
+        const size_t length = left < capacity ? left : capacity;
 
         memcpy(into, self->ready.at + self->taken, length);
         self->taken += length;
@@ -212,29 +212,30 @@ take(struct feed *self, char *into, size_t room)
 }
 
 static ssize_t
-on_take(void *context, uint64_t position, char *into, size_t room)
+on_take(void *context, uint64_t position, char *into, size_t capacity)
 {
-    struct feed *self = context;
+    struct streamer *self = context;
     ssize_t taken;
 
     (void) position;
     pthread_mutex_lock(&self->mutex);
-    taken = take(self, into, room);
+    taken = take(self, into, capacity);
     pthread_mutex_unlock(&self->mutex);
     return taken;
 }
 
 static void
-on_free(void *feed)
+on_free(void *streamer)
 {
-    feed_free(feed);
+    streamer_free(streamer);
 }
 
 struct MHD_Response *
-feed_response(struct feed *take_feed)
+streamer_response(struct streamer *take_streamer)
 {
-    const uint64_t size = take_feed->stream.size;
+    const uint64_t size = take_streamer->stream.size;
 
     return MHD_create_response_from_callback(size == KNARR_SIZE_UNKNOWN ? MHD_SIZE_UNKNOWN : size,
-        take_feed->stream.is_quick ? take_feed->room : BLOCK_BYTES, on_take, take_feed, on_free);
+        take_streamer->stream.is_quick ? take_streamer->capacity : BLOCK_BYTES, on_take,
+        take_streamer, on_free);
 }

@@ -27,10 +27,10 @@ exposition_metric(struct bytes *out, const char *name, const char *type, const c
 static void
 add_quoted(struct bytes *out, const char *value)
 {
-    json_t *sound = text_json(value);
+    json_t *valid = text_json(value);
 
     add(out, "\"");
-    for (const char *at = json_string_value(sound); *at; at++)
+    for (const char *at = json_string_value(valid); *at; at++)
         if (*at == '\n')
             add(out, "\\n");
         else if (*at == '"' || *at == '\\')
@@ -38,7 +38,7 @@ add_quoted(struct bytes *out, const char *value)
         else
             bytes_add(out, (struct view){ at, 1 });
     add(out, "\"");
-    json_decref(sound);
+    json_decref(valid);
 }
 
 void

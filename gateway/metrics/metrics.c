@@ -111,22 +111,22 @@ static const struct {
 };
 
 static double
-number_at(const struct knarr_backup_status *lag, size_t at)
+number_at(const struct knarr_backup_status *status, size_t at)
 {
-    const uint64_t number = *(const uint64_t *) ((const char *) lag + at);
+    const uint64_t number = *(const uint64_t *) ((const char *) status + at);
 
     return number == UINT64_MAX ? INFINITY : (double) number;
 }
 
 static void
-print_numbers(struct bytes *out, const struct watch_view *view)
+print_numbers(struct bytes *out, const struct monitor_view *view)
 {
     for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
         exposition_metric(out, numbers[n].name, numbers[n].type, numbers[n].help);
         for (size_t b = 0; b < view->count; b++)
             exposition_sample(out, numbers[n].name,
-                number_at(&view->backups[b]->lag, numbers[n].at) * numbers[n].unit,
-                numbers[n].label, view->backups[b]->lag.backup, NULL);
+                number_at(&view->backups[b]->status, numbers[n].at) * numbers[n].unit,
+                numbers[n].label, view->backups[b]->status.backup, NULL);
     }
 }
 
@@ -158,17 +158,17 @@ print_counters(struct bytes *out, const struct counters *counters)
 }
 
 static void
-print_states(struct bytes *out, const struct watch_view *view)
+print_states(struct bytes *out, const struct monitor_view *view)
 {
     static const char name[] = "knarr_backup_state";
 
     exposition_metric(out, name, "gauge", "1 for the present state of the backup.");
     for (size_t b = 0; b < view->count; b++)
         for (enum backup_state s = 0; s < BACKUP_STATES; s++) {
-            const struct knarr_backup_status *lag = &view->backups[b]->lag;
+            const struct knarr_backup_status *status = &view->backups[b]->status;
 
-            exposition_sample(out, name, strcmp(lag->state, backup_state_name(s)) == 0, "backup",
-                lag->backup, "kind", lag->kind, "state", backup_state_name(s), NULL);
+            exposition_sample(out, name, strcmp(status->state, backup_state_name(s)) == 0, "backup",
+                status->backup, "kind", status->kind, "state", backup_state_name(s), NULL);
         }
 }
 
@@ -200,7 +200,7 @@ print_health(struct bytes *out, const struct health *health)
 }
 
 static void
-print_findings(struct bytes *out, const struct watch_view *view)
+print_findings(struct bytes *out, const struct monitor_view *view)
 {
     static const char *const metrics[][2] = {
         { "knarr_place_well", "0: a problem has this location as its subject." },
@@ -208,64 +208,66 @@ print_findings(struct bytes *out, const struct watch_view *view)
         { "knarr_place_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
     };
-    const uint64_t primary[] = { health_is_well(&view->health, "primary"), view->tally.faults,
-        view->tally.scanned_s };
+    const uint64_t primary[] = { health_is_well(&view->health, "primary"),
+        view->primary_status.faults, view->primary_status.scanned_s };
 
     for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
         exposition_metric(out, metrics[m][0], "gauge", metrics[m][1]);
         exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
         for (size_t b = 0; b < view->count; b++) {
-            const struct knarr_backup_status *lag = &view->backups[b]->lag;
-            const uint64_t backup[] = { health_is_well(&view->health, lag->backup), lag->faults,
-                lag->scanned_s };
+            const struct knarr_backup_status *status = &view->backups[b]->status;
+            const uint64_t backup[] = { health_is_well(&view->health, status->backup),
+                status->faults, status->scanned_s };
 
-            exposition_sample(out, metrics[m][0], (double) backup[m], "place", lag->backup, NULL);
+            exposition_sample(out, metrics[m][0], (double) backup[m], "place", status->backup,
+                NULL);
         }
     }
 }
 
 static void
-print_reads(struct bytes *out, const struct watch_view *view)
+print_reads(struct bytes *out, const struct monitor_view *view)
 {
     static const char by_backup[] = "knarr_backup_reads_total", by_source[] = "knarr_reads_total";
-    const struct knarr_primary_status *tally = &view->tally;
+    const struct knarr_primary_status *primary_status = &view->primary_status;
 
     exposition_metric(out, by_backup, "counter", "Reads that the backup was asked for.");
     for (size_t b = 0; b < view->count; b++)
         for (size_t r = 0; r < sizeof reads / sizeof *reads; r++)
-            exposition_sample(out, by_backup, number_at(&view->backups[b]->lag, reads[r].at),
-                "backup", view->backups[b]->lag.backup, "result", reads[r].result, NULL);
+            exposition_sample(out, by_backup, number_at(&view->backups[b]->status, reads[r].at),
+                "backup", view->backups[b]->status.backup, "result", reads[r].result, NULL);
     exposition_metric(out, by_source, "counter", "Reads, by the location that has answered.");
-    exposition_sample(out, by_source, (double) tally->cache, "source", "cache", NULL);
-    exposition_sample(out, by_source, (double) tally->backup, "source", "backup", NULL);
-    exposition_sample(out, by_source, (double) tally->primary, "source", "primary", NULL);
-    exposition_sample(out, by_source, (double) tally->redirect, "source", "redirect", NULL);
-    exposition_sample(out, by_source, (double) tally->misses, "source", "none", NULL);
+    exposition_sample(out, by_source, (double) primary_status->cache, "source", "cache", NULL);
+    exposition_sample(out, by_source, (double) primary_status->backup, "source", "backup", NULL);
+    exposition_sample(out, by_source, (double) primary_status->primary, "source", "primary", NULL);
+    exposition_sample(out, by_source, (double) primary_status->redirect, "source", "redirect",
+        NULL);
+    exposition_sample(out, by_source, (double) primary_status->misses, "source", "none", NULL);
 }
 
 static void
-print_room(struct bytes *out, const char *name, const char *place, const struct room *room,
+print_space(struct bytes *out, const char *name, const char *place, const struct space *space,
     double bytes)
 {
-    if (room->total_bytes > 0)
+    if (space->total_bytes > 0)
         exposition_sample(out, name, bytes, "place", place, NULL);
 }
 
 static void
-print_rooms(struct bytes *out, const struct watch_view *view)
+print_spaces(struct bytes *out, const struct monitor_view *view)
 {
     static const char left[] = "knarr_place_free_bytes", size[] = "knarr_place_size_bytes";
 
     exposition_metric(out, left, "gauge", "Space that is left on a local disk.");
-    print_room(out, left, "primary", view->primary, (double) view->primary->free_bytes);
+    print_space(out, left, "primary", view->primary, (double) view->primary->free_bytes);
     for (size_t b = 0; b < view->count; b++)
-        print_room(out, left, view->backups[b]->lag.backup, view->backups[b]->room,
-            (double) view->backups[b]->room->free_bytes);
+        print_space(out, left, view->backups[b]->status.backup, view->backups[b]->space,
+            (double) view->backups[b]->space->free_bytes);
     exposition_metric(out, size, "gauge", "Size of the file system of a local directory.");
-    print_room(out, size, "primary", view->primary, (double) view->primary->total_bytes);
+    print_space(out, size, "primary", view->primary, (double) view->primary->total_bytes);
     for (size_t b = 0; b < view->count; b++)
-        print_room(out, size, view->backups[b]->lag.backup, view->backups[b]->room,
-            (double) view->backups[b]->room->total_bytes);
+        print_space(out, size, view->backups[b]->status.backup, view->backups[b]->space,
+            (double) view->backups[b]->space->total_bytes);
 }
 
 static void
@@ -287,20 +289,20 @@ print_gateway(struct bytes *out, bool is_up)
 void
 metrics(struct request *request)
 {
-    const struct watch_view *view = watch_open(request->gateway->watch);
+    const struct monitor_view *view = monitor_lock(request->gateway->monitor);
     struct bytes out = { NULL, 0, 0 };
     const bool is_up = view->is_up;
 
     if (is_up) {
         print_states(&out, view);
-        print_health(&out, watch_health(view, request->identity.role == ROLE_ROOT));
+        print_health(&out, monitor_health(view, request->identity.role == ROLE_ROOT));
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);
         print_counters(&out, &view->counters);
-        print_rooms(&out, view);
+        print_spaces(&out, view);
     }
-    watch_close(request->gateway->watch);
+    monitor_unlock(request->gateway->monitor);
     print_gateway(&out, is_up);
     answer_bytes(request, 200, "text/plain; version=0.0.4; charset=utf-8", &out);
 }

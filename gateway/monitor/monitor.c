@@ -4,7 +4,7 @@
 #include "base/health/assess.h"
 #include "base/memory.h"
 #include "client/backups/health.h"
-#include "gateway/monitor/scan.h"
+#include "gateway/monitor/page_scan.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -12,71 +12,71 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ANSWER_MS = 5000, ROOM_POINTS = 5 };
+enum { ANSWER_MS = 5000, SAMPLES_PER_SPACE_CHECK = 5 };
 
-struct watch {
+struct monitor {
     const struct conf *conf;
     struct knarr_identity identity;
     struct jobs *jobs;
     pthread_mutex_t mutex; /* protects the members below */
-    struct watch_view view;
+    struct monitor_view view;
     char server[64];
     struct health ready_health; /* the verdict with ready_max_lag_s */
-    struct watched *backups[BACKUPS_MAX];
-    struct room primary, rooms[BACKUPS_MAX]; /* in the order of the configuration */
+    struct monitored_backup *backups[BACKUPS_MAX];
+    struct space primary, spaces[BACKUPS_MAX]; /* in the order of the configuration */
 };
 
 /* ---- the server's answer ----------------------------------------------------------------- */
 
-struct answer { /* to one request */
-    struct knarr_primary_status tally;
+struct server_state { /* to one request */
+    struct knarr_primary_status primary_status;
     struct health health, ready_health;
     struct counters counters;
-    struct knarr_backup_status lags[BACKUPS_MAX];
+    struct knarr_backup_status statuses[BACKUPS_MAX];
     size_t count;
 };
 
 static const char *
-own(const char *text)
+copy_text(const char *text)
 {
     return memory_copy(text, strlen(text));
 }
 
 static bool
-on_primary_status(void *context, const struct knarr_primary_status *tally)
+on_primary_status(void *context, const struct knarr_primary_status *primary_status)
 {
-    struct answer *answer = context;
+    struct server_state *answer = context;
 
-    answer->tally = *tally;
+    answer->primary_status = *primary_status;
     return true;
 }
 
 static void
-lag_fini(struct knarr_backup_status *lag)
+backup_status_fini(struct knarr_backup_status *status)
 {
-    free((char *) lag->backup);
-    free((char *) lag->kind);
-    free((char *) lag->address);
-    free((char *) lag->state);
-    free((char *) lag->oldest_uri);
-    free((char *) lag->reason);
-    free((char *) lag->gap);
+    free((char *) status->backup);
+    free((char *) status->kind);
+    free((char *) status->address);
+    free((char *) status->state);
+    free((char *) status->oldest_uri);
+    free((char *) status->reason);
+    free((char *) status->gap);
 }
 
 static bool
-on_lag(void *context, const struct knarr_backup_status *lag)
+on_backup_status(void *context, const struct knarr_backup_status *status)
 {
-    struct answer *answer = context;
-    struct knarr_backup_status *kept = &answer->lags[answer->count];
+    struct server_state *answer = context;
+    struct knarr_backup_status *copy = &answer->statuses[answer->count];
 
-    *kept = *lag;
-    kept->backup = own(lag->backup);
-    kept->kind = own(lag->kind);
-    kept->address = own(lag->address);
-    kept->state = own(lag->state);
-    kept->oldest_uri = own(lag->oldest_uri);
-    kept->gap = own(lag->gap);
-    kept->reason = own(lag->reason);
+    *copy = *status;
+    copy->backup = copy_text(status->backup);
+    copy->kind = copy_text(status->kind);
+    copy->address = copy_text(status->address);
+    copy->state = copy_text(status->state);
+    copy->oldest_uri = copy_text(status->oldest_uri);
+    copy->gap = copy_text(status->gap);
+    copy->reason = copy_text(status->reason);
     return ++answer->count < BACKUPS_MAX;
 }
 
@@ -86,8 +86,8 @@ on_counter(void *context, const struct knarr_counter *counter)
     struct counters *self = context;
 
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
-    self->at[self->count++] = (struct knarr_counter){ own(counter->name), own(counter->subject),
-        own(counter->outcome), counter->value };
+    self->at[self->count++] = (struct knarr_counter){ copy_text(counter->name),
+        copy_text(counter->subject), copy_text(counter->outcome), counter->value };
     return true;
 }
 
@@ -115,56 +115,57 @@ ask_counters(struct knarr *knarr)
 
 /* ---- the state for requests -------------------------------------------------------------- */
 
-static const struct room *
-find_room(const struct watch *self, const char *backup)
+static const struct space *
+find_space(const struct monitor *self, const char *backup)
 {
-    static const struct room unknown;
+    static const struct space unknown;
 
     for (size_t i = 0; i < self->conf->backup_count; i++)
         if (strcmp(self->conf->backups[i].name, backup) == 0)
-            return &self->rooms[i];
+            return &self->spaces[i];
     return &unknown;
 }
 
-static struct watched *
-find(struct watch *self, const char *backup)
+static struct monitored_backup *
+find_or_add_backup(struct monitor *self, const char *backup)
 {
     for (size_t i = 0; i < self->view.count; i++)
-        if (strcmp(self->backups[i]->lag.backup, backup) == 0)
+        if (strcmp(self->backups[i]->status.backup, backup) == 0)
             return self->backups[i];
     if (self->view.count == BACKUPS_MAX)
         return NULL;
-    self->backups[self->view.count] = memory_new(sizeof(struct watched));
-    self->backups[self->view.count]->room = find_room(self, backup);
+    self->backups[self->view.count] = memory_new(sizeof(struct monitored_backup));
+    self->backups[self->view.count]->space = find_space(self, backup);
     return self->backups[self->view.count++];
 }
 
 /* A new backup lacks only old files, which counts as no lag. */
 static void
-keep(struct watch *self, struct knarr_backup_status *take_lag)
+record_status(struct monitor *self, struct knarr_backup_status *take_status)
 {
-    struct watched *backup = find(self, take_lag->backup);
-    const bool is_new = strcmp(take_lag->state, "filling") == 0;
-    const struct point point = { clock_ms(), is_new ? 0 : take_lag->lag_ms, take_lag->pending,
-        take_lag->pending_bytes, take_lag->applied };
+    struct monitored_backup *backup = find_or_add_backup(self, take_status->backup);
+    const bool is_new = strcmp(take_status->state, "filling") == 0;
+    const struct sample sample = { clock_ms(), is_new ? 0 : take_status->lag_ms,
+        take_status->pending, take_status->pending_bytes, take_status->applied };
 
     if (!backup) {
-        lag_fini(take_lag);
+        backup_status_fini(take_status);
         return;
     }
-    lag_fini(&backup->lag);
-    backup->lag = *take_lag;
-    points_add(&backup->points, &point);
+    backup_status_fini(&backup->status);
+    backup->status = *take_status;
+    samples_add(&backup->samples, &sample);
 }
 
 /* Asks the server for all parts of the answer. The result tells of the first failure. */
 static void
-ask_server(const struct watch *self, struct knarr *knarr, struct answer *answer,
+ask_server(const struct monitor *self, struct knarr *knarr, struct server_state *answer,
     struct knarr_result *result)
 {
     const uint64_t ready_lag_ms = self->conf->settings.ready_max_lag_s * 1000;
 
-    if (knarr_status(knarr, NULL, on_primary_status, on_lag, NULL, answer, result) != KNARR_DONE)
+    if (knarr_status(knarr, NULL, on_primary_status, on_backup_status, NULL, answer, result) !=
+        KNARR_DONE)
         return;
     if (ready_lag_ms > 0 &&
         health_fetch(knarr, ready_lag_ms, &answer->ready_health, result) != KNARR_DONE)
@@ -174,9 +175,9 @@ ask_server(const struct watch *self, struct knarr *knarr, struct answer *answer,
 }
 
 static void
-look(struct watch *self, struct knarr **knarr)
+refresh(struct monitor *self, struct knarr **knarr)
 {
-    struct answer answer = { .count = 0 };
+    struct server_state answer = { .count = 0 };
     struct knarr_result result = { .outcome = KNARR_RETRY };
 
     if (!*knarr)
@@ -197,20 +198,20 @@ look(struct watch *self, struct knarr **knarr)
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
     if (self->view.is_up) {
         snprintf(self->server, sizeof self->server, "%s", knarr_server(*knarr));
-        self->view.tally = answer.tally;
+        self->view.primary_status = answer.primary_status;
     }
     for (size_t i = 0; i < answer.count; i++)
-        keep(self, &answer.lags[i]);
+        record_status(self, &answer.statuses[i]);
     pthread_mutex_unlock(&self->mutex);
     knarr_result_clear(&result);
 }
 
 static void
-ask_rooms(struct watch *self)
+refresh_spaces(struct monitor *self)
 {
-    room_ask(&self->primary, self->jobs);
+    space_refresh(&self->primary, self->jobs);
     for (size_t i = 0; i < self->conf->backup_count; i++)
-        room_ask(&self->rooms[i], self->jobs);
+        space_refresh(&self->spaces[i], self->jobs);
 }
 
 /* ---- the thread -------------------------------------------------------------------------- */
@@ -225,45 +226,45 @@ sleep_until(uint64_t due_ms)
 }
 
 static void *
-work(void *context)
+run_thread(void *context)
 {
-    struct watch *self = context;
+    struct monitor *self = context;
     struct knarr *knarr = NULL;
 
-    for (size_t turn = 0;; turn++) {
-        const uint64_t due_ms = clock_ms() + POINT_MS;
+    for (size_t round = 0;; round++) {
+        const uint64_t due_ms = clock_ms() + SAMPLE_MS;
 
-        if (turn % ROOM_POINTS == 0)
-            ask_rooms(self);
+        if (round % SAMPLES_PER_SPACE_CHECK == 0)
+            refresh_spaces(self);
         if (knarr)
-            scan_follow(knarr);
-        look(self, &knarr);
+            page_scan_poll(knarr);
+        refresh(self, &knarr);
         sleep_until(due_ms);
     }
     return NULL;
 }
 
-struct watch *
-watch_start(const struct conf *conf, const struct knarr_identity *identity, struct jobs *jobs)
+struct monitor *
+monitor_start(const struct conf *conf, const struct knarr_identity *identity, struct jobs *jobs)
 {
-    struct watch *self = memory_new(sizeof *self);
+    struct monitor *self = memory_new(sizeof *self);
     pthread_t thread;
 
     self->conf = conf;
     self->identity = *identity;
     self->identity.timeout_ms = ANSWER_MS;
     self->jobs = jobs;
-    self->view = (struct watch_view){ .health = health_assess(&(struct health_facts){
-                                          .no_answer = "no request has ended yet" }),
+    self->view = (struct monitor_view){ .health = health_assess(&(struct health_facts){
+                                            .no_answer = "no request has ended yet" }),
         .server = self->server,
         .primary = &self->primary,
         .backups = self->backups };
     self->view.redacted = health_redact(&self->view.health);
-    room_init(&self->primary, &conf->primary);
+    space_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)
-        room_init(&self->rooms[i], &conf->backups[i]);
+        space_init(&self->spaces[i], &conf->backups[i]);
     pthread_mutex_init(&self->mutex, NULL);
-    if (pthread_create(&thread, NULL, work, self) != 0)
+    if (pthread_create(&thread, NULL, run_thread, self) != 0)
         memory_exhausted();
     pthread_detach(thread);
     return self;
@@ -271,42 +272,42 @@ watch_start(const struct conf *conf, const struct knarr_identity *identity, stru
 
 /* ---- access ------------------------------------------------------------------------------ */
 
-const struct watch_view *
-watch_open(struct watch *self)
+const struct monitor_view *
+monitor_lock(struct monitor *self)
 {
     pthread_mutex_lock(&self->mutex);
     return &self->view;
 }
 
 void
-watch_close(struct watch *self)
+monitor_unlock(struct monitor *self)
 {
     pthread_mutex_unlock(&self->mutex);
 }
 
 const struct health *
-watch_health(const struct watch_view *view, bool is_operator)
+monitor_health(const struct monitor_view *view, bool is_operator)
 {
     return is_operator ? &view->health : &view->redacted;
 }
 
 bool
-watch_is_late(struct watch *self, char reason[REPORT_TEXT_BYTES])
+monitor_is_late(struct monitor *self, char reason[REPORT_TEXT_BYTES])
 {
     const uint64_t max_lag_ms = self->conf->settings.ready_max_lag_s * 1000;
-    const struct watch_view *view = watch_open(self);
+    const struct monitor_view *view = monitor_lock(self);
     bool is_late = false;
 
     for (size_t i = 0; i < view->count && max_lag_ms > 0 && !is_late; i++) {
-        const struct knarr_backup_status *lag = &view->backups[i]->lag;
+        const struct knarr_backup_status *status = &view->backups[i]->status;
 
-        is_late = lag->lag_ms > max_lag_ms && strcmp(lag->state, "filling") != 0 &&
-            !health_is_well(&self->ready_health, lag->backup);
+        is_late = status->lag_ms > max_lag_ms && strcmp(status->state, "filling") != 0 &&
+            !health_is_well(&self->ready_health, status->backup);
         if (is_late)
             snprintf(reason, REPORT_TEXT_BYTES,
-                "backup '%s' has lacked changes for %" PRIu64 " s%s%s", lag->backup,
-                lag->lag_ms / 1000, *lag->reason ? ": " : "", lag->reason);
+                "backup '%s' has lacked changes for %" PRIu64 " s%s%s", status->backup,
+                status->lag_ms / 1000, *status->reason ? ": " : "", status->reason);
     }
-    watch_close(self);
+    monitor_unlock(self);
     return is_late;
 }

@@ -13,15 +13,15 @@
 #include "base/health/health.h"
 #include "client/knarr.h"
 #include "conf/conf.h"
-#include "gateway/monitor/pace.h"
-#include "gateway/monitor/room.h"
+#include "gateway/monitor/samples.h"
+#include "gateway/monitor/space.h"
 
-struct watch;
+struct monitor;
 
-struct watched { /* one backup */
-    struct knarr_backup_status lag;
-    const struct room *room;
-    struct points points;
+struct monitored_backup { /* one backup */
+    struct knarr_backup_status status;
+    const struct space *space;
+    struct samples samples;
 };
 
 struct counters {
@@ -29,29 +29,29 @@ struct counters {
     size_t count;
 };
 
-struct watch_view {
+struct monitor_view {
     bool is_up;             /* the server has answered the last request */
     const char *server;     /* the server's program and version, or "" */
     struct health health;   /* the verdict, also if the server is not up */
     struct health redacted; /* the same, without the names of files */
-    struct knarr_primary_status tally;
+    struct knarr_primary_status primary_status;
     struct counters counters; /* empty if the server has not told them */
-    const struct room *primary;
-    struct watched *const *backups; /* from the last answer, if the server is not up */
+    const struct space *primary;
+    struct monitored_backup *const *backups; /* from the last answer, if the server is not up */
     size_t count;
 };
 
 /* The thread ends with the process. */
-struct watch *watch_start(const struct conf *, const struct knarr_identity *, struct jobs *);
+struct monitor *monitor_start(const struct conf *, const struct knarr_identity *, struct jobs *);
 
 /* Locks the last answer until watch_close(): do not block before that call. */
-const struct watch_view *watch_open(struct watch *);
-void watch_close(struct watch *);
+const struct monitor_view *monitor_lock(struct monitor *);
+void monitor_unlock(struct monitor *);
 
 /* The verdict for a user. Only the operator sees the names of all accounts. */
-const struct health *watch_health(const struct watch_view *, bool is_operator);
+const struct health *monitor_health(const struct monitor_view *, bool is_operator);
 
 /* True if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup. */
-bool watch_is_late(struct watch *, char reason[REPORT_TEXT_BYTES]);
+bool monitor_is_late(struct monitor *, char reason[REPORT_TEXT_BYTES]);
 
 #endif

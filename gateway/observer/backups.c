@@ -5,7 +5,7 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/monitor/scan.h"
+#include "gateway/monitor/page_scan.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
@@ -15,37 +15,37 @@
 enum {
     HISTORY_STEP = 5, /* points in one step: 10 s */
     FAILURES_MAX = 100,
-    FINDINGS_MAX = 10000,   /* with the findings of other users */
-    LOOKED_AT_MAX = 200000, /* the server also lists files without a failure */
+    FINDINGS_MAX = 10000,  /* with the findings of other users */
+    EXAMINED_MAX = 200000, /* the server also lists files without a failure */
 };
 
 /* ---- now --------------------------------------------------------------------------------- */
 
 static json_t *
-room_json(const struct room *room)
+space_json(const struct space *space)
 {
-    const json_int_t total = (json_int_t) room->total_bytes;
+    const json_int_t total = (json_int_t) space->total_bytes;
 
     return total == 0 ? json_null()
-                      : json_pack("{s:I, s:I}", "free_bytes", (json_int_t) room->free_bytes,
+                      : json_pack("{s:I, s:I}", "free_bytes", (json_int_t) space->free_bytes,
                             "total_bytes", total);
 }
 
 static json_t *
-seconds(double value)
+seconds_json(double value)
 {
     return value < 0 ? json_null() : json_real(value);
 }
 
 static json_t *
-numbers(const struct knarr_backup_status *lag)
+counts_json(const struct knarr_backup_status *status)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
-        (json_int_t) lag->pending, "pending_bytes", (json_int_t) lag->pending_bytes, "older",
-        (json_int_t) lag->older, "quarantined", (json_int_t) lag->quarantined, "dead",
-        (json_int_t) lag->dead, "held", (json_int_t) lag->held, "missing",
-        (json_int_t) lag->missing, "set_aside", (json_int_t) lag->set_aside, "left_out",
-        (json_int_t) lag->left_out);
+        (json_int_t) status->pending, "pending_bytes", (json_int_t) status->pending_bytes, "older",
+        (json_int_t) status->older, "quarantined", (json_int_t) status->quarantined, "dead",
+        (json_int_t) status->dead, "held", (json_int_t) status->held, "missing",
+        (json_int_t) status->missing, "set_aside", (json_int_t) status->set_aside, "left_out",
+        (json_int_t) status->left_out);
 }
 
 /* The address of a bucket may have a password before an '@'. */
@@ -59,28 +59,28 @@ address_json(const struct conf_backend *backend)
 
 /* The oldest change may belong to any account, so only the role root sees URI and reason. */
 static json_t *
-backup_json(const struct watched *backup, const struct health *health, enum role role)
+backup_json(const struct monitored_backup *backup, const struct health *health, enum role role)
 {
-    const struct knarr_backup_status *lag = &backup->lag;
-    const struct pace pace = points_pace(&backup->points);
-    json_t *json = numbers(lag);
+    const struct knarr_backup_status *status = &backup->status;
+    const struct rate rate = samples_rate(&backup->samples);
+    json_t *json = counts_json(status);
 
     json_object_update_new(json,
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
-            text_json(lag->backup), "kind", lag->kind, "state", lag->state, "is_well",
-            health_is_well(health, lag->backup), "lag_s", (double) lag->lag_ms / 1000, "reason",
-            text_json(role == ROLE_ROOT ? lag->reason : ""), "oldest_uri",
-            text_json(role == ROLE_ROOT ? lag->oldest_uri : ""), "next_try_s",
-            (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
-            pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
-            room_json(backup->room)));
-    json_object_set_new(json, "is_paused", json_boolean(lag->is_paused));
-    json_object_set_new(json, "faults", json_integer((json_int_t) lag->faults));
+            text_json(status->backup), "kind", status->kind, "state", status->state, "is_well",
+            health_is_well(health, status->backup), "lag_s", (double) status->lag_ms / 1000,
+            "reason", text_json(role == ROLE_ROOT ? status->reason : ""), "oldest_uri",
+            text_json(role == ROLE_ROOT ? status->oldest_uri : ""), "next_try_s",
+            (double) status->probe_ms / 1000, "changes_per_s", rate.changes_per_s, "bytes_per_s",
+            rate.bytes_per_s, "ends_in_s", seconds_json(rate.ends_in_s), "room",
+            space_json(backup->space)));
+    json_object_set_new(json, "is_paused", json_boolean(status->is_paused));
+    json_object_set_new(json, "faults", json_integer((json_int_t) status->faults));
     json_object_update_new(json,
         json_pack("{s:o, s:I, s:I, s:I}", "whole_s",
-            seconds(lag->whole_ms == UINT64_MAX ? -1 : (double) lag->whole_ms / 1000), "scanned_s",
-            (json_int_t) lag->scanned_s, "keep_days", (json_int_t) lag->keep_days, "versions_bytes",
-            (json_int_t) lag->versions_bytes));
+            seconds_json(status->whole_ms == UINT64_MAX ? -1 : (double) status->whole_ms / 1000),
+            "scanned_s", (json_int_t) status->scanned_s, "keep_days",
+            (json_int_t) status->keep_days, "versions_bytes", (json_int_t) status->versions_bytes));
     return json;
 }
 
@@ -111,17 +111,17 @@ has_rules(const struct conf *conf)
 
 /* Facts about the machine and about all accounts. */
 static json_t *
-admin_json(const struct conf *conf, const struct watch_view *view)
+admin_json(const struct conf *conf, const struct monitor_view *view)
 {
     json_t *addresses = json_pack("{s:o}", "primary", address_json(&conf->primary));
-    json_t *json = json_pack("{s:o, s:o}", "addresses", addresses, "scan", scan_json());
+    json_t *json = json_pack("{s:o, s:o}", "addresses", addresses, "scan", page_scan_json());
 
     for (size_t i = 0; i < conf->backup_count; i++)
         json_object_set_new(addresses, conf->backups[i].name, address_json(&conf->backups[i]));
     for (size_t i = 0; i < view->count; i++)
-        if (*view->backups[i]->lag.address)
-            json_object_set_new(addresses, view->backups[i]->lag.backup,
-                text_json(view->backups[i]->lag.address));
+        if (*view->backups[i]->status.address)
+            json_object_set_new(addresses, view->backups[i]->status.backup,
+                text_json(view->backups[i]->status.address));
     for (size_t i = 0; i < view->counters.count; i++)
         if (is_among(view->counters.at[i].name, "files file_bytes"))
             json_object_set_new(json, view->counters.at[i].name,
@@ -132,7 +132,7 @@ admin_json(const struct conf *conf, const struct watch_view *view)
 void
 observer_backups(struct request *request)
 {
-    const struct watch_view *view = watch_open(request->gateway->watch);
+    const struct monitor_view *view = monitor_lock(request->gateway->monitor);
     json_t *backups = json_array(), *all;
 
     for (size_t i = 0; i < view->count; i++)
@@ -140,13 +140,15 @@ observer_backups(struct request *request)
             backup_json(view->backups[i], &view->health, request->identity.role));
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
         has_rules(request->gateway->conf), "health",
-        health_json(watch_health(view, request->identity.role == ROLE_ROOT)), "server",
-        view->server, "primary", room_json(view->primary), "backups", backups);
-    json_object_set_new(all, "primary_faults", json_integer((json_int_t) view->tally.faults));
-    json_object_set_new(all, "primary_scanned_s", json_integer((json_int_t) view->tally.scanned_s));
+        health_json(monitor_health(view, request->identity.role == ROLE_ROOT)), "server",
+        view->server, "primary", space_json(view->primary), "backups", backups);
+    json_object_set_new(all, "primary_faults",
+        json_integer((json_int_t) view->primary_status.faults));
+    json_object_set_new(all, "primary_scanned_s",
+        json_integer((json_int_t) view->primary_status.scanned_s));
     if (request->identity.role >= ROLE_ADMIN)
         json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
-    watch_close(request->gateway->watch);
+    monitor_unlock(request->gateway->monitor);
     answer_result(request, all);
 }
 
@@ -154,20 +156,20 @@ observer_backups(struct request *request)
 
 /* Steps begin at fixed points, so the chart does not flicker between two answers. */
 static json_t *
-history_of(const struct points *points)
+history_of(const struct samples *samples)
 {
     json_t *lag_s = json_array(), *copied = json_array();
-    size_t back = points->count % HISTORY_STEP;
+    size_t back = samples->count % HISTORY_STEP;
 
-    for (const struct point *first; (first = points_back(points, back + HISTORY_STEP));
+    for (const struct sample *first; (first = samples_back(samples, back + HISTORY_STEP));
          back += HISTORY_STEP) {
-        const struct point *last = points_back(points, back);
-        uint64_t most_ms = 0;
+        const struct sample *last = samples_back(samples, back);
+        uint64_t max_ms = 0;
 
         for (size_t i = 0; i < HISTORY_STEP; i++)
-            if (points_back(points, back + i)->lag_ms > most_ms)
-                most_ms = points_back(points, back + i)->lag_ms;
-        json_array_append_new(lag_s, json_real((double) most_ms / 1000));
+            if (samples_back(samples, back + i)->lag_ms > max_ms)
+                max_ms = samples_back(samples, back + i)->lag_ms;
+        json_array_append_new(lag_s, json_real((double) max_ms / 1000));
         json_array_append_new(copied, json_integer((json_int_t) (last->applied - first->applied)));
     }
     return json_pack("{s:o, s:o}", "lag_s", lag_s, "copied", copied);
@@ -176,15 +178,15 @@ history_of(const struct points *points)
 void
 observer_history(struct request *request)
 {
-    const struct watch_view *view = watch_open(request->gateway->watch);
+    const struct monitor_view *view = monitor_lock(request->gateway->monitor);
     json_t *backups = json_object();
 
     for (size_t i = 0; i < view->count; i++)
-        json_object_set_new_nocheck(backups, view->backups[i]->lag.backup,
-            history_of(&view->backups[i]->points));
-    watch_close(request->gateway->watch);
+        json_object_set_new_nocheck(backups, view->backups[i]->status.backup,
+            history_of(&view->backups[i]->samples));
+    monitor_unlock(request->gateway->monitor);
     answer_result(request,
-        json_pack("{s:i, s:o}", "step_s", HISTORY_STEP * POINT_MS / 1000, "backups", backups));
+        json_pack("{s:i, s:o}", "step_s", HISTORY_STEP * SAMPLE_MS / 1000, "backups", backups));
 }
 
 /* ---- failures ---------------------------------------------------------------------------- */
@@ -192,21 +194,21 @@ observer_history(struct request *request)
 struct failures {
     const struct request *request;
     json_t *list;
-    size_t looked_at;
+    size_t examined;
 };
 
 static bool
-add_failure(void *context, const struct knarr_path_status *target)
+add_failure(void *context, const struct knarr_path_status *copy)
 {
     struct failures *self = context;
 
-    if (!target->in_sync && *target->reason && !*target->excluded &&
-        (self->request->identity.role >= ROLE_ADMIN || access_shows(self->request, target->uri)))
+    if (!copy->in_sync && *copy->reason && !*copy->excluded &&
+        (self->request->identity.role >= ROLE_ADMIN || access_shows(self->request, copy->uri)))
         json_array_append_new(self->list,
-            json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(target->uri), "backup",
-                text_json(target->backup), "reason", text_json(target->reason), "failures",
-                (json_int_t) target->failures));
-    return json_array_size(self->list) < FAILURES_MAX && ++self->looked_at < LOOKED_AT_MAX;
+            json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(copy->uri), "backup",
+                text_json(copy->backup), "reason", text_json(copy->reason), "failures",
+                (json_int_t) copy->failures));
+    return json_array_size(self->list) < FAILURES_MAX && ++self->examined < EXAMINED_MAX;
 }
 
 void
@@ -233,7 +235,7 @@ add_finding(void *context, const struct knarr_finding *finding)
         json_array_append_new(self->list,
             json_pack("{s:o, s:s, s:s}", "uri", text_json(finding->uri), "kind", finding->kind,
                 "code", finding->code));
-    return json_array_size(self->list) < FAILURES_MAX && ++self->looked_at < FINDINGS_MAX;
+    return json_array_size(self->list) < FAILURES_MAX && ++self->examined < FINDINGS_MAX;
 }
 
 void

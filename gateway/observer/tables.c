@@ -45,18 +45,19 @@ add_row(struct bytes *out, const char *name, const char *state, const struct tot
 }
 
 static struct totals
-split(const struct knarr_backup_status *lag)
+totals_of(const struct knarr_backup_status *status)
 {
-    const uint64_t refused = lag->quarantined + lag->dead;
-    const uint64_t others = lag->pending > refused ? lag->pending - refused : 0;
-    const bool waits = strcmp(lag->state, "down") == 0 || strcmp(lag->state, "stalled") == 0 ||
-        strcmp(lag->state, "paused") == 0 || lag_is_away(lag);
+    const uint64_t refused = status->quarantined + status->dead;
+    const uint64_t others = status->pending > refused ? status->pending - refused : 0;
+    const bool waits = strcmp(status->state, "down") == 0 ||
+        strcmp(status->state, "stalled") == 0 || strcmp(status->state, "paused") == 0 ||
+        lag_is_away(status);
 
-    return (struct totals){ waits ? others : 0, waits ? 0 : others, refused, lag->lag_ms };
+    return (struct totals){ waits ? others : 0, waits ? 0 : others, refused, status->lag_ms };
 }
 
 static json_t *
-queue_text(const struct watch_view *view)
+queue_text(const struct monitor_view *view)
 {
     struct bytes out = { NULL, 0, 0 };
     struct totals sum = { 0 };
@@ -66,10 +67,10 @@ queue_text(const struct watch_view *view)
         memory_print(LINE "| %-20s | %-8s | %10s | %11s | %10s | %8s |\n" LINE, "Backup", "State",
             "Pending", "In Progress", "Errors", "Lag"));
     for (size_t i = 0; i < view->count; i++) {
-        const struct knarr_backup_status *lag = &view->backups[i]->lag;
-        const struct totals row = split(lag);
+        const struct knarr_backup_status *status = &view->backups[i]->status;
+        const struct totals row = totals_of(status);
 
-        add_row(&out, lag->backup, lag->state, &row);
+        add_row(&out, status->backup, status->state, &row);
         sum.waiting += row.waiting;
         sum.working += row.working;
         sum.refused += row.refused;
@@ -92,7 +93,7 @@ component(const char *name, bool is_well, json_t *take_status)
 }
 
 static json_t *
-print(char *take_text)
+take_as_json(char *take_text)
 {
     json_t *text = text_json(take_text);
 
@@ -101,32 +102,32 @@ print(char *take_text)
 }
 
 static json_t *
-backup_text(const struct knarr_backup_status *lag)
+backup_text(const struct knarr_backup_status *status)
 {
-    return print(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s",
-        lag->backup, lag->state, lag->pending, lag->lag_ms / 1000));
+    return take_as_json(memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s",
+        status->backup, status->state, status->pending, status->lag_ms / 1000));
 }
 
 static json_t *
-components(const struct request *request, const struct watch_view *view, json_t *errors)
+components(const struct request *request, const struct monitor_view *view, json_t *errors)
 {
     json_t *all = json_object();
-    const struct health *health = watch_health(view, request->identity.role == ROLE_ROOT);
+    const struct health *health = monitor_health(view, request->identity.role == ROLE_ROOT);
 
     for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
         json_array_append_new(errors,
-            print(memory_print("%s (%s)", health->items[i].text, health->items[i].remedy)));
+            take_as_json(memory_print("%s (%s)", health->items[i].text, health->items[i].remedy)));
     for (size_t i = 0; i < view->count; i++) {
-        const struct knarr_backup_status *lag = &view->backups[i]->lag;
+        const struct knarr_backup_status *status = &view->backups[i]->status;
 
-        json_object_set_new_nocheck(all, lag->backup,
-            component(lag->backup, health_is_well(health, lag->backup), backup_text(lag)));
+        json_object_set_new_nocheck(all, status->backup,
+            component(status->backup, health_is_well(health, status->backup), backup_text(status)));
     }
     json_object_set_new(all, "queue",
         component("queue", json_array_size(errors) == 0, queue_text(view)));
     json_object_set_new(all, "filesystem",
         component("filesystem", view->is_up,
-            print(memory_print("Mount: %s", request->gateway->conf->primary.place))));
+            take_as_json(memory_print("Mount: %s", request->gateway->conf->primary.place))));
     json_object_set_new(all, "lock", component("lock", true, json_string("No active locks")));
     return all;
 }
@@ -134,10 +135,10 @@ components(const struct request *request, const struct watch_view *view, json_t 
 void
 observer_system(struct request *request)
 {
-    const struct watch_view *view = watch_open(request->gateway->watch);
+    const struct monitor_view *view = monitor_lock(request->gateway->monitor);
     json_t *errors = json_array(), *all = components(request, view, errors);
 
-    watch_close(request->gateway->watch);
+    monitor_unlock(request->gateway->monitor);
     answer_result(request,
         json_pack("{s:b, s:o, s:o}", "is_healthy", json_array_size(errors) == 0, "errors", errors,
             "components", all));
@@ -146,10 +147,10 @@ observer_system(struct request *request)
 void
 observer_component(struct request *request)
 {
-    const struct watch_view *view = watch_open(request->gateway->watch);
+    const struct monitor_view *view = monitor_lock(request->gateway->monitor);
     json_t *errors = json_array(), *all = components(request, view, errors);
 
-    watch_close(request->gateway->watch);
+    monitor_unlock(request->gateway->monitor);
     answer_result(request, json_incref(json_object_get(all, request->text)));
     json_decref(errors);
     json_decref(all);

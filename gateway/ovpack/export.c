@@ -31,7 +31,7 @@
 
 enum { RECORD_MAX = URI_BYTES_MAX + 64, PART_BYTES = 256 << 10 };
 
-enum stage { FILES, MANIFEST_BEGIN, MANIFEST, DIRECTORY, DONE_ALL };
+enum phase { FILES, MANIFEST_BEGIN, MANIFEST, DIRECTORY, DONE_ALL };
 
 struct export
 {
@@ -44,10 +44,10 @@ struct export
     struct upload manifest;
     struct zip_writer zip;
     size_t taken; /* bytes taken from zip.out */
-    enum stage stage;
+    enum phase phase;
     EVP_MD_CTX *content, *hash; /* hash of all files; hash of the open file, or NULL */
     bool has_files;
-    struct pack_entry entry;
+    struct ovpack_entry entry;
     struct reader reader;
     char uri[URI_BYTES_MAX + 1], path[URI_BYTES_MAX + 1]; /* of the entry */
 };
@@ -68,7 +68,7 @@ struct child {
 
 struct children {
     struct child *at;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 static int
@@ -84,9 +84,9 @@ add_child(void *context, const struct knarr_entry *entry)
 
     if (strcmp(strrchr(entry->uri, '/') + 1, ".relations.json") == 0) /* only for OpenViking */
         return true;
-    if (self->count == self->room) {
-        self->room = self->room ? 2 * self->room : 64;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? 2 * self->capacity : 64;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     self->at[self->count++] =
         (struct child){ memory_print("%s%s", entry->uri, entry->is_directory ? "/" : ""),
@@ -178,14 +178,14 @@ list_tree(struct export *self, struct request *request, const char *directory)
 /* ---- entries of the manifest ------------------------------------------------------------- */
 
 static bool
-add_entry(struct export *self, const struct pack_entry *entry)
+add_entry(struct export *self, const struct ovpack_entry *entry)
 {
     struct bytes *into = &self->manifest.buffer;
-    const uint32_t usual = entry->is_directory ? PACK_DIRECTORY_MODE : PACK_FILE_MODE;
+    const uint32_t usual = entry->is_directory ? OVPACK_DIRECTORY_MODE : OVPACK_FILE_MODE;
     char text[160];
 
     bytes_add(into, view_of(*entry->path ? ",\n{\"path\":" : "\n{\"path\":"));
-    pack_add_text(into, entry->path);
+    ovpack_add_text(into, entry->path);
     if (entry->is_directory)
         snprintf(text, sizeof text, ",\"kind\":\"directory\",\"size\":0");
     else
@@ -215,7 +215,7 @@ end_file(struct export *self)
     sha256_finish(self->hash, self->entry.sha256);
     self->hash = NULL;
     self->entry.size = self->zip.size;
-    content_add(self->content, &self->entry, !self->has_files);
+    ovpack_content_add(self->content, &self->entry, !self->has_files);
     self->has_files = true;
 }
 
@@ -266,12 +266,12 @@ next_record(struct export *self)
     char *name;
 
     if (got <= 0) {
-        self->stage = MANIFEST_BEGIN;
+        self->phase = MANIFEST_BEGIN;
         return got == 0;
     }
     record[got] = '\0';
     self->at += strlen(record) + 1;
-    self->entry = (struct pack_entry){ .mode = (uint32_t) strtoul(record, &rest, 8) };
+    self->entry = (struct ovpack_entry){ .mode = (uint32_t) strtoul(record, &rest, 8) };
     self->entry.mtime_ns = strtoull(rest, &rest, 10);
     snprintf(self->uri, sizeof self->uri, "%s", rest + 1);
     name = uri_unescape(view_of(self->uri + strlen(self->base)));
@@ -289,7 +289,7 @@ next_record(struct export *self)
     name = self->entry.path;
     self->entry.path = NULL;
     return add_entry(self,
-        &(struct pack_entry){ .path = name, .is_directory = true, .mode = self->entry.mode });
+        &(struct ovpack_entry){ .path = name, .is_directory = true, .mode = self->entry.mode });
 }
 
 /* ---- the last members -------------------------------------------------------------------- */
@@ -305,7 +305,7 @@ begin_member(struct export *self, const char *path)
 {
     char *name = memory_print("%s/%s", self->name, path);
 
-    zip_begin_file(&self->zip, name, PACK_FILE_MODE, 0);
+    zip_begin_file(&self->zip, name, OVPACK_FILE_MODE, 0);
     free(name);
 }
 
@@ -315,22 +315,22 @@ begin_manifest(struct export *self)
     struct bytes text = { NULL, 0, 0 };
     const char *scope = self->base + strlen(SCHEME);
 
-    begin_member(self, PACK_RECORDS);
+    begin_member(self, OVPACK_RECORDS);
     zip_end_file(&self->zip);
-    begin_member(self, PACK_MANIFEST);
+    begin_member(self, OVPACK_MANIFEST);
     bytes_add(&text, view_of("{\"kind\":\"openviking.ovpack\",\"format_version\":3,\n\"root\":"));
     if (self->is_backup) {
         bytes_add(&text,
-            view_of("{\"name\":\"" PACK_ROOT_OF_BACKUP "\",\"uri\":\"" SCHEME
+            view_of("{\"name\":\"" OVPACK_ROOT_OF_BACKUP "\",\"uri\":\"" SCHEME
                     "\",\"scope\":\"root\",\"package_type\":\"backup\"},\n"
                     "\"scopes\":[\"resources\",\"user\"],\n"));
     } else {
         char *uri = memory_copy(self->base, strlen(self->base) - 1);
 
         bytes_add(&text, view_of("{\"name\":"));
-        pack_add_text(&text, self->name);
+        ovpack_add_text(&text, self->name);
         bytes_add(&text, view_of(",\"uri\":"));
-        pack_add_text(&text, uri);
+        ovpack_add_text(&text, uri);
         bytes_add(&text,
             view_of(*scope == 'u' ? ",\"scope\":\"user\"},\n" : ",\"scope\":\"resources\"},\n"));
         free(uri);
@@ -352,17 +352,17 @@ add_manifest(struct export *self)
     free(part);
     if (got != 0)
         return got > 0;
-    content_finish(self->content, !self->has_files, sha256);
+    ovpack_content_finish(self->content, !self->has_files, sha256);
     self->content = NULL;
     add_text(self, "],\n\"content_sha256\":\"");
     add_text(self, sha256);
     sha256_finish(sha256_new(), sha256);
     add_text(self,
-        "\",\n\"index\":{\"records\":{\"path\":\"" PACK_RECORDS "\",\"count\":0,\"sha256\":\"");
+        "\",\n\"index\":{\"records\":{\"path\":\"" OVPACK_RECORDS "\",\"count\":0,\"sha256\":\"");
     add_text(self, sha256);
     add_text(self, "\"}}}\n");
     zip_end_file(&self->zip);
-    self->stage = DIRECTORY;
+    self->phase = DIRECTORY;
     return true;
 }
 
@@ -371,29 +371,29 @@ add_manifest(struct export *self)
 static bool
 step(struct export *self, struct request *request)
 {
-    switch (self->stage) {
+    switch (self->phase) {
     case FILES: return self->entry.path ? read_file(self, request) : next_record(self);
     case MANIFEST_BEGIN:
         begin_manifest(self);
-        self->stage = MANIFEST;
+        self->phase = MANIFEST;
         return true;
     case MANIFEST: return add_manifest(self);
-    case DIRECTORY: self->stage = zip_finish(&self->zip) ? DIRECTORY : DONE_ALL; return true;
+    case DIRECTORY: self->phase = zip_finish(&self->zip) ? DIRECTORY : DONE_ALL; return true;
     default: return true;
     }
 }
 
 static ssize_t
-more(struct request *request, void *context, char *into, size_t room)
+more(struct request *request, void *context, char *into, size_t capacity)
 {
     struct export *self = context;
     struct bytes *out = &self->zip.out;
     size_t length;
 
-    while (out->length == 0 && self->stage != DONE_ALL)
+    while (out->length == 0 && self->phase != DONE_ALL)
         if (!step(self, request) || self->zip.has_failed)
             return -1;
-    length = out->length - self->taken < room ? out->length - self->taken : room;
+    length = out->length - self->taken < capacity ? out->length - self->taken : capacity;
     if (length > 0)
         memcpy(into, out->at + self->taken, length);
     self->taken += length;
@@ -431,9 +431,9 @@ export_new(const struct request *request, char *take_base, char *take_name)
     upload_init(&self->manifest);
     zip_writer_init(&self->zip, self->spools);
     self->content = sha256_new();
-    zip_add_directory(&self->zip, top, PACK_DIRECTORY_MODE);
+    zip_add_directory(&self->zip, top, OVPACK_DIRECTORY_MODE);
     add_entry(self,
-        &(struct pack_entry){ .path = "", .is_directory = true, .mode = PACK_DIRECTORY_MODE });
+        &(struct ovpack_entry){ .path = "", .is_directory = true, .mode = OVPACK_DIRECTORY_MODE });
     free(top);
     return self;
 }
@@ -479,7 +479,7 @@ is_exportable(const char *uri)
 }
 
 void
-pack_export(struct request *request)
+ovpack_export(struct request *request)
 {
     struct knarr_result result;
     struct export *export;
@@ -513,7 +513,7 @@ pack_export(struct request *request)
 }
 
 void
-pack_backup(struct request *request)
+ovpack_backup(struct request *request)
 {
     static const char *const scopes[] = { SCHEME "resources/", SCHEME "user/" };
     struct export *export;
@@ -521,10 +521,10 @@ pack_backup(struct request *request)
 
     if (!request_has_only(request, "include_vectors") || !wants_no_vectors(request))
         return;
-    export = export_new(request, memory_print(SCHEME), memory_print(PACK_ROOT_OF_BACKUP));
+    export = export_new(request, memory_print(SCHEME), memory_print(OVPACK_ROOT_OF_BACKUP));
     export->is_backup = true;
     for (size_t i = 0; i < 2; i++)
-        is_listed = is_listed && add_record(export, scopes[i], PACK_DIRECTORY_MODE, 0) &&
+        is_listed = is_listed && add_record(export, scopes[i], OVPACK_DIRECTORY_MODE, 0) &&
             list_tree(export, request, scopes[i]);
     answer_export(request, export, is_listed);
 }

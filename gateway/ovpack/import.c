@@ -8,9 +8,9 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/ovpack/kept.h"
 #include "gateway/ovpack/multipart.h"
 #include "gateway/ovpack/package.h"
+#include "gateway/ovpack/temp_files.h"
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/staging.h"
@@ -39,13 +39,13 @@ struct import {
 /* ---- temp_upload ------------------------------------------------------------------------- */
 
 void
-pack_upload(struct request *request)
+ovpack_upload(struct request *request)
 {
     struct upload *upload = &request->upload;
     const struct gateway *gateway = request->gateway;
     uint64_t offset, length;
     struct report report;
-    char id[KEPT_ID];
+    char id[TEMP_FILE_ID_BYTES];
 
     if (form_find_part(upload, request_header(request, "Content-Type"), "file", &offset, &length,
             &report) != DONE ||
@@ -53,7 +53,7 @@ pack_upload(struct request *request)
         answer_error(request, report.cause, NULL, "%s", report.text);
         return;
     }
-    kept_add(gateway->kept, upload, offset, length, &request->identity, id);
+    temp_files_add(gateway->temp_files, upload, offset, length, &request->identity, id);
     answer_result(request, json_pack("{s:s}", "temp_file_id", id));
 }
 
@@ -83,7 +83,7 @@ is_scope(const char *uri)
 
 /* The problem with the target, or NULL. */
 static const char *
-problem_of(const struct import *self)
+target_problem(const struct import *self)
 {
     const char *from = self->package.manifest.uri, *to = self->target;
     const size_t length = scope_length(from);
@@ -115,11 +115,11 @@ static enum outcome
 check_names(const struct import *self, struct report *report)
 {
     const struct identity *who = &self->request->identity;
-    const struct manifest *manifest = &self->package.manifest;
+    const struct ovpack_manifest *manifest = &self->package.manifest;
     enum outcome outcome = DONE;
 
     for (size_t i = 0; i < manifest->count && outcome == DONE; i++) {
-        const struct pack_entry *entry = &manifest->entries[i];
+        const struct ovpack_entry *entry = &manifest->entries[i];
         char *uri = uri_below(self->target, entry->path);
         char path[PATH_BYTES_MAX + 1], canonical[URI_BYTES_MAX + 1];
 
@@ -140,7 +140,7 @@ check_names(const struct import *self, struct report *report)
 /* ---- a new tree -------------------------------------------------------------------------- */
 
 static enum knarr_outcome
-put_file(struct import *self, size_t i, const char *uri, const struct knarr_write_options *wish)
+put_file(struct import *self, size_t i, const char *uri, const struct knarr_write_options *options)
 {
     struct package_file file;
     struct report report;
@@ -152,7 +152,7 @@ put_file(struct import *self, size_t i, const char *uri, const struct knarr_writ
         return KNARR_REFUSED;
     }
     knarr_put(self->request->knarr, uri, self->package.manifest.entries[i].size, package_file_more,
-        &file, wish, &self->result);
+        &file, options, &self->result);
     package_file_close(&file);
     return self->result.outcome;
 }
@@ -161,24 +161,24 @@ put_file(struct import *self, size_t i, const char *uri, const struct knarr_writ
 static enum knarr_outcome
 make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
 {
-    const struct pack_entry *entry = &self->package.manifest.entries[i];
-    struct knarr_write_options wish = { .mode = entry->mode,
+    const struct ovpack_entry *entry = &self->package.manifest.entries[i];
+    struct knarr_write_options options = { .mode = entry->mode,
         .acks = acks,
         .mtime_ns = entry->mtime_ns };
     struct report report;
 
     if (entry->is_directory)
-        return knarr_mkdir(self->request->knarr, uri, &wish, &self->result);
-    if (wish.mtime_ns == 0 && request_may_create(self->request, uri, URI_FILE, &report) != DONE)
-        wish.mtime_ns = clock_wall_ns(); /* only a file with a time is put back */
-    return put_file(self, i, uri, &wish);
+        return knarr_mkdir(self->request->knarr, uri, &options, &self->result);
+    if (options.mtime_ns == 0 && request_may_create(self->request, uri, URI_FILE, &report) != DONE)
+        options.mtime_ns = clock_wall_ns(); /* only a file with a time is put back */
+    return put_file(self, i, uri, &options);
 }
 
 /* The root is the first entry. */
 static enum knarr_outcome
 make_tree(struct import *self, const char *root)
 {
-    const struct manifest *manifest = &self->package.manifest;
+    const struct ovpack_manifest *manifest = &self->package.manifest;
 
     for (size_t i = 0; i < manifest->count; i++) {
         const char *path = manifest->entries[i].path;
@@ -202,7 +202,7 @@ import_tree(struct import *self)
     if (staging_begin(self->request, &staging, self->target, NULL, &self->result) != KNARR_DONE)
         return self->result.outcome;
     if (make_tree(self, staging.source) == KNARR_DONE)
-        staging_place(self->request, &staging, replaces, NULL, &self->result);
+        staging_commit(self->request, &staging, replaces, NULL, &self->result);
     staging_end(self->request, &staging);
     return self->result.outcome;
 }
@@ -219,7 +219,7 @@ replace_other_kind(struct import *self, size_t i, const char *uri)
         return self->result.outcome;
     if (make_entry(self, i, staging.source, 0) == KNARR_DONE) {
         knarr_result_clear(&self->result);
-        staging_place(self->request, &staging, true, NULL, &self->result);
+        staging_commit(self->request, &staging, true, NULL, &self->result);
     }
     staging_end(self->request, &staging);
     return self->result.outcome;
@@ -243,7 +243,7 @@ merge_entry(struct import *self, size_t i, const char *uri)
 static enum knarr_outcome
 merge_tree(struct import *self)
 {
-    const struct manifest *manifest = &self->package.manifest;
+    const struct ovpack_manifest *manifest = &self->package.manifest;
 
     for (size_t i = 0; i < manifest->count; i++) {
         char *uri = uri_below(self->target, manifest->entries[i].path);
@@ -262,20 +262,20 @@ merge_tree(struct import *self)
 /* ---- the two routes ---------------------------------------------------------------------- */
 
 static uint64_t
-room_of(const struct conf *conf)
+free_bytes_of(const struct conf *conf)
 {
     struct statvfs space;
-    uint64_t room = UINT64_MAX;
+    uint64_t free_bytes = UINT64_MAX;
     int fd;
 
     if (strcmp(conf->primary.kind, "local") != 0)
-        return room;
+        return free_bytes;
     fd = disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
     if (fd >= 0 && disk->space(fd, &space) == 0)
-        room = space.f_bavail * space.f_frsize;
+        free_bytes = space.f_bavail * space.f_frsize;
     if (fd >= 0)
         disk->close(fd);
-    return room;
+    return free_bytes;
 }
 
 #define MEMBERS "temp_file_id on_conflict vector_mode"
@@ -307,13 +307,13 @@ open_package(struct import *self, bool is_restore)
     uint64_t offset, length;
     struct report report;
 
-    if (!kept_find(gateway->kept, self->id, request->identity.account, &self->upload, &offset,
-            &length)) {
+    if (!temp_files_find(gateway->temp_files, self->id, request->identity.account, &self->upload,
+            &offset, &length)) {
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "there is no uploaded file %s (any more): upload it again", self->id);
         return false;
     }
-    if (package_open(&self->package, &self->upload, offset, length, room_of(gateway->conf),
+    if (package_open(&self->package, &self->upload, offset, length, free_bytes_of(gateway->conf),
             gateway->conf->http.package_max_ratio, &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
     else if (self->package.manifest.is_backup != is_restore)
@@ -367,7 +367,7 @@ run(struct import *self)
         return;
     }
     knarr_result_clear(&self->result);
-    kept_drop(self->request->gateway->kept, self->id);
+    temp_files_drop(self->request->gateway->temp_files, self->id);
     answer_result(self->request, json_pack("{s:o}", "uri", text_json(self->target)));
 }
 
@@ -380,7 +380,7 @@ import_fini(struct import *self)
 }
 
 void
-pack_import(struct request *request)
+ovpack_import(struct request *request)
 {
     struct import self = { .request = request };
     const char *parent, *problem;
@@ -394,7 +394,7 @@ pack_import(struct request *request)
         canonical = request_canonical(request, parent);
         self.target = uri_below(canonical, self.package.manifest.name);
         free(canonical);
-        problem = problem_of(&self);
+        problem = target_problem(&self);
         if (problem)
             answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s cannot become %s: %s",
                 self.package.manifest.uri, self.target, problem);
@@ -405,7 +405,7 @@ pack_import(struct request *request)
 }
 
 void
-pack_restore(struct request *request)
+ovpack_restore(struct request *request)
 {
     struct import self = { .request = request };
 

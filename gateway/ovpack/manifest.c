@@ -12,7 +12,7 @@
 enum { FORMAT = 3, MODE_MAX = 0777 };
 
 /* The server must be able to read a file, and to fill a directory. */
-enum { FILE_MODE_LEAST = 0400, DIRECTORY_MODE_LEAST = 0700 };
+enum { FILE_MODE_MIN = 0400, DIRECTORY_MODE_MIN = 0700 };
 
 #define WRONG(...) report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "ovpack: " __VA_ARGS__)
 
@@ -46,7 +46,7 @@ sha256_is_text(const char *text)
 }
 
 void
-pack_add_text(struct bytes *into, const char *text)
+ovpack_add_text(struct bytes *into, const char *text)
 {
     static const char escaped[] = "\"\\\n\r\t\b\f", letters[] = "\"\\nrtbf";
     char code[8];
@@ -65,13 +65,13 @@ pack_add_text(struct bytes *into, const char *text)
 }
 
 void
-content_add(EVP_MD_CTX *context, const struct pack_entry *file, bool is_first)
+ovpack_content_add(EVP_MD_CTX *context, const struct ovpack_entry *file, bool is_first)
 {
     struct bytes text = { NULL, 0, 0 };
     char rest[128];
 
     bytes_add(&text, view_of(is_first ? "[{\"path\":" : ",{\"path\":"));
-    pack_add_text(&text, file->path);
+    ovpack_add_text(&text, file->path);
     snprintf(rest, sizeof rest, ",\"sha256\":\"%s\",\"size\":%" PRIu64 "}", file->sha256,
         file->size);
     bytes_add(&text, view_of(rest));
@@ -80,7 +80,7 @@ content_add(EVP_MD_CTX *context, const struct pack_entry *file, bool is_first)
 }
 
 void
-content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT])
+ovpack_content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT])
 {
     if (is_empty)
         EVP_DigestUpdate(take_context, "[", 1);
@@ -92,7 +92,7 @@ content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT])
 
 /* Also refuses names that are valid here, but not on the next system that may read the package. */
 static const char *
-flaw_of(const char *path)
+path_problem(const char *path)
 {
     char *absolute = memory_print("/%s", path);
     const char *flaw = path_flaw(view_of(absolute));
@@ -117,7 +117,7 @@ read_sha256(const json_t *object, char into[SHA256_TEXT])
 }
 
 static enum outcome
-parse_entry(struct pack_entry *entry, const json_t *json, struct report *report)
+parse_entry(struct ovpack_entry *entry, const json_t *json, struct report *report)
 {
     const char *path = json_string_value(json_object_get(json, "path"));
     const char *kind = json_string_value(json_object_get(json, "kind"));
@@ -125,14 +125,14 @@ parse_entry(struct pack_entry *entry, const json_t *json, struct report *report)
 
     if (!path || !kind)
         return WRONG("an entry of the manifest has no path or no kind");
-    if (*path && flaw_of(path))
-        return WRONG("the path '%.200s' %s", path, flaw_of(path));
+    if (*path && path_problem(path))
+        return WRONG("the path '%.200s' %s", path, path_problem(path));
     entry->path = memory_copy(path, strlen(path));
     entry->is_directory = strcmp(kind, "directory") == 0;
-    entry->mode = entry->is_directory ? PACK_DIRECTORY_MODE : PACK_FILE_MODE;
+    entry->mode = entry->is_directory ? OVPACK_DIRECTORY_MODE : OVPACK_FILE_MODE;
     if (mode)
         entry->mode = (uint32_t) json_integer_value(mode) & MODE_MAX;
-    entry->mode |= entry->is_directory ? DIRECTORY_MODE_LEAST : FILE_MODE_LEAST;
+    entry->mode |= entry->is_directory ? DIRECTORY_MODE_MIN : FILE_MODE_MIN;
     if (entry->is_directory)
         return DONE;
     if (strcmp(kind, "file") != 0)
@@ -150,15 +150,16 @@ parse_entry(struct pack_entry *entry, const json_t *json, struct report *report)
 static int
 compare(const void *a, const void *b)
 {
-    return strcmp(((const struct pack_entry *) a)->path, ((const struct pack_entry *) b)->path);
+    return strcmp(((const struct ovpack_entry *) a)->path, ((const struct ovpack_entry *) b)->path);
 }
 
 static bool
-has_directory(const struct manifest *self, const char *path, size_t length)
+has_directory(const struct ovpack_manifest *self, const char *path, size_t length)
 {
     char *parent = memory_copy(path, length);
-    const struct pack_entry key = { .path = parent };
-    const struct pack_entry *found = bsearch(&key, self->entries, self->count, sizeof key, compare);
+    const struct ovpack_entry key = { .path = parent };
+    const struct ovpack_entry *found =
+        bsearch(&key, self->entries, self->count, sizeof key, compare);
 
     free(parent);
     return found && found->is_directory;
@@ -175,7 +176,7 @@ is_of_backup(const char *path)
 }
 
 static enum outcome
-check_entries(const struct manifest *self, const char *expected, struct report *report)
+check_entries(const struct ovpack_manifest *self, const char *expected, struct report *report)
 {
     EVP_MD_CTX *content = sha256_new();
     enum outcome outcome = DONE;
@@ -183,7 +184,7 @@ check_entries(const struct manifest *self, const char *expected, struct report *
     bool is_first = true;
 
     for (size_t i = 0; i < self->count && outcome == DONE; i++) {
-        const struct pack_entry *entry = &self->entries[i];
+        const struct ovpack_entry *entry = &self->entries[i];
         const char *slash = strrchr(entry->path, '/');
 
         if (i > 0 && strcmp(entry[-1].path, entry->path) == 0)
@@ -194,17 +195,17 @@ check_entries(const struct manifest *self, const char *expected, struct report *
             outcome = WRONG("a backup has no '%.200s'", entry->path);
         if (entry->is_directory)
             continue;
-        content_add(content, entry, is_first);
+        ovpack_content_add(content, entry, is_first);
         is_first = false;
     }
-    content_finish(content, is_first, found);
+    ovpack_content_finish(content, is_first, found);
     if (outcome == DONE && (!expected || strcmp(found, expected) != 0))
         return WRONG("the manifest does not have its content_sha256");
     return outcome;
 }
 
 static enum outcome
-parse_entries(struct manifest *self, const json_t *json, struct report *report)
+parse_entries(struct ovpack_manifest *self, const json_t *json, struct report *report)
 {
     const json_t *entries = json_object_get(json, "entries");
     const size_t count = json_array_size(entries);
@@ -225,7 +226,7 @@ parse_entries(struct manifest *self, const json_t *json, struct report *report)
 /* ---- the rest ---------------------------------------------------------------------------- */
 
 static enum outcome
-parse_root(struct manifest *self, const json_t *root, struct report *report)
+parse_root(struct ovpack_manifest *self, const json_t *root, struct report *report)
 {
     const char *name = json_string_value(json_object_get(root, "name"));
     const char *uri = json_string_value(json_object_get(root, "uri"));
@@ -233,9 +234,9 @@ parse_root(struct manifest *self, const json_t *root, struct report *report)
     const char *last = uri ? strrchr(uri, '/') : NULL;
 
     self->is_backup = type && strcmp(type, "backup") == 0;
-    if (!name || !*name || strchr(name, '/') || flaw_of(name) || !last ||
+    if (!name || !*name || strchr(name, '/') || path_problem(name) || !last ||
         strncmp(uri, "viking://", strlen("viking://")) != 0 ||
-        strcmp(self->is_backup ? PACK_ROOT_OF_BACKUP : last + 1, name) != 0 ||
+        strcmp(self->is_backup ? OVPACK_ROOT_OF_BACKUP : last + 1, name) != 0 ||
         (self->is_backup && strcmp(uri, "viking://") != 0))
         return WRONG("the manifest's root has no legal name and URI");
     self->name = memory_copy(name, strlen(name));
@@ -259,7 +260,7 @@ parse_index(const json_t *json, const char *name, const char *expected_path,
 }
 
 static enum outcome
-parse(struct manifest *self, const json_t *json, struct report *report)
+parse(struct ovpack_manifest *self, const json_t *json, struct report *report)
 {
     const char *kind = json_string_value(json_object_get(json, "kind"));
     const json_t *version = json_object_get(json, "format_version");
@@ -273,32 +274,32 @@ parse(struct manifest *self, const json_t *json, struct report *report)
             json_integer_value(version), FORMAT);
     outcome = parse_root(self, json_object_get(json, "root"), report);
     if (outcome == DONE)
-        outcome = parse_index(json, "records", PACK_RECORDS, self->records_sha256, report);
+        outcome = parse_index(json, "records", OVPACK_RECORDS, self->records_sha256, report);
     if (outcome == DONE)
-        outcome = parse_index(json, "dense", PACK_VECTORS, self->vectors_sha256, report);
+        outcome = parse_index(json, "dense", OVPACK_VECTORS, self->vectors_sha256, report);
     return outcome == DONE ? parse_entries(self, json, report) : outcome;
 }
 
 enum outcome
-manifest_parse(struct manifest *self, struct view text, struct report *report)
+ovpack_manifest_parse(struct ovpack_manifest *self, struct view text, struct report *report)
 {
     json_error_t error;
     json_t *json = json_loadb(text.at, text.length, JSON_REJECT_DUPLICATES, &error);
     enum outcome outcome;
 
-    *self = (struct manifest){ .name = NULL };
+    *self = (struct ovpack_manifest){ .name = NULL };
     outcome = json ? parse(self, json, report) : WRONG("the manifest is not JSON: %s", error.text);
     json_decref(json);
     return outcome;
 }
 
 void
-manifest_fini(struct manifest *self)
+ovpack_manifest_fini(struct ovpack_manifest *self)
 {
     for (size_t i = 0; i < self->count; i++)
         free(self->entries[i].path);
     free(self->entries);
     free(self->name);
     free(self->uri);
-    *self = (struct manifest){ .name = NULL };
+    *self = (struct ovpack_manifest){ .name = NULL };
 }

@@ -25,19 +25,19 @@
 #include <openssl/evp.h>
 #include <stdint.h>
 
-#define PACK_ROOT_OF_BACKUP "openviking-backup"
-#define PACK_RECORDS "_ovpack/index_records.jsonl"
-#define PACK_VECTORS "_ovpack/dense.f32"
-#define PACK_MANIFEST "_ovpack/manifest.json"
+#define OVPACK_ROOT_OF_BACKUP "openviking-backup"
+#define OVPACK_RECORDS "_ovpack/index_records.jsonl"
+#define OVPACK_VECTORS "_ovpack/dense.f32"
+#define OVPACK_MANIFEST "_ovpack/manifest.json"
 
 enum {
     SHA256_TEXT = 65, /* in hex, and a NUL */
-    PACK_FILE_MODE = 0644,
-    PACK_DIRECTORY_MODE = 0755,
-    PACK_MANIFEST_BYTES_MAX = 128 << 20, /* some 500,000 files */
+    OVPACK_FILE_MODE = 0644,
+    OVPACK_DIRECTORY_MODE = 0755,
+    OVPACK_MANIFEST_BYTES_MAX = 128 << 20, /* some 500,000 files */
 };
 
-struct pack_entry {
+struct ovpack_entry {
     char *path; /* relative to the root, which is "" */
     bool is_directory;
     uint32_t mode;
@@ -46,29 +46,29 @@ struct pack_entry {
     char sha256[SHA256_TEXT];
 };
 
-struct manifest {
+struct ovpack_manifest {
     char *name, *uri; /* of the root: "proj", "viking://resources/proj" */
     bool is_backup;
-    struct pack_entry *entries; /* sorted by the bytes of the paths */
+    struct ovpack_entry *entries; /* sorted by the bytes of the paths */
     size_t count;
     char records_sha256[SHA256_TEXT], vectors_sha256[SHA256_TEXT]; /* "": no such member */
 };
 
 /* REFUSED: the manifest is wrong.  Call manifest_fini() in any case. */
-enum outcome manifest_parse(struct manifest *, struct view text, struct report *);
-void manifest_fini(struct manifest *);
+enum outcome ovpack_manifest_parse(struct ovpack_manifest *, struct view text, struct report *);
+void ovpack_manifest_fini(struct ovpack_manifest *);
 
 /* ---- hashes and text, also for writing -------------------------------------------------- */
 
 /* A JSON string with as few escapes as possible. */
-void pack_add_text(struct bytes *, const char *text);
+void ovpack_add_text(struct bytes *, const char *text);
 
 EVP_MD_CTX *sha256_new(void);
 void sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT]);
 bool sha256_is_text(const char *); /* as sha256_finish() writes a hash */
 
 /* content_sha256: begin with sha256_new(), end with content_finish(). */
-void content_add(EVP_MD_CTX *, const struct pack_entry *file, bool is_first);
-void content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT]);
+void ovpack_content_add(EVP_MD_CTX *, const struct ovpack_entry *file, bool is_first);
+void ovpack_content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT]);
 
 #endif

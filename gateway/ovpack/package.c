@@ -12,7 +12,7 @@
 #include "gateway/ovpack/package.h"
 
 #include "base/memory.h"
-#include "gateway/weight.h"
+#include "gateway/json_weight.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ enum {                    /* limits of the manifest */
 
 /* ---- the archive, for libzip ------------------------------------------------------------- */
 
-struct source {
+struct archive_reader {
     const struct upload *upload;
     uint64_t offset, length, position;
     uint64_t allowed; /* bytes that may still be read; UINT64_MAX for an open archive */
@@ -39,23 +39,23 @@ struct source {
 };
 
 static zip_int64_t
-fail(struct source *self, int error)
+fail(struct archive_reader *self, int error)
 {
     zip_error_set(&self->error, error, 0);
     return -1;
 }
 
 static zip_int64_t
-read_source(struct source *self, void *into, uint64_t room)
+read_source(struct archive_reader *self, void *into, uint64_t capacity)
 {
     const uint64_t left = self->length - self->position;
     ssize_t got;
 
-    if (room > left)
-        room = left;
-    if (room > self->allowed)
+    if (capacity > left)
+        capacity = left;
+    if (capacity > self->allowed)
         return fail(self, ZIP_ER_MEMORY);
-    got = upload_read(self->upload, self->offset + self->position, into, (size_t) room);
+    got = upload_read(self->upload, self->offset + self->position, into, (size_t) capacity);
     if (got < 0)
         return fail(self, ZIP_ER_READ);
     self->position += (uint64_t) got;
@@ -65,7 +65,7 @@ read_source(struct source *self, void *into, uint64_t room)
 }
 
 static zip_int64_t
-give_size(const struct source *self, void *into)
+give_size(const struct archive_reader *self, void *into)
 {
     zip_stat_t *stat = into;
 
@@ -78,7 +78,7 @@ give_size(const struct source *self, void *into)
 static zip_int64_t
 on_source(void *context, void *data, zip_uint64_t length, zip_source_cmd_t command)
 {
-    struct source *self = context;
+    struct archive_reader *self = context;
     zip_int64_t position;
 
     switch (command) {
@@ -103,12 +103,12 @@ static enum outcome
 open_archive(struct package *self, const struct upload *upload, uint64_t offset, uint64_t length,
     struct report *report)
 {
-    struct source *source = memory_new(sizeof *source);
+    struct archive_reader *source = memory_new(sizeof *source);
     zip_source_t *wrapped;
     zip_error_t error;
 
     zip_error_init(&error);
-    *source = (struct source){ .upload = upload,
+    *source = (struct archive_reader){ .upload = upload,
         .offset = offset,
         .length = length,
         .allowed = DIRECTORY_BYTES_MAX };
@@ -249,30 +249,30 @@ static enum outcome
 parse_manifest(struct package *self, const struct names *names, struct view text,
     struct report *report)
 {
-    struct weight weight = { 0 };
+    struct json_weight weight = { 0 };
 
-    weight_add(&weight, text);
+    json_weight_add(&weight, text);
     if (weight.bytes > HEAD_BYTES + (uint64_t) names->count * ENTRY_WEIGHT)
         return WRONG("the manifest has too many values for the members of the archive");
     if (weight.bytes > WEIGHT_MAX)
         return WRONG("the manifest has too many values. Make several packages");
-    return manifest_parse(&self->manifest, text, report);
+    return ovpack_manifest_parse(&self->manifest, text, report);
 }
 
 static enum outcome
 read_manifest(struct package *self, struct names *names, struct report *report)
 {
-    const uint64_t member = take_member(names, PACK_MANIFEST);
+    const uint64_t member = take_member(names, OVPACK_MANIFEST);
     enum outcome outcome;
     zip_file_t *file;
     zip_stat_t stat;
     char *text;
 
     if (member == UINT64_MAX || zip_stat_index(self->zip, member, 0, &stat) != 0)
-        return WRONG("the package has no " PACK_MANIFEST);
-    if (stat.size > PACK_MANIFEST_BYTES_MAX)
+        return WRONG("the package has no " OVPACK_MANIFEST);
+    if (stat.size > OVPACK_MANIFEST_BYTES_MAX)
         return WRONG("the manifest is longer than %d MiB. Make several packages",
-            PACK_MANIFEST_BYTES_MAX >> 20);
+            OVPACK_MANIFEST_BYTES_MAX >> 20);
     if (stat.size > longest_manifest(names))
         return WRONG("the manifest is too long for the members of the archive");
     text = memory_new((size_t) stat.size + 1);
@@ -288,14 +288,14 @@ read_manifest(struct package *self, struct names *names, struct report *report)
 }
 
 static enum outcome
-find_members(struct package *self, struct names *names, uint64_t room, struct report *report)
+find_members(struct package *self, struct names *names, uint64_t free_bytes, struct report *report)
 {
-    const struct manifest *manifest = &self->manifest;
+    const struct ovpack_manifest *manifest = &self->manifest;
     uint64_t total = 0;
 
     self->members = memory_new(manifest->count * sizeof *self->members);
     for (size_t i = 0; i < manifest->count; i++) {
-        const struct pack_entry *entry = &manifest->entries[i];
+        const struct ovpack_entry *entry = &manifest->entries[i];
         char *name =
             memory_print("files/%s%s", entry->path, entry->is_directory && *entry->path ? "/" : "");
 
@@ -307,10 +307,10 @@ find_members(struct package *self, struct names *names, uint64_t room, struct re
             continue;
         if (!has_size(self, self->members[i], entry->size))
             return WRONG("'%.200s' does not have the size of the manifest", entry->path);
-        if (entry->size > room - total)
+        if (entry->size > free_bytes - total)
             return report_set(report, RETRY, CAUSE_NO_SPACE,
                 "the files of the package need more than the %" PRIu64 " bytes that are free",
-                room);
+                free_bytes);
         total += entry->size;
     }
     return DONE;
@@ -330,27 +330,27 @@ check_index(const struct package *self, uint64_t member, const char *path, const
 }
 
 static enum outcome
-check_rest(const struct package *self, struct names *names, struct report *report)
+check_other_members(const struct package *self, struct names *names, struct report *report)
 {
-    const struct manifest *manifest = &self->manifest;
-    const uint64_t records = take_member(names, PACK_RECORDS);
-    const uint64_t vectors = *manifest->vectors_sha256 ? take_member(names, PACK_VECTORS) : 0;
+    const struct ovpack_manifest *manifest = &self->manifest;
+    const uint64_t records = take_member(names, OVPACK_RECORDS);
+    const uint64_t vectors = *manifest->vectors_sha256 ? take_member(names, OVPACK_VECTORS) : 0;
 
     take_member(names, "");
     take_member(names, "_ovpack/");
     for (size_t i = 0; i < names->count; i++)
         if (names->at[i].index != UINT64_MAX)
             return WRONG("'%.200s' is in the archive, but not in the manifest", names->at[i].text);
-    if (check_index(self, records, PACK_RECORDS, manifest->records_sha256, report) != DONE)
+    if (check_index(self, records, OVPACK_RECORDS, manifest->records_sha256, report) != DONE)
         return REFUSED;
-    return check_index(self, vectors, PACK_VECTORS, manifest->vectors_sha256, report);
+    return check_index(self, vectors, OVPACK_VECTORS, manifest->vectors_sha256, report);
 }
 
 static enum outcome
 check_files(const struct package *self, struct report *report)
 {
     for (size_t i = 0; i < self->manifest.count; i++) {
-        const struct pack_entry *entry = &self->manifest.entries[i];
+        const struct ovpack_entry *entry = &self->manifest.entries[i];
 
         if (!entry->is_directory &&
             check_bytes(self, self->members[i], entry->path, entry->size, entry->sha256, report) !=
@@ -361,7 +361,7 @@ check_files(const struct package *self, struct report *report)
 }
 
 static enum outcome
-check_all(struct package *self, struct names *names, uint64_t length, uint64_t room,
+check_all(struct package *self, struct names *names, uint64_t length, uint64_t free_bytes,
     uint64_t max_ratio, struct report *report)
 {
     enum outcome outcome = read_names(self, length, names, report);
@@ -373,20 +373,20 @@ check_all(struct package *self, struct names *names, uint64_t length, uint64_t r
             strncmp(self->manifest.name, names->at[0].text, names->root - 1) != 0))
         outcome = WRONG("the archive's directory is not called '%.200s'", self->manifest.name);
     if (outcome == DONE)
-        outcome = find_members(self, names, room, report);
+        outcome = find_members(self, names, free_bytes, report);
     if (outcome == DONE && names->unpacked_bytes > HARMLESS_BYTES &&
         names->unpacked_bytes / length > max_ratio)
         outcome = WRONG("the package unpacks to %" PRIu64
                         " times its size, and server.package_max_ratio is %" PRIu64,
             names->unpacked_bytes / length, max_ratio);
     if (outcome == DONE)
-        outcome = check_rest(self, names, report);
+        outcome = check_other_members(self, names, report);
     return outcome == DONE ? check_files(self, report) : outcome;
 }
 
 enum outcome
 package_open(struct package *self, const struct upload *upload, uint64_t offset, uint64_t length,
-    uint64_t room, uint64_t max_ratio, struct report *report)
+    uint64_t free_bytes, uint64_t max_ratio, struct report *report)
 {
     struct names names = { 0 };
     enum outcome outcome;
@@ -394,7 +394,7 @@ package_open(struct package *self, const struct upload *upload, uint64_t offset,
     *self = (struct package){ .zip = NULL };
     outcome = open_archive(self, upload, offset, length, report);
     if (outcome == DONE)
-        outcome = check_all(self, &names, length, room, max_ratio, report);
+        outcome = check_all(self, &names, length, free_bytes, max_ratio, report);
     free(names.at);
     if (outcome != DONE)
         package_close(self);
@@ -407,7 +407,7 @@ package_close(struct package *self)
     if (self->zip)
         zip_discard(self->zip);
     free(self->members);
-    manifest_fini(&self->manifest);
+    ovpack_manifest_fini(&self->manifest);
     *self = (struct package){ .zip = NULL };
 }
 
@@ -430,7 +430,7 @@ package_file_close(struct package_file *file)
 }
 
 ssize_t
-package_file_more(void *package_file, void *into, size_t room)
+package_file_more(void *package_file, void *into, size_t capacity)
 {
-    return zip_fread(((struct package_file *) package_file)->file, into, room);
+    return zip_fread(((struct package_file *) package_file)->file, into, capacity);
 }

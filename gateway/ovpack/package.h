@@ -19,7 +19,7 @@
 #include <zip.h>
 
 struct package {
-    struct manifest manifest;
+    struct ovpack_manifest manifest;
     zip_t *zip;
     uint64_t *members; /* indexes in the archive: one for each entry of the manifest */
 };
@@ -29,7 +29,7 @@ struct package {
  * multiple of `length`.  The upload must stay unchanged until package_close().
  */
 enum outcome package_open(struct package *, const struct upload *, uint64_t offset, uint64_t length,
-    uint64_t room, uint64_t max_ratio, struct report *);
+    uint64_t free_bytes, uint64_t max_ratio, struct report *);
 void package_close(struct package *);
 
 /* One file of the package.  package_file_more() fits `more` of knarr_put(). */
@@ -39,6 +39,6 @@ struct package_file {
 enum outcome package_file_open(const struct package *, size_t entry, struct package_file *,
     struct report *);
 void package_file_close(struct package_file *);
-ssize_t package_file_more(void *package_file, void *into, size_t room);
+ssize_t package_file_more(void *package_file, void *into, size_t capacity);
 
 #endif

@@ -61,7 +61,7 @@ add64(struct bytes *into, uint64_t number)
 
 /* A number above the limit is in an extra field. */
 static uint64_t
-least(uint64_t number, uint64_t limit)
+capped(uint64_t number, uint64_t limit)
 {
     return number < limit ? number : limit;
 }
@@ -153,13 +153,13 @@ end(struct zip_writer *self, bool is_directory)
     self->is_large = self->is_large || extra.length > 0;
     add32(into, CENTRAL_HEADER);
     add16(into, VERSION64 | MADE_BY_UNIX);
-    add_common(self, into, is_directory, least(self->size, large), least(self->packed, large));
+    add_common(self, into, is_directory, capped(self->size, large), capped(self->packed, large));
     add16(into, extra.length ? extra.length + 4 : 0);
     add16(into, 0);
     add16(into, 0);
     add16(into, 0);
     add32(into, (uint64_t) self->mode << 16 | (is_directory ? IS_DIRECTORY : 0));
-    add32(into, least(self->begin, large));
+    add32(into, capped(self->begin, large));
     bytes_add(into, view_of(self->name));
     if (extra.length > 0) {
         add16(into, EXTRA64);
@@ -258,10 +258,10 @@ add_end(struct zip_writer *self)
     }
     add32(&self->out, END);
     add32(&self->out, 0);
-    add16(&self->out, least(self->count, UINT16_MAX));
-    add16(&self->out, least(self->count, UINT16_MAX));
-    add32(&self->out, least(size, large));
-    add32(&self->out, least(begin, large));
+    add16(&self->out, capped(self->count, UINT16_MAX));
+    add16(&self->out, capped(self->count, UINT16_MAX));
+    add32(&self->out, capped(size, large));
+    add32(&self->out, capped(begin, large));
     add16(&self->out, 0);
 }
 

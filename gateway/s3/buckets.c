@@ -11,19 +11,19 @@ enum { BUCKETS_MAX = 10000 }; /* on a page */
 
 /* ---- ListBuckets ------------------------------------------------------------------------------ */
 
-struct named {
+struct listed_bucket {
     char *name;
     uint64_t time_ns;
 };
 
-struct all_named {
+struct bucket_list {
     struct call *call;
-    struct named *at;
+    struct listed_bucket *at;
     size_t count;
 };
 
 static void
-add_named(struct all_named *all, const char *name, uint64_t time_ns)
+add_bucket(struct bucket_list *all, const char *name, uint64_t time_ns)
 {
     const struct call *call = all->call;
 
@@ -32,42 +32,43 @@ add_named(struct all_named *all, const char *name, uint64_t time_ns)
         strcmp(name, call_query(call, "continuation-token")) <= 0)
         return;
     all->at = memory_resize(all->at, (all->count + 1) * sizeof *all->at);
-    all->at[all->count++] = (struct named){ view_dup(view_of(name)), time_ns };
+    all->at[all->count++] = (struct listed_bucket){ view_dup(view_of(name)), time_ns };
 }
 
 /* A directory has no time of its creation, so the time of its last change stands for it. */
 static bool
 on_bucket(void *context, const struct knarr_entry *entry)
 {
-    struct all_named *all = context;
+    struct bucket_list *all = context;
 
     if (entry->is_directory && !bucket_name_flaw(view_of(entry->name)) &&
         !conf_s3_mapping(&all->call->service->gateway->conf->s3, entry->name))
-        add_named(all, entry->name, entry->mtime_ns);
+        add_bucket(all, entry->name, entry->mtime_ns);
     return true;
 }
 
 static int
 by_name(const void *a, const void *b)
 {
-    return strcmp(((const struct named *) a)->name, ((const struct named *) b)->name);
+    return strcmp(((const struct listed_bucket *) a)->name,
+        ((const struct listed_bucket *) b)->name);
 }
 
 static void
-add_buckets(struct bytes *document, const struct all_named *all, uint64_t most)
+add_buckets(struct bytes *document, const struct bucket_list *all, uint64_t max)
 {
     document_begin(document, "ListAllMyBucketsResult");
     document_owner(document, "Owner", all->call->access->account);
     document_open(document, "Buckets");
-    for (size_t i = 0; i < all->count && i < most; i++) {
+    for (size_t i = 0; i < all->count && i < max; i++) {
         document_open(document, "Bucket");
         document_text(document, "Name", all->at[i].name);
         document_time(document, "CreationDate", all->at[i].time_ns);
         document_close(document, "Bucket");
     }
     document_close(document, "Buckets");
-    if (most > 0 && all->count > most)
-        document_text(document, "ContinuationToken", all->at[most - 1].name);
+    if (max > 0 && all->count > max)
+        document_text(document, "ContinuationToken", all->at[max - 1].name);
     document_close(document, "ListAllMyBucketsResult");
 }
 
@@ -75,18 +76,18 @@ bool
 list_buckets(struct call *call)
 {
     const struct conf *conf = call->service->gateway->conf;
-    struct all_named all = { .call = call };
+    struct bucket_list all = { .call = call };
     struct knarr_result result;
-    uint64_t most = BUCKETS_MAX;
+    uint64_t max = BUCKETS_MAX;
 
-    if (!call_number(call, "max-buckets", BUCKETS_MAX, &most))
+    if (!call_number(call, "max-buckets", BUCKETS_MAX, &max))
         return false;
     for (size_t i = 0; i < conf->s3.bucket_count; i++)
-        add_named(&all, conf->s3.buckets[i].name, conf->read_ns);
+        add_bucket(&all, conf->s3.buckets[i].name, conf->read_ns);
     knarr_list_names(call->knarr, URI_S3, "", 0, on_bucket, &all, &result);
     if (all.count > 1)
         qsort(all.at, all.count, sizeof *all.at, by_name);
-    add_buckets(&call->reply.body, &all, most);
+    add_buckets(&call->reply.body, &all, max);
     for (size_t i = 0; i < all.count; i++)
         free(all.at[i].name);
     free(all.at);
@@ -101,7 +102,7 @@ create_bucket(struct call *call)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     char *location = memory_print("/%s", call->bucket.name);
-    const bool is_new = !root_exists(call, &call->bucket);
+    const bool is_new = !bucket_exists(call, &call->bucket);
 
     reply_header(call, "Location", view_of(location));
     free(location);
@@ -113,7 +114,7 @@ create_bucket(struct call *call)
     if (is_new && !settings_change(call, NULL, NULL)) /* of a bucket that `knarr rm` has removed */
         return false;
     if (!call->bucket.is_mapped)
-        knarr_mkdir(call->knarr, call->bucket.uri, &call->wish, &result);
+        knarr_mkdir(call->knarr, call->bucket.uri, &call->options, &result);
     if (result_is(&result, CAUSE_ALREADY_EXISTS))
         result.outcome = KNARR_DONE;
     return call_changed(call, &result) && acl_of_created_bucket(call, is_new);
@@ -123,7 +124,7 @@ bool
 head_bucket(struct call *call)
 {
     reply_header(call, "x-amz-bucket-region", view_of("us-east-1"));
-    return root_exists(call, &call->bucket);
+    return bucket_exists(call, &call->bucket);
 }
 
 static bool
@@ -154,7 +155,7 @@ remove_directories(struct call *call)
             continue;
         }
         knarr_result_clear(&result);
-        knarr_remove_empty(call->knarr, uri, &call->wish, &result);
+        knarr_remove_empty(call->knarr, uri, &call->options, &result);
         *strrchr(uri, '/') = '\0';
     }
     free(uri);
@@ -173,7 +174,7 @@ delete_bucket(struct call *call)
         return refuse(&call->refusal, S3_ACCESS_DENIED,
             "The bucket stands for %s. Remove it from s3_api.buckets in ov.conf.",
             call->bucket.uri);
-    if (!root_exists(call, &call->bucket) || !remove_directories(call))
+    if (!bucket_exists(call, &call->bucket) || !remove_directories(call))
         return false;
     uploads_remove_of_bucket(call->knarr, call->bucket.name);
     return settings_change(call, NULL, NULL);
@@ -187,7 +188,7 @@ reply_constant(struct call *call, const char *root, const char *content)
     document_begin(&call->reply.body, root);
     bytes_add_text(&call->reply.body, content);
     document_close(&call->reply.body, root);
-    return root_exists(call, &call->bucket);
+    return bucket_exists(call, &call->bucket);
 }
 
 bool

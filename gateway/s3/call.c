@@ -25,14 +25,14 @@ call_query(const struct call *self, const char *name)
 }
 
 bool
-call_number(struct call *self, const char *name, uint64_t most, uint64_t *number)
+call_number(struct call *self, const char *name, uint64_t max, uint64_t *number)
 {
     const char *text = head_query(&self->head, name);
 
     if (text && !text_to_number(text, number))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "%s must be a whole number, 0 or more, not '%.40s'.", name, text);
-    *number = *number < most ? *number : most;
+    *number = *number < max ? *number : max;
     return true;
 }
 
@@ -51,42 +51,42 @@ call_read_xml(struct call *self, void (*element)(void *, const char *, char *), 
 /* ---- buckets -------------------------------------------------------------------------------- */
 
 bool
-root_init(struct call *self, struct root *root, struct view name)
+bucket_root_init(struct call *self, struct bucket_root *bucket, struct view name)
 {
     const char *flaw = bucket_name_flaw(name), *mapping;
 
-    *root = (struct root){ .name = view_dup(name) };
+    *bucket = (struct bucket_root){ .name = view_dup(name) };
     if (flaw)
         return refuse(&self->refusal, S3_INVALID_BUCKET_NAME,
-            "'%.70s' is not the name of a bucket: a name %s.", root->name, flaw);
-    if (!conf_s3_key_allows(self->access, root->name))
+            "'%.70s' is not the name of a bucket: a name %s.", bucket->name, flaw);
+    if (!conf_s3_key_allows(self->access, bucket->name))
         return refuse(&self->refusal, S3_ACCESS_DENIED,
             "The key '%s' may not use the bucket '%s'. See: knarr access list",
-            self->access->access_key, root->name);
-    mapping = conf_s3_mapping(&self->service->gateway->conf->s3, root->name);
-    root->is_mapped = mapping;
-    root->uri = mapping ? view_dup(view_of(mapping)) : memory_print(URI_S3 "%s", root->name);
+            self->access->access_key, bucket->name);
+    mapping = conf_s3_mapping(&self->service->gateway->conf->s3, bucket->name);
+    bucket->is_mapped = mapping;
+    bucket->uri = mapping ? view_dup(view_of(mapping)) : memory_print(URI_S3 "%s", bucket->name);
     return true;
 }
 
 void
-root_fini(struct root *root)
+bucket_root_fini(struct bucket_root *bucket)
 {
-    free(root->name);
-    free(root->uri);
+    free(bucket->name);
+    free(bucket->uri);
 }
 
 bool
-root_exists(struct call *self, const struct root *root)
+bucket_exists(struct call *self, const struct bucket_root *bucket)
 {
     struct knarr_result result;
 
-    switch (root->is_mapped ? IS_DIRECTORY : presence_of(self->knarr, root->uri, &result)) {
+    switch (bucket->is_mapped ? IS_DIRECTORY : presence_of(self->knarr, bucket->uri, &result)) {
     case IS_DIRECTORY: return true;
     case IS_UNKNOWN: return call_succeeded(self, &result);
     default:
-        refuse(&self->refusal, S3_NO_SUCH_BUCKET, "The bucket '%s' does not exist.", root->name);
-        document_text(&self->refusal.details, "BucketName", root->name);
+        refuse(&self->refusal, S3_NO_SUCH_BUCKET, "The bucket '%s' does not exist.", bucket->name);
+        document_text(&self->refusal.details, "BucketName", bucket->name);
         return false;
     }
 }
@@ -168,7 +168,7 @@ reply_clear(struct reply *self)
 }
 
 bool
-call_is_outsider(const struct call *self)
+call_hides_backups(const struct call *self)
 {
     return self->signature.kind != IN_HEADER || self->signature.given.length == 0;
 }
@@ -177,7 +177,7 @@ void
 call_fail(struct call *self, enum cause cause, const char *message)
 {
     refuse(&self->refusal, s3_error_of(cause), "%s",
-        (self->access || self->settings) && call_is_outsider(self) ? cause_name(cause) : message);
+        (self->access || self->settings) && call_hides_backups(self) ? cause_name(cause) : message);
 }
 
 bool

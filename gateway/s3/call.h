@@ -28,7 +28,7 @@ enum {               /* flags of an operation */
 };
 
 /* A bucket and its directory. */
-struct root {
+struct bucket_root {
     char *name, *uri;
     bool is_mapped; /* the directory belongs to OpenViking, and names are not escaped */
 };
@@ -54,13 +54,13 @@ struct call {
     struct signature signature;
     struct payload payload;
     const struct conf_s3_key *access; /* the verified key */
-    struct root bucket;               /* .name is NULL at the level SERVICE */
+    struct bucket_root bucket;        /* .name is NULL at the level SERVICE */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
-    struct relay *relay;             /* not NULL: `body` has only the end of the content */
-    struct source *source;           /* of PutObject, on the heap */
-    struct knarr_write_options wish; /* the backups to wait for */
-    uint64_t began_ns;               /* since the epoch */
+    struct relay *relay;                /* not NULL: `body` has only the end of the content */
+    struct object_source *source;       /* of PutObject, on the heap */
+    struct knarr_write_options options; /* the backups to wait for */
+    uint64_t began_ns;                  /* since the epoch */
     /* gateway/s3/web/web.h */
     json_t *settings;          /* of the bucket; NULL: not loaded */
     uint64_t settings_version; /* 0: no file */
@@ -91,7 +91,7 @@ struct operation {
 /* The file for the content of a call, and the conditions of the write. */
 struct destination {
     char *uri; /* on the heap, or NULL; free it also after a refusal */
-    struct knarr_write_options wish;
+    struct knarr_write_options options;
 };
 
 /* The checks of put_object() or upload_part() that need no body. */
@@ -125,15 +125,15 @@ bool call_refuse_add_only(struct call *); /* returns false */
 /* "" without the parameter. */
 const char *call_query(const struct call *, const char *name);
 /* Keeps *number without the parameter, and lowers the value to `most`. */
-bool call_number(struct call *, const char *name, uint64_t most, uint64_t *number);
+bool call_number(struct call *, const char *name, uint64_t max, uint64_t *number);
 /* Calls `element` as xml_read() does, for the body. */
 bool call_read_xml(struct call *, void (*element)(void *context, const char *path, char *text),
     void *context);
 
 /* Checks the name and the right of the key, but not the existence.  Call root_fini() in any case. */
-bool root_init(struct call *, struct root *, struct view name);
-void root_fini(struct root *);
-bool root_exists(struct call *, const struct root *); /* false: a refusal */
+bool bucket_root_init(struct call *, struct bucket_root *, struct view name);
+void bucket_root_fini(struct bucket_root *);
+bool bucket_exists(struct call *, const struct bucket_root *); /* false: a refusal */
 
 /* ---- call.c: the reply --------------------------------------------------------------------- */
 
@@ -151,7 +151,7 @@ result_is(const struct knarr_result *result, enum cause cause)
 }
 
 /* A client with only a link or a form, or with no signature, learns nothing about the backups. */
-bool call_is_outsider(const struct call *);
+bool call_hides_backups(const struct call *);
 /* A refusal with a sentence of the server, which may name backups. */
 void call_fail(struct call *, enum cause, const char *message);
 /* True after KNARR_DONE, else a refusal.  Clears the result. */

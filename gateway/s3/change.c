@@ -9,16 +9,16 @@
 #include "gateway/s3/objects.h"
 #include "gateway/s3/web/form.h"
 #include "gateway/s3/web/web.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/text.h"
 
 #include <sys/param.h>
 
 enum {
     REMOVALS_MAX = 1000,
-    LANE_KEYS = 8,    /* that are worth another lane */
-    LANES_MAX = 16,   /* of a call */
-    HELPERS_MAX = 48, /* lanes with a thread and a session of their own, in all calls */
+    KEYS_PER_REMOVER = 8, /* that are worth another lane */
+    REMOVERS_MAX = 16,    /* of a call */
+    HELPERS_MAX = 48,     /* lanes with a thread and a session of their own, in all calls */
 };
 
 /* Without an answer, a job deals with the names that are in the way. */
@@ -41,22 +41,22 @@ end_quick_put(struct request *request, const char *uri, struct knarr_result *res
 static void
 put_quickly(struct call *call)
 {
-    struct knarr_write_options wish = call->wish;
+    struct knarr_write_options options = call->options;
     char *uri = call->bucket.is_mapped || call_has_condition(call) || call->relay ||
             call->payload.size > call->body->buffer.length
         ? NULL
         : object_uri(&call->bucket, view_of(call->key), false, &call->refusal);
 
-    wish.attributes = call->source->attributes;
-    if (uri && plain_look(call->request, call->bucket.uri) == IS_DIRECTORY)
-        quick_write(call->request, uri, bytes_view(&call->body->buffer), &wish, end_quick_put);
+    options.attributes = call->source->attributes;
+    if (uri && direct_lookup(call->request, call->bucket.uri) == IS_DIRECTORY)
+        quick_write(call->request, uri, bytes_view(&call->body->buffer), &options, end_quick_put);
     free(uri);
 }
 
 bool
 put_object(struct call *call)
 {
-    struct source *source = call->source = memory_resize(call->source, sizeof *source);
+    struct object_source *source = call->source = memory_resize(call->source, sizeof *source);
 
     source_of_body(source, call);
     if ((!call->knarr && acl_is_public(call)) || !metadata_add_headers(call, source->attributes))
@@ -169,7 +169,8 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
     const char *element = is_removed ? "Deleted" : "Error";
 
     if (call->refusal.error == S3_UNAVAILABLE)
-        call->wish.timeout_ms = 1; /* or an absent backup would cost the full time for each key */
+        call->options.timeout_ms =
+            1; /* or an absent backup would cost the full time for each key */
     if (is_removed && is_quiet)
         return;
     document_open(document, element);
@@ -186,7 +187,7 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
  * A lane removes a stretch of the keys, as a client of its own would.  The journal makes the removals
  * of all lanes durable with one sync.
  */
-struct lane {
+struct remover {
     struct call call; /* a copy, with its own session, reply and refusal */
     const struct removals *removals;
     size_t first, end;
@@ -194,9 +195,9 @@ struct lane {
 };
 
 static void
-lane_run(void *context)
+remover_run(void *context)
 {
-    struct lane *self = context;
+    struct remover *self = context;
 
     for (size_t i = self->first; i < self->end; i++)
         remove_one(&self->call, self->removals->at[i], self->removals->is_quiet);
@@ -204,7 +205,7 @@ lane_run(void *context)
 
 /* False: the gateway or the server has no room for another helper. */
 static bool
-lane_init(struct lane *self, struct call *call, bool is_helper)
+remover_init(struct remover *self, struct call *call, bool is_helper)
 {
     const struct identity *who = &call->request->identity;
     struct s3_service *service = call->service;
@@ -225,14 +226,14 @@ lane_init(struct lane *self, struct call *call, bool is_helper)
 }
 
 static void
-lane_finish(struct lane *self, struct call *call)
+remover_finish(struct remover *self, struct call *call)
 {
     const struct identity *who = &call->request->identity;
 
     if (self->thread)
         thread_join(&self->thread);
     else
-        lane_run(self);
+        remover_run(self);
     if (self->call.knarr != call->knarr) {
         session_return(call->service->gateway->sessions, &self->call.knarr, who->account,
             who->user);
@@ -245,24 +246,24 @@ lane_finish(struct lane *self, struct call *call)
 
 /* In a mapped bucket, the order matters: "dir/" goes only after the keys below. */
 static void
-remove_in_lanes(struct call *call, const struct removals *removals)
+remove_in_parallel(struct call *call, const struct removals *removals)
 {
     const size_t wanted =
-        call->bucket.is_mapped ? 1 : MIN(1 + removals->count / LANE_KEYS, LANES_MAX);
-    struct lane *lanes = memory_new(wanted * sizeof *lanes);
+        call->bucket.is_mapped ? 1 : MIN(1 + removals->count / KEYS_PER_REMOVER, REMOVERS_MAX);
+    struct remover *removers = memory_new(wanted * sizeof *removers);
     size_t count = 0;
 
-    while (count < wanted && lane_init(&lanes[count], call, count > 0))
+    while (count < wanted && remover_init(&removers[count], call, count > 0))
         count++;
     for (size_t i = 0; i < count; i++) {
-        lanes[i].removals = removals;
-        lanes[i].first = removals->count * i / count;
-        lanes[i].end = removals->count * (i + 1) / count;
-        lanes[i].thread = i > 0 ? thread_start(lane_run, &lanes[i]) : NULL;
+        removers[i].removals = removals;
+        removers[i].first = removals->count * i / count;
+        removers[i].end = removals->count * (i + 1) / count;
+        removers[i].thread = i > 0 ? thread_start(remover_run, &removers[i]) : NULL;
     }
     for (size_t i = 0; i < count; i++)
-        lane_finish(&lanes[i], call);
-    free(lanes);
+        remover_finish(&removers[i], call);
+    free(removers);
 }
 
 static bool
@@ -271,10 +272,10 @@ remove_all(struct call *call, const struct removals *removals)
     if (removals->is_malformed || removals->count == 0)
         return refuse(&call->refusal, S3_MALFORMED_XML,
             "Delete must have 1 to %d elements Object, each with a Key.", REMOVALS_MAX);
-    if (!root_exists(call, &call->bucket))
+    if (!bucket_exists(call, &call->bucket))
         return false;
     document_begin(&call->reply.body, "DeleteResult");
-    remove_in_lanes(call, removals);
+    remove_in_parallel(call, removals);
     document_close(&call->reply.body, "DeleteResult");
     return true;
 }

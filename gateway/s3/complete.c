@@ -31,7 +31,7 @@ struct completion {
     bool is_malformed;
     struct piece *pieces;
     size_t found; /* number of pieces */
-    struct source source;
+    struct object_source source;
 };
 
 /* ---- the client's list ------------------------------------------------------------------------ */

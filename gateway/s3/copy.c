@@ -14,7 +14,7 @@
 #include <inttypes.h>
 
 struct original {
-    struct root bucket;
+    struct bucket_root bucket;
     char *key;
     struct object object;
 };
@@ -22,7 +22,7 @@ struct original {
 static void
 original_fini(struct original *self)
 {
-    root_fini(&self->bucket);
+    bucket_root_fini(&self->bucket);
     free(self->key);
     object_fini(&self->object);
 }
@@ -40,7 +40,8 @@ parse_original(struct call *call, struct original *self)
 
     if (is_right) {
         self->key = view_dup(view_of(slash + 1));
-        is_right = root_init(call, &self->bucket, (struct view){ text, (size_t) (slash - text) });
+        is_right =
+            bucket_root_init(call, &self->bucket, (struct view){ text, (size_t) (slash - text) });
     } else {
         refuse(&call->refusal, S3_INVALID_ARGUMENT,
             "x-amz-copy-source must be BUCKET/KEY, percent-encoded, and without a version.");
@@ -52,15 +53,16 @@ parse_original(struct call *call, struct original *self)
 static bool
 find_original(struct call *call, struct original *self)
 {
-    if (!parse_original(call, self) || !object_need(call, &self->bucket, self->key, &self->object))
+    if (!parse_original(call, self) ||
+        !object_require(call, &self->bucket, self->key, &self->object))
         return false;
-    return object_judge(call, "x-amz-copy-source-if-", &self->object) == 200 ||
+    return object_read_status(call, "x-amz-copy-source-if-", &self->object) == 200 ||
         refuse(&call->refusal, S3_PRECONDITION_FAILED,
             "A condition x-amz-copy-source-if- does not hold.");
 }
 
 static void
-reply_result(struct call *call, const char *element, const struct source *source)
+reply_result(struct call *call, const char *element, const struct object_source *source)
 {
     struct bytes *document = &call->reply.body;
     char *etag = view_dup(attributes_get(source->attributes, "etag"));
@@ -106,7 +108,7 @@ add_tags_and_acl(struct call *call, const struct original *original, char *attri
 static bool
 copy_onto_itself(struct call *call, const struct object *object, char *attributes)
 {
-    struct knarr_write_options wish = call->wish;
+    struct knarr_write_options options = call->options;
     struct knarr_result result;
 
     if (!object_may_change(call, object))
@@ -116,13 +118,13 @@ copy_onto_itself(struct call *call, const struct object *object, char *attribute
         metadata_add(attributes, "etag", view_of(object->etag));
     if (object->is_directory)
         return true;
-    wish.version = object->version;
-    knarr_set_attributes(call->knarr, object->uri, attributes, &wish, &result);
+    options.version = object->version;
+    knarr_set_attributes(call->knarr, object->uri, attributes, &options, &result);
     return call_changed(call, &result);
 }
 
 static bool
-copy_content(struct call *call, const struct original *original, struct source *source)
+copy_content(struct call *call, const struct original *original, struct object_source *source)
 {
     const struct object *object = &original->object;
     const char *algorithm = call_header(call, "x-amz-checksum-algorithm");
@@ -141,7 +143,7 @@ copy_content(struct call *call, const struct original *original, struct source *
 }
 
 static bool
-copy_original(struct call *call, const struct original *original, struct source *source)
+copy_original(struct call *call, const struct original *original, struct object_source *source)
 {
     bool replaces;
 
@@ -161,7 +163,7 @@ bool
 copy_object(struct call *call)
 {
     struct original original = { .key = NULL };
-    struct source source = { .size = 0 };
+    struct object_source source = { .size = 0 };
     const bool is_done = find_original(call, &original) && copy_original(call, &original, &source);
 
     if (is_done)
@@ -196,7 +198,7 @@ copy_part(struct call *call)
 {
     struct original original = { .key = NULL };
     struct multipart upload = { .uri = NULL };
-    struct source source = { .size = 0 };
+    struct object_source source = { .size = 0 };
     struct piece piece;
     struct join join = { .pieces = &piece, .count = 1, .hashes = true };
     bool is_done = multipart_find(call, &upload) && find_original(call, &original) &&

@@ -13,7 +13,7 @@
 #include "gateway/s3/uploads.h"
 #include "gateway/s3/web/web.h"
 #include "gateway/server/cache.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/text.h"
 
 #include <inttypes.h>
@@ -29,7 +29,7 @@ is_get(const struct call *call)
 
 /* Sets either *content or the fd of the reply.  False: only the server can answer. */
 static bool
-open_plain(struct call *call, struct object *self, const char **content)
+open_direct(struct call *call, struct object *self, const char **content)
 {
     struct refusal impossible = { S3_NO_ERROR };
     char *uri = object_uri(&call->bucket, view_of(call->key), false, &impossible);
@@ -41,7 +41,7 @@ open_plain(struct call *call, struct object *self, const char **content)
         call->reply.fd = file.fd;
         *content = file.content;
         self->attributes =
-            file.content ? view_dup(view_of(file.attributes)) : plain_attributes(file.fd);
+            file.content ? view_dup(view_of(file.attributes)) : direct_attributes(file.fd);
     }
     if (!self->attributes) {
         if (call->reply.fd >= 0)
@@ -58,7 +58,7 @@ open_plain(struct call *call, struct object *self, const char **content)
 }
 
 static bool
-read_need(struct call *call, struct reader *part)
+read_consistency(struct call *call, struct reader *part)
 {
     const char *consistency = call_header(call, "x-knarr-consistency");
     const char *min_seq = call_header(call, "x-knarr-min-seq");
@@ -103,11 +103,11 @@ choose_part(struct call *call, const struct object *object, enum range *range)
 static bool
 choose_range(struct call *call, const struct object *object)
 {
-    const char *whole_unless = call_header(call, "if-range"), *header = call_header(call, "range");
+    const char *if_range = call_header(call, "if-range"), *header = call_header(call, "range");
     struct reader *part = &call->reply.part;
     enum range range =
-        range_parse(whole_unless && !etag_matches(whole_unless, object->etag) ? NULL : header,
-            object->size, &part->offset, &part->length);
+        range_parse(if_range && !etag_matches(if_range, object->etag) ? NULL : header, object->size,
+            &part->offset, &part->length);
     char text[80];
 
     if (head_query(&call->head, "partNumber") && !choose_part(call, object, &range))
@@ -135,7 +135,7 @@ describe(struct call *call, const struct object *object)
 
     if (!public_may_read(call, object))
         return false;
-    call->reply.status = object_judge(call, "if-", object);
+    call->reply.status = object_read_status(call, "if-", object);
     if (call->reply.status == 412)
         return refuse(&call->refusal, S3_PRECONDITION_FAILED,
             "The condition If-Match or If-Unmodified-Since does not hold.");
@@ -174,7 +174,7 @@ read_first(struct call *call, const struct object *object)
         knarr_result_clear(&reader.result);
         return false;
     }
-    if (!call_is_outsider(call))
+    if (!call_hides_backups(call))
         reply_header(call, "x-knarr-source", view_of(reader.source));
     reply->body.length = length;
     return true;
@@ -185,15 +185,15 @@ static bool
 try_get(struct call *call, struct object *object)
 {
     struct reply *reply = &call->reply;
-    const bool has_need =
+    const bool has_consistency =
         call_header(call, "x-knarr-consistency") || call_header(call, "x-knarr-min-seq");
     const char *content = NULL;
 
     reply_clear(reply);
-    if (!read_need(call, &reply->part))
+    if (!read_consistency(call, &reply->part))
         return false;
-    if ((has_need || !open_plain(call, object, &content)) &&
-        (!call->knarr || !object_need(call, &call->bucket, call->key, object)))
+    if ((has_consistency || !open_direct(call, object, &content)) &&
+        (!call->knarr || !object_require(call, &call->bucket, call->key, object)))
         return false;
     if (!describe(call, object))
         return false;

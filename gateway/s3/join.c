@@ -3,11 +3,11 @@
 #include "base/disk.h"
 #include "gateway/request.h"
 #include "gateway/s3/metadata.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 
 /* False: the content is not the content that its client wrote. */
 static bool
-add_sums(struct source *source)
+add_sums(struct object_source *source)
 {
     struct join *self = source->context;
     char etag[CHECKSUM_TEXT_BYTES];
@@ -25,7 +25,7 @@ add_sums(struct source *source)
 }
 
 static void
-begin(struct source *source)
+begin(struct object_source *source)
 {
     struct join *self = source->context;
 
@@ -59,24 +59,24 @@ open_piece(struct join *self, const struct piece *piece)
         .version = piece->version,
         .consistency = KNARR_PRIMARY };
     close_piece(self);
-    self->fd = plain_open(&self->direct, piece->uri, &(struct stat){ 0 });
-    if (self->direct.plain.version != piece->version)
+    self->fd = direct_open(&self->own_request, piece->uri, &(struct stat){ 0 });
+    if (self->own_request.direct.version != piece->version)
         close_piece(self);
 }
 
 static ssize_t
-more(void *context, void *into, size_t room)
+more(void *context, void *into, size_t capacity)
 {
-    struct source *source = context;
+    struct object_source *source = context;
     struct join *self = source->context;
     struct reader *reader = &self->reader;
     ssize_t got;
 
     while (reader->length == 0 && self->next < self->count)
         open_piece(self, &self->pieces[self->next++]);
-    got = reader_more_plain(reader, &self->direct, self->fd, into, room);
+    got = reader_more_direct(reader, &self->own_request, self->fd, into, capacity);
     if (got < 0)
-        got = reader_more(reader, into, room);
+        got = reader_more(reader, into, capacity);
     if (got < 0)
         call_succeeded(self->call, &reader->result);
     if (got <= 0)
@@ -88,14 +88,14 @@ more(void *context, void *into, size_t room)
 }
 
 bool
-join_begin(struct join *self, struct call *call, struct source *source)
+join_begin(struct join *self, struct call *call, struct object_source *source)
 {
     const struct identity *who = &call->request->identity;
     struct knarr_result result;
 
     self->call = call;
     self->fd = -1;
-    self->direct = (struct request){ .gateway = call->service->gateway,
+    self->own_request = (struct request){ .gateway = call->service->gateway,
         .identity = *who,
         .knarr = call->knarr };
     self->given = strlen(source->attributes);

@@ -3,7 +3,7 @@
 
 /*
  * join - pieces of files on the server as the content of a new file: for copies, and for the end of
- * an upload in parts.  The bytes come straight from a local primary (gateway/server/plain.h).
+ * an upload in parts.  The bytes come straight from a local primary (gateway/server/direct.h).
  * Otherwise a second session reads while the session of the call writes.
  */
 
@@ -24,8 +24,9 @@ struct join {
 
     struct call *call;
     struct reader reader;
-    struct request direct; /* for plain.h, because another job may use the request of the call */
-    int fd;                /* of the present piece, or -1 */
+    struct request
+        own_request; /* for plain.h, because another job may use the request of the call */
+    int fd;          /* of the present piece, or -1 */
     size_t next;
     uint64_t left; /* bytes of all pieces */
     size_t given;  /* length of the attributes without the sums */
@@ -33,7 +34,7 @@ struct join {
 };
 
 /* Makes `source` deliver the pieces, and keeps its attributes.  Call join_end() in any case. */
-bool join_begin(struct join *, struct call *, struct source *);
+bool join_begin(struct join *, struct call *, struct object_source *);
 void join_end(struct join *);
 
 #endif

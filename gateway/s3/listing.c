@@ -11,7 +11,7 @@ enum { KEYS_MAX = 1000 };
 
 /* Makes the key, or its common prefix, the last entry. */
 static void
-pass(struct listing *self, const char *key)
+advance_to(struct listing *self, const char *key)
 {
     const char *found = *self->delimiter && view_begins(view_of(key), self->prefix)
         ? strstr(key + strlen(self->prefix), self->delimiter)
@@ -33,12 +33,12 @@ listing_init(struct listing *self, struct call *call, const char *limit_name, co
     *self = (struct listing){ .call = call,
         .prefix = call_query(call, "prefix"),
         .delimiter = call_query(call, "delimiter"),
-        .most = KEYS_MAX,
+        .max = KEYS_MAX,
         .encodes = *encoding };
-    pass(self, marker);
+    advance_to(self, marker);
     if (*encoding && strcmp(encoding, "url") != 0)
         return refuse(&call->refusal, S3_INVALID_ARGUMENT, "The only encoding-type is 'url'.");
-    return call_number(call, limit_name, KEYS_MAX, &self->most);
+    return call_number(call, limit_name, KEYS_MAX, &self->max);
 }
 
 void
@@ -58,12 +58,12 @@ listing_takes(struct listing *self, const char *key)
         (order == 0 && !self->repeats_keys) ||
         (self->last_is_common && view_begins(view_of(key), self->last.at)))
         return false;
-    if (self->count == self->most) {
-        self->is_truncated = self->most > 0;
+    if (self->count == self->max) {
+        self->is_truncated = self->max > 0;
         return false;
     }
     self->count++;
-    pass(self, key);
+    advance_to(self, key);
     if (!self->last_is_common)
         return true;
     document_open(&self->commons, "CommonPrefixes");
@@ -90,7 +90,7 @@ listing_add_page(const struct listing *self, struct bytes *into, const char *lim
     listing_add_key(self, into, "Prefix", self->prefix);
     if (*self->delimiter)
         listing_add_key(self, into, "Delimiter", self->delimiter);
-    document_number(into, limit_element, self->most);
+    document_number(into, limit_element, self->max);
     if (self->encodes)
         document_text(into, "EncodingType", "url");
     document_flag(into, "IsTruncated", self->is_truncated);

@@ -13,9 +13,9 @@
 struct listing {
     struct call *call;
     const char *prefix, *delimiter;
-    uint64_t most, count; /* keys and common prefixes */
-    bool encodes;         /* encoding-type=url */
-    bool repeats_keys;    /* the same key may come again */
+    uint64_t max, count; /* keys and common prefixes */
+    bool encodes;        /* encoding-type=url */
+    bool repeats_keys;   /* the same key may come again */
     bool is_truncated;
     struct bytes last;   /* the last key or common prefix; at first the marker */
     bool last_is_common; /* all keys that begin with `last` are done */

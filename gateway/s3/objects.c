@@ -29,8 +29,8 @@ is_key(struct view key, struct refusal *refusal)
 }
 
 static bool
-add_names(struct bytes *names, const struct root *root, struct view rest, bool is_aside,
-    struct refusal *refusal)
+add_names(struct bytes *names, const struct bucket_root *bucket, struct view rest,
+    bool is_alternate, struct refusal *refusal)
 {
     for (bool is_last = false; !is_last;) {
         const char *slash = memchr(rest.at, '/', rest.length);
@@ -38,8 +38,8 @@ add_names(struct bytes *names, const struct root *root, struct view rest, bool i
         const size_t before = names->length + 1;
 
         is_last = !slash;
-        bytes_add_text(names, is_last && is_aside ? "/" OBJECT_SHADOWED : "/");
-        if (root->is_mapped)
+        bytes_add_text(names, is_last && is_alternate ? "/" OBJECT_ASIDE : "/");
+        if (bucket->is_mapped)
             bytes_add(names, part);
         else
             object_add_name(names, part);
@@ -65,29 +65,30 @@ is_openviking_name(const char *uri, struct refusal *refusal)
 }
 
 char *
-object_uri(const struct root *root, struct view key, bool is_aside, struct refusal *refusal)
+object_uri(const struct bucket_root *bucket, struct view key, bool is_alternate,
+    struct refusal *refusal)
 {
     struct bytes names = { NULL, 0, 0 }, uri = { NULL, 0, 0 };
 
-    if (is_key(key, refusal) && add_names(&names, root, key, is_aside, refusal)) {
+    if (is_key(key, refusal) && add_names(&names, bucket, key, is_alternate, refusal)) {
         char *escaped =
-            uri_escape(bytes_view(&names), root->is_mapped ? ESCAPE_TO_WRITE : ESCAPE_PERCENT);
+            uri_escape(bytes_view(&names), bucket->is_mapped ? ESCAPE_TO_WRITE : ESCAPE_PERCENT);
 
-        bytes_add_text(&uri, root->uri);
+        bytes_add_text(&uri, bucket->uri);
         bytes_add_text(&uri, escaped);
         bytes_text(&uri);
         free(escaped);
     }
-    if (uri.at && root->is_mapped && !is_openviking_name(uri.at, refusal))
+    if (uri.at && bucket->is_mapped && !is_openviking_name(uri.at, refusal))
         bytes_free(&uri);
     bytes_free(&names);
     return uri.at;
 }
 
 static bool
-names_directory(const struct root *root, const char *key)
+names_directory(const struct bucket_root *bucket, const char *key)
 {
-    return root->is_mapped && key[strlen(key) - 1] == '/';
+    return bucket->is_mapped && key[strlen(key) - 1] == '/';
 }
 
 static void
@@ -138,7 +139,7 @@ on_entry(void *context, const struct knarr_entry *entry)
 }
 
 bool
-object_look(struct call *call, char *take_uri, struct object *self)
+object_lookup(struct call *call, char *take_uri, struct object *self)
 {
     struct knarr_result result;
 
@@ -151,37 +152,40 @@ object_look(struct call *call, char *take_uri, struct object *self)
 
 /* The first name has no file.  A new file goes aside only if a directory has the first name. */
 static bool
-look_aside(struct call *call, const struct root *root, const char *key, struct object *self)
+lookup_alternate(struct call *call, const struct bucket_root *bucket, const char *key,
+    struct object *self)
 {
     struct refusal too_long = { S3_NO_ERROR };
-    char *uri = object_uri(root, view_of(key), true, &too_long);
-    struct object aside = { .exists = false };
-    const bool has_looked = !uri || object_look(call, uri, &aside);
+    char *uri = object_uri(bucket, view_of(key), true, &too_long);
+    struct object alternate = { .exists = false };
+    const bool has_succeeded = !uri || object_lookup(call, uri, &alternate);
 
-    if (uri && (self->exists || aside.exists)) {
+    if (uri && (self->exists || alternate.exists)) {
         object_fini(self);
-        *self = aside;
+        *self = alternate;
     } else {
-        object_fini(&aside);
+        object_fini(&alternate);
     }
     self->exists = self->exists && !self->is_directory;
-    return has_looked;
+    return has_succeeded;
 }
 
 bool
-object_find(struct call *call, const struct root *root, const char *key, struct object *self)
+object_find(struct call *call, const struct bucket_root *bucket, const char *key,
+    struct object *self)
 {
     struct refusal impossible = { S3_NO_ERROR };
-    char *uri = object_uri(root, view_of(key), false, &impossible);
+    char *uri = object_uri(bucket, view_of(key), false, &impossible);
 
     *self = (struct object){ .exists = false };
-    if (uri && !object_look(call, uri, self))
+    if (uri && !object_lookup(call, uri, self))
         return false;
-    if (root->is_mapped)
-        self->exists = self->exists && self->is_directory == names_directory(root, key);
-    else if (uri && (!self->exists || self->is_directory) && !look_aside(call, root, key, self))
+    if (bucket->is_mapped)
+        self->exists = self->exists && self->is_directory == names_directory(bucket, key);
+    else if (uri && (!self->exists || self->is_directory) &&
+        !lookup_alternate(call, bucket, key, self))
         return false;
-    return self->exists || root_exists(call, root);
+    return self->exists || bucket_exists(call, bucket);
 }
 
 static bool
@@ -191,9 +195,10 @@ refuse_missing(struct call *call)
 }
 
 bool
-object_need(struct call *call, const struct root *root, const char *key, struct object *self)
+object_require(struct call *call, const struct bucket_root *bucket, const char *key,
+    struct object *self)
 {
-    return object_find(call, root, key, self) && (self->exists || refuse_missing(call));
+    return object_find(call, bucket, key, self) && (self->exists || refuse_missing(call));
 }
 
 /* ---- conditions ----------------------------------------------------------------------------- */
@@ -223,7 +228,7 @@ refuse_condition(struct call *call, const char *name)
 
 /* As in HTTP, If-Match overrules the date. */
 static bool
-meets_others(struct call *call, const struct object *self)
+meets_negative_conditions(struct call *call, const struct object *self)
 {
     const char *none = call_header(call, "if-none-match");
     const char *since = call_header(call, "if-unmodified-since");
@@ -247,11 +252,12 @@ object_may_change(struct call *call, const struct object *self)
     if (match && !etag_matches(match, self->etag))
         return refuse_condition(call, "If-Match");
     return !self->exists ||
-        (meets_others(call, self) && (!call->access->is_add_only || call_refuse_add_only(call)));
+        (meets_negative_conditions(call, self) &&
+            (!call->access->is_add_only || call_refuse_add_only(call)));
 }
 
 int
-object_judge(const struct call *call, const char *prefix, const struct object *self)
+object_read_status(const struct call *call, const char *prefix, const struct object *self)
 {
     const char *match = NULL, *none = NULL, *modified = "", *unmodified = "";
     const int64_t mtime_s = mtime_seconds(self->mtime_ns);
@@ -280,16 +286,16 @@ object_judge(const struct call *call, const char *prefix, const struct object *s
 /* ---- storing -------------------------------------------------------------------------------- */
 
 static void
-rewind_body(struct source *self)
+rewind_body(struct object_source *self)
 {
     ((struct call *) self->context)->body->read = 0;
 }
 
 static ssize_t
-more_of_body(void *source, void *into, size_t room)
+more_of_body(void *source, void *into, size_t capacity)
 {
-    struct call *call = ((struct source *) source)->context;
-    const ssize_t got = upload_more(call->body, into, room);
+    struct call *call = ((struct object_source *) source)->context;
+    const ssize_t got = upload_more(call->body, into, capacity);
 
     if (got < 0)
         refuse(&call->refusal, S3_UNAVAILABLE, "The gateway cannot read its copy of the body.");
@@ -297,9 +303,9 @@ more_of_body(void *source, void *into, size_t room)
 }
 
 void
-source_of_body(struct source *self, struct call *call)
+source_of_body(struct object_source *self, struct call *call)
 {
-    *self = (struct source){ .size = call->payload.size,
+    *self = (struct object_source){ .size = call->payload.size,
         .begin = rewind_body,
         .more = more_of_body,
         .context = call };
@@ -307,7 +313,7 @@ source_of_body(struct source *self, struct call *call)
 }
 
 void
-source_reply(struct call *call, const struct source *self)
+source_reply(struct call *call, const struct object_source *self)
 {
     char *etag = view_dup(attributes_get(self->attributes, "etag"));
 
@@ -317,52 +323,52 @@ source_reply(struct call *call, const struct source *self)
 }
 
 void
-source_put(struct call *call, struct source *self, const char *uri, struct knarr_write_options wish,
-    struct knarr_result *result)
+source_put(struct call *call, struct object_source *self, const char *uri,
+    struct knarr_write_options options, struct knarr_result *result)
 {
-    wish.attributes = self->attributes;
+    options.attributes = self->attributes;
     if (call->relay) {
-        relay_finish(call, uri, &wish, result);
+        relay_finish(call, uri, &options, result);
         return;
     }
     self->begin(self);
-    knarr_put(call->knarr, uri, self->size, self->more, self, &wish, result);
+    knarr_put(call->knarr, uri, self->size, self->more, self, &options, result);
 }
 
 /* Renames the file of a shorter key, if that file has the name of a needed directory. */
 static bool
-step_aside(struct call *call, struct view key)
+move_to_alternate(struct call *call, struct view key)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     struct object found = { .exists = false };
     struct key_lock held;
-    char *aside = NULL;
+    char *alternate = NULL;
 
     lock(call, &held, key);
-    object_look(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
+    object_lookup(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
     if (found.exists && !found.is_directory)
-        aside = object_uri(&call->bucket, key, true, &call->refusal);
-    if (aside)
-        knarr_move(call->knarr, found.uri, aside, &without_waiting, &result);
+        alternate = object_uri(&call->bucket, key, true, &call->refusal);
+    if (alternate)
+        knarr_move(call->knarr, found.uri, alternate, &without_waiting, &result);
     key_unlock(call->service, &held);
     object_fini(&found);
-    free(aside);
+    free(alternate);
     return call_succeeded(call, &result) && !call->refusal.error;
 }
 
 static bool
-make_way(struct call *call)
+free_parent_names(struct call *call)
 {
     const char *key = call->key;
 
     for (const char *slash = strchr(key, '/'); slash; slash = strchr(slash + 1, '/'))
-        if (!step_aside(call, (struct view){ key, (size_t) (slash - key) }))
+        if (!move_to_alternate(call, (struct view){ key, (size_t) (slash - key) }))
             return false;
     return true;
 }
 
 static bool
-is_overtaken(const struct knarr_result *result)
+has_lost_race(const struct knarr_result *result)
 {
     return result->seq == 0 &&
         (result_is(result, CAUSE_CONFLICT) || result_is(result, CAUSE_NOT_FOUND) ||
@@ -377,31 +383,31 @@ refuse_for_directory(struct call *call)
 }
 
 static void
-make_directory(struct call *call, const struct source *source, const struct object *old,
+make_directory(struct call *call, const struct object_source *source, const struct object *old,
     struct knarr_result *result)
 {
     if (source->size > 0 || attributes_get(source->attributes, TAGS_ATTRIBUTE).at ||
         attributes_get(source->attributes, ACL_ATTRIBUTE).at)
         refuse_for_directory(call);
     else if (!old->exists)
-        knarr_mkdir(call->knarr, old->uri, &call->wish, result);
+        knarr_mkdir(call->knarr, old->uri, &call->options, result);
 }
 
 static struct knarr_write_options
-wish_after(const struct call *call, const struct object *old)
+conditional_options(const struct call *call, const struct object *old)
 {
-    struct knarr_write_options wish = call->wish;
+    struct knarr_write_options options = call->options;
 
     if (call_has_condition(call)) {
-        wish.how = old->exists ? KNARR_REPLACE : KNARR_CREATE;
-        wish.version = old->exists ? old->version : 0;
+        options.how = old->exists ? KNARR_REPLACE : KNARR_CREATE;
+        options.version = old->exists ? old->version : 0;
     }
-    return wish;
+    return options;
 }
 
 /* Leaves a refusal in the call, or the outcome in the result. */
 static void
-try_store(struct call *call, struct source *source, struct knarr_result *result)
+try_store(struct call *call, struct object_source *source, struct knarr_result *result)
 {
     struct object old;
 
@@ -410,7 +416,7 @@ try_store(struct call *call, struct source *source, struct knarr_result *result)
         if (names_directory(&call->bucket, call->key))
             make_directory(call, source, &old, result);
         else
-            source_put(call, source, old.uri, wish_after(call, &old), result);
+            source_put(call, source, old.uri, conditional_options(call, &old), result);
     }
     object_fini(&old);
 }
@@ -423,15 +429,15 @@ object_destination(struct call *call, struct destination *to)
     struct object old = { .exists = false };
     const bool is_found = object_key_fits(call) && metadata_add_headers(call, attributes) &&
         object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old) &&
-        (!call->relay || old.exists || call->bucket.is_mapped || make_way(call));
+        (!call->relay || old.exists || call->bucket.is_mapped || free_parent_names(call));
 
-    *to = (struct destination){ old.uri, wish_after(call, &old) };
+    *to = (struct destination){ old.uri, conditional_options(call, &old) };
     free(old.attributes);
     return is_found;
 }
 
 bool
-object_store(struct call *call, struct source *source)
+object_store(struct call *call, struct object_source *source)
 {
     struct knarr_result result;
     struct key_lock held;
@@ -444,8 +450,8 @@ object_store(struct call *call, struct source *source)
         if (call->refusal.error || attempt == ATTEMPTS)
             break;
         if (result_is(&result, CAUSE_NOT_A_DIRECTORY) && !call->bucket.is_mapped
-                ? !make_way(call)
-                : !is_overtaken(&result))
+                ? !free_parent_names(call)
+                : !has_lost_race(&result))
             break;
         knarr_result_clear(&result);
     }
@@ -461,7 +467,7 @@ static bool
 set_attribute(struct call *call, const struct object *old, const char *name, struct view value)
 {
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
-    struct knarr_write_options wish = call->wish;
+    struct knarr_write_options options = call->options;
     struct knarr_result result;
 
     if (value.length == 0 && !attributes_get(old->attributes, name).at)
@@ -473,8 +479,8 @@ set_attribute(struct call *call, const struct object *old, const char *name, str
         metadata_add(attributes, "etag", view_of(old->etag));
     if (!metadata_set(call, attributes, name, value))
         return false;
-    wish.version = old->version;
-    knarr_set_attributes(call->knarr, old->uri, attributes, &wish, &result);
+    options.version = old->version;
+    knarr_set_attributes(call->knarr, old->uri, attributes, &options, &result);
     return call_changed(call, &result);
 }
 
@@ -486,8 +492,8 @@ object_set_attribute(struct call *call, const char *name, struct view value)
     bool is_done;
 
     lock(call, &held, view_of(call->key));
-    is_done =
-        object_need(call, &call->bucket, call->key, &old) && set_attribute(call, &old, name, value);
+    is_done = object_require(call, &call->bucket, call->key, &old) &&
+        set_attribute(call, &old, name, value);
     key_unlock(call->service, &held);
     object_fini(&old);
     return is_done;
@@ -524,18 +530,18 @@ static void
 remove_hidden(struct call *call, const char *key, const struct object *visible)
 {
     struct refusal impossible = { S3_NO_ERROR };
-    char *aside = object_uri(&call->bucket, view_of(key), true, &impossible);
+    char *alternate = object_uri(&call->bucket, view_of(key), true, &impossible);
     struct knarr_result result;
 
-    if (aside && !call->bucket.is_mapped && strcmp(aside, visible->uri) != 0) {
-        knarr_remove(call->knarr, aside, false, &without_waiting, &result);
+    if (alternate && !call->bucket.is_mapped && strcmp(alternate, visible->uri) != 0) {
+        knarr_remove(call->knarr, alternate, false, &without_waiting, &result);
         knarr_result_clear(&result);
     }
-    free(aside);
+    free(alternate);
 }
 
 static bool
-meets(struct call *call, const struct object *old, const struct removal *removal)
+meets_removal_conditions(struct call *call, const struct object *old, const struct removal *removal)
 {
     uint64_t size;
     int64_t time_s;
@@ -547,32 +553,32 @@ meets(struct call *call, const struct object *old, const struct removal *removal
     if (removal->time &&
         (!text_to_time(removal->time, &time_s) || time_s != mtime_seconds(old->mtime_ns)))
         return refuse_condition(call, "x-amz-if-match-last-modified-time");
-    return meets_others(call, old);
+    return meets_negative_conditions(call, old);
 }
 
 /* Leaves a refusal in the call, or the outcome in the result. */
 static void
 try_remove(struct call *call, const struct removal *removal, struct knarr_result *result)
 {
-    struct knarr_write_options wish = call->wish;
+    struct knarr_write_options options = call->options;
     struct object old;
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (!object_find(call, &call->bucket, removal->key, &old) || !old.exists ||
-        !meets(call, &old, removal)) {
+        !meets_removal_conditions(call, &old, removal)) {
         if (!call->refusal.error && call->service->gateway->conf->cluster.name)
             knarr_sync_wait(call->knarr, 0, NULL, "primary", 0, result); /* absent on every node */
         object_fini(&old);
         return;
     }
     if (old.is_directory) {
-        knarr_remove_empty(call->knarr, old.uri, &wish, result);
+        knarr_remove_empty(call->knarr, old.uri, &options, result);
         if (result_is(result, CAUSE_DIRECTORY_NOT_EMPTY))
             result->outcome = KNARR_DONE; /* the objects below stay, as in S3 */
     } else {
         remove_hidden(call, removal->key, &old);
-        wish.version = old.version;
-        knarr_remove(call->knarr, old.uri, false, &wish, result);
+        options.version = old.version;
+        knarr_remove(call->knarr, old.uri, false, &options, result);
     }
     if (result->seq > 0 && !call->bucket.is_mapped)
         remove_parents(call, old.uri);
@@ -588,7 +594,7 @@ object_remove(struct call *call, const struct removal *removal)
     lock(call, &held, view_of(removal->key));
     for (int attempt = 1;; attempt++) {
         try_remove(call, removal, &result);
-        if (attempt == ATTEMPTS || !is_overtaken(&result))
+        if (attempt == ATTEMPTS || !has_lost_race(&result))
             break;
         knarr_result_clear(&result);
     }

@@ -32,17 +32,17 @@ void object_from_entry(struct object *, const struct knarr_entry *);
 void object_fini(struct object *);
 
 /* The URI for a key, on the heap.  NULL with a refusal: the key is impossible in this bucket. */
-char *object_uri(const struct root *, struct view key, bool is_aside, struct refusal *);
+char *object_uri(const struct bucket_root *, struct view key, bool is_alternate, struct refusal *);
 
 /* Checks only the key of the call. */
 bool object_key_fits(struct call *);
 
 /* Describes the file or the directory at a URI, if there is one.  Call object_fini() in any case. */
-bool object_look(struct call *, char *take_uri, struct object *);
+bool object_lookup(struct call *, char *take_uri, struct object *);
 /* A missing object is no failure, but a missing bucket is.  Call object_fini() in any case. */
-bool object_find(struct call *, const struct root *, const char *key, struct object *);
+bool object_find(struct call *, const struct bucket_root *, const char *key, struct object *);
 /* The same, but a missing object is refused. */
-bool object_need(struct call *, const struct root *, const char *key, struct object *);
+bool object_require(struct call *, const struct bucket_root *, const char *key, struct object *);
 
 /* True if a list such as `"a", W/"b"` or `*` names the ETag. */
 bool etag_matches(const char *list, const char *etag);
@@ -54,28 +54,28 @@ bool object_may_change(struct call *, const struct object *);
  * The conditions of a read, in the headers that begin with `prefix`.  Returns 200, 304 or 412, and
  * refuses nothing.
  */
-int object_judge(const struct call *, const char *prefix, const struct object *);
+int object_read_status(const struct call *, const char *prefix, const struct object *);
 
 /* Content for a file.  `begin` comes before each attempt.  `more` may still add attributes. */
-struct source {
+struct object_source {
     uint64_t size;
-    void (*begin)(struct source *);
-    ssize_t (*more)(void *source, void *into, size_t room); /* -1: the call has a refusal */
+    void (*begin)(struct object_source *);
+    ssize_t (*more)(void *source, void *into, size_t capacity); /* -1: the call has a refusal */
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
     void *context;
 };
 
 /* The outcome is in the result, unless the source has failed with a refusal. */
-void source_put(struct call *, struct source *, const char *uri, struct knarr_write_options,
+void source_put(struct call *, struct object_source *, const char *uri, struct knarr_write_options,
     struct knarr_result *);
 /* The body of the call, with its ETag and its checksum.  Add more attributes afterwards. */
-void source_of_body(struct source *, struct call *);
+void source_of_body(struct object_source *, struct call *);
 
 /* The ETag and the checksum, as headers of the reply. */
-void source_reply(struct call *, const struct source *);
+void source_reply(struct call *, const struct object_source *);
 
 /* Stores the key of the call, if the conditions of the call hold. */
-bool object_store(struct call *, struct source *);
+bool object_store(struct call *, struct object_source *);
 
 /* Changes one attribute of the key of the call, as metadata_set() does. */
 bool object_set_attribute(struct call *, const char *name, struct view value);

@@ -52,7 +52,7 @@ end(struct request *request)
     relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
-    root_fini(&self->bucket);
+    bucket_root_fini(&self->bucket);
     free(self->source);
     form_free(&self->form);
     json_decref(self->settings);
@@ -98,7 +98,7 @@ verify_key(struct call *self)
     const struct conf_s3 *conf = &self->service->gateway->conf->s3;
     const struct conf_s3_key *own = conf_s3_key_find(conf, self->signature.access_key);
     const struct listed_key *listed =
-        own ? NULL : pass_take(self->request, self->signature.access_key);
+        own ? NULL : credential_take(self->request, self->signature.access_key);
     const struct conf_s3_key *parent = listed ? listed_key_parent(listed, conf) : own;
     const char *secret = parent ? self->service->secrets[parent - conf->keys] : NULL;
     char derived[KEY_SECRET_DIGITS + 1];
@@ -141,7 +141,7 @@ split_address(struct call *self)
 static bool
 has_right(struct call *self, struct view bucket)
 {
-    if ((bucket.at && !root_init(self, &self->bucket, bucket)) || !dispatch(self, bucket.at))
+    if ((bucket.at && !bucket_root_init(self, &self->bucket, bucket)) || !dispatch(self, bucket.at))
         return false;
     if (self->operation->flags & WRITES && self->access->is_read_only)
         return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
@@ -152,21 +152,21 @@ has_right(struct call *self, struct view bucket)
 }
 
 static bool
-read_wish(struct call *self)
+read_write_options(struct call *self)
 {
     const char *acks = call_header(self, "x-knarr-acks");
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
-    struct knarr_write_options *wish = &self->wish;
+    struct knarr_write_options *options = &self->options;
 
-    *wish = (struct knarr_write_options){ .acks = KNARR_ACKS_CONFIGURED,
+    *options = (struct knarr_write_options){ .acks = KNARR_ACKS_CONFIGURED,
         .wait = acks && strcmp(acks, "all") == 0,
         .timeout_ms = self->service->gateway->conf->write_ack_timeout_ms ? 0 : WAIT_MS };
-    if (acks && !wish->wait && !text_to_number(acks, &wish->acks))
+    if (acks && !options->wait && !text_to_number(acks, &options->acks))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-acks must be a number of backups, or 'all'.");
     if (timeout &&
-        (!text_to_number(timeout, &wish->timeout_ms) || wish->timeout_ms == 0 ||
-            wish->timeout_ms > WAIT_MS_MAX))
+        (!text_to_number(timeout, &options->timeout_ms) || options->timeout_ms == 0 ||
+            options->timeout_ms > WAIT_MS_MAX))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-timeout-ms must be between 1 and %d.", WAIT_MS_MAX);
     self->is_waiting = acks || timeout;
@@ -284,10 +284,10 @@ verify_form_key(struct call *self)
 {
     struct report report;
 
-    if (verify_key(self) || !self->request->pass.name)
+    if (verify_key(self) || !self->request->credential.name)
         return self->access;
     self->refusal.error = S3_NO_ERROR;
-    return pass_check(self->request, &report) != RETRY
+    return credential_check(self->request, &report) != RETRY
         ? verify_key(self)
         : refuse(&self->refusal, S3_UNAVAILABLE, "%s", report.text);
 }
@@ -304,18 +304,18 @@ admit_form(struct call *self)
         !form_obeys(form, &self->head, self->bucket.name, refusal))
         return false;
     head_add(&self->head, "transfer-encoding", "form"); /* the size is unknown */
-    if (!read_wish(self) ||
+    if (!read_write_options(self) ||
         !payload_init(&self->payload, &self->head, &self->signature, FOR_OBJECT, refusal))
         return false;
     self->key = form->key.at;
     self->payload.expected = KNARR_SIZE_UNKNOWN;
-    self->payload.most = form->most;
+    self->payload.max = form->max;
     take_identity(self);
     return true;
 }
 
 static bool
-understand(struct call *self)
+route_call(struct call *self)
 {
     static const struct route with_session = { .handle = handle, .flags = FILE_BODY };
     static const struct route quick = { .handle = handle, .flags = FILE_BODY | QUICK };
@@ -343,7 +343,7 @@ understand(struct call *self)
         return false;
     flags = self->operation->flags;
     exchange->route = flags & IS_QUICK ? &quick : flags & TAKES_LONG ? &own_session : &with_session;
-    return (!(flags & WRITES) || read_wish(self)) &&
+    return (!(flags & WRITES) || read_write_options(self)) &&
         payload_init(&self->payload, &self->head, &self->signature,
             flags & HAS_CONTENT  ? FOR_OBJECT
                 : flags & JOINS  ? FOR_PARTS
@@ -369,8 +369,8 @@ admit(struct request *request)
         read_head(self);
     if (!find_settings(self))
         return false;
-    if (!understand(self)) {
-        if (!self->access && request->pass.name && pass_asks_for_list(request)) {
+    if (!route_call(self)) {
+        if (!self->access && request->credential.name && credential_asks_for_list(request)) {
             end(request);
             request->state = NULL;
             return false;
@@ -398,12 +398,12 @@ check_early(void *context)
 }
 
 static void
-look(struct request *request)
+lookup(struct request *request)
 {
     struct call *self = request->state;
 
     if (self->operation)
-        exchange_act(request->exchange, check_early, self);
+        exchange_with_session(request->exchange, check_early, self);
     else if (self->is_checked ? !admit_form(self) : !settings_load(self, split_address(self)))
         call_answer(self);
 }
@@ -423,7 +423,7 @@ finish(struct request *request)
     const struct call *self = call_of(request);
 
     answer_headers(request, bytes_view(&self->cors));
-    if (call_is_outsider(self) || call_header(self, "origin"))
+    if (call_hides_backups(self) || call_header(self, "origin"))
         answer_header(request, "Vary", "Origin");
     answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
 }
@@ -431,7 +431,7 @@ finish(struct request *request)
 const struct protocol s3_protocol = {
     .parse = target_parse_literal,
     .admit = admit,
-    .look = look,
+    .lookup = lookup,
     .take = take,
     .fail = fail,
     .finish = finish,

@@ -25,7 +25,7 @@ open_relay(struct call *call)
     call->knarr = self->knarr;
     if (!call_find_destination(call, &self->to))
         return false;
-    self->put = put_open(self->knarr, self->to.uri, call->payload.expected, &self->to.wish);
+    self->put = put_open(self->knarr, self->to.uri, call->payload.expected, &self->to.options);
     return true;
 }
 
@@ -48,19 +48,19 @@ relay_take(struct call *call)
 }
 
 void
-relay_finish(struct call *call, const char *uri, const struct knarr_write_options *wish,
+relay_finish(struct call *call, const char *uri, const struct knarr_write_options *options,
     struct knarr_result *result)
 {
     struct relay *self = call->relay;
 
-    if (!self->put || strcmp(uri, self->to.uri) != 0 || wish->how != self->to.wish.how ||
-        wish->version != self->to.wish.version) {
+    if (!self->put || strcmp(uri, self->to.uri) != 0 || options->how != self->to.options.how ||
+        options->version != self->to.options.version) {
         *result = (struct knarr_result){ .outcome = KNARR_RETRY };
         refuse(&call->refusal, S3_SLOW_DOWN,
             "Another request has changed the name during the upload. Send the object again.");
         return;
     }
-    self->to.wish.attributes = wish->attributes;
+    self->to.options.attributes = options->attributes;
     put_close(&self->put, bytes_view(&call->body->buffer), result);
 }
 

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { SILENCE_SECONDS = 5 };
+enum { KEEPALIVE_SECONDS = 5 };
 
 static const char type_xml[] = "application/xml";
 
@@ -51,7 +51,7 @@ add_receipt(struct call *self)
 
     if (reply->seq > 0)
         reply_number(self, "x-knarr-seq", reply->seq);
-    if (reply->copies.length > 0 && !call_is_outsider(self))
+    if (reply->copies.length > 0 && !call_hides_backups(self))
         reply_header(self, "x-knarr-copies", bytes_view(&reply->copies));
 }
 
@@ -142,7 +142,7 @@ is_done_soon(struct long_call *self)
     bool is_done;
 
     clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += SILENCE_SECONDS;
+    until.tv_sec += KEEPALIVE_SECONDS;
     pthread_mutex_lock(&self->mutex);
     while (!self->is_done && pthread_cond_timedwait(&self->ended, &self->mutex, &until) == 0)
         continue;
@@ -152,7 +152,7 @@ is_done_soon(struct long_call *self)
 }
 
 static ssize_t
-more(struct request *request, void *context, char *into, size_t room)
+more(struct request *request, void *context, char *into, size_t capacity)
 {
     struct long_call *self = context;
     struct bytes *unsent = &self->unsent;
@@ -168,7 +168,7 @@ more(struct request *request, void *context, char *into, size_t room)
         else
             bytes_add(unsent, bytes_view(&self->call->reply.body));
     }
-    length = unsent->length - self->sent < room ? unsent->length - self->sent : room;
+    length = unsent->length - self->sent < capacity ? unsent->length - self->sent : capacity;
     memcpy(into, unsent->at + self->sent, length);
     self->sent += length;
     return (ssize_t) length;

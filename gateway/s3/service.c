@@ -94,7 +94,7 @@ key_unlock(struct s3_service *self, struct key_lock *lock)
 
 /* ---- directories of OpenViking ------------------------------------------------------------- */
 
-enum { DISTANCE_MS = 25 };
+enum { DELAY_MS = 25 };
 
 /* The directory that the call makes or looks up; or NULL. */
 static const char *
@@ -119,8 +119,8 @@ service_run(struct call *call)
     if (!directory)
         return call->operation->run(call);
     key_lock(self, &held, memory_print("/%s/%s", call->bucket.name, directory));
-    if (is_put || clock_ms() < self->directory_made_ms + DISTANCE_MS)
-        usleep(DISTANCE_MS * 1000);
+    if (is_put || clock_ms() < self->directory_made_ms + DELAY_MS)
+        usleep(DELAY_MS * 1000);
     is_done = call->operation->run(call);
     if (is_put)
         self->directory_made_ms = clock_ms();

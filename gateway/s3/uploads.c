@@ -14,7 +14,7 @@
 #define UPLOADS URI_S3 UPLOADS_BUCKET
 #define RECORD "upload"
 
-enum { ID_DIGITS = 32, TIME_DIGITS = 16, KEPT_DAYS = 7, LISTED_MAX = 1000 };
+enum { ID_DIGITS = 32, TIME_DIGITS = 16, EXPIRY_DAYS = 7, LISTED_MAX = 1000 };
 
 static bool
 is_id(const char *id)
@@ -74,10 +74,10 @@ read_key(struct call *call, const char *directory)
 static bool
 refuse_missing(struct call *call)
 {
-    return !call->refusal.error && root_exists(call, &call->bucket) &&
+    return !call->refusal.error && bucket_exists(call, &call->bucket) &&
         refuse(&call->refusal, S3_NO_SUCH_UPLOAD,
             "The upload does not exist. It was completed or aborted, or it is older than %d days.",
-            KEPT_DAYS);
+            EXPIRY_DAYS);
 }
 
 bool
@@ -93,7 +93,7 @@ multipart_find(struct call *call, struct multipart *self)
     self->uri = memory_print(UPLOADS "/%s_%s", call->bucket.name, id);
     key = read_key(call, self->uri);
     if (key && strcmp(key, call->key) == 0)
-        object_look(call, memory_print("%s/" RECORD, self->uri), &record);
+        object_lookup(call, memory_print("%s/" RECORD, self->uri), &record);
     free(key);
     free(record.uri);
     self->attributes = record.attributes;
@@ -156,7 +156,7 @@ create_upload(struct call *call)
     uint64_t number = 0;
 
     if (!object_key_fits(call) || !metadata_add_headers(call, attributes) ||
-        !choose_checksum(call, attributes) || !root_exists(call, &call->bucket))
+        !choose_checksum(call, attributes) || !bucket_exists(call, &call->bucket))
         return false;
     if (call->access->is_add_only)
         metadata_add(attributes, "adder", view_of(call->access->access_key));
@@ -208,14 +208,14 @@ part_uri(const struct multipart *upload, uint64_t number)
 
 /* A client repeats a slow request.  The old request must not replace the part afterwards. */
 static bool
-store_unless_newer(struct call *call, char *take_uri, struct source *source)
+store_unless_newer(struct call *call, char *take_uri, struct object_source *source)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     struct object old;
     struct key_lock held;
 
     key_lock(call->service, &held, memory_print("%s %s", call->access->account, take_uri));
-    if (object_look(call, take_uri, &old)) {
+    if (object_lookup(call, take_uri, &old)) {
         if (view_compare(attributes_get(old.attributes, "began"),
                 attributes_get(source->attributes, "began")) <= 0)
             source_put(call, source, old.uri, without_waiting, &result);
@@ -232,7 +232,7 @@ store_unless_newer(struct call *call, char *take_uri, struct source *source)
 
 /* A part that arrives after the end of its upload creates the directory again. */
 bool
-part_store(struct call *call, const struct multipart *upload, struct source *source)
+part_store(struct call *call, const struct multipart *upload, struct object_source *source)
 {
     struct knarr_result result;
     uint64_t number;
@@ -251,7 +251,7 @@ part_store(struct call *call, const struct multipart *upload, struct source *sou
 }
 
 void
-part_note_start(const struct call *call, struct source *source)
+part_note_start(const struct call *call, struct object_source *source)
 {
     char began[TIME_DIGITS + 1];
 
@@ -276,7 +276,7 @@ upload_part(struct call *call)
 {
     const struct checksum_kind *sent = call->payload.sum.kind;
     struct multipart upload;
-    struct source source;
+    struct object_source source;
     bool is_done = multipart_find(call, &upload);
 
     if (is_done && upload.sum_kind && sent != upload.sum_kind)
@@ -315,7 +315,7 @@ parts_find(const char *attributes, uint64_t number, uint64_t *offset, uint64_t *
 
 struct part_page {
     struct bytes elements;
-    uint64_t room, last;
+    uint64_t remaining, last;
     bool is_truncated;
 };
 
@@ -328,10 +328,10 @@ on_part(void *context, const struct knarr_entry *entry)
 
     if (!text_to_number(entry->name, &number))
         return true;
-    page->is_truncated = page->room == 0;
+    page->is_truncated = page->remaining == 0;
     if (page->is_truncated)
         return false;
-    page->room--;
+    page->remaining--;
     page->last = number;
     object_from_entry(&part, entry);
     document_open(&page->elements, "Part");
@@ -353,15 +353,15 @@ add_owners(struct bytes *document, const struct call *call)
 }
 
 static bool
-list_parts_of(struct call *call, const struct multipart *upload, uint64_t marker, uint64_t most)
+list_parts_of(struct call *call, const struct multipart *upload, uint64_t marker, uint64_t max)
 {
-    struct part_page page = { .room = most, .last = marker };
+    struct part_page page = { .remaining = max, .last = marker };
     struct bytes *document = &call->reply.body;
     struct knarr_result result;
     char after[24];
 
     snprintf(after, sizeof after, "%05" PRIu64, marker);
-    knarr_list_names(call->knarr, upload->uri, after, most + 1, on_part, &page, &result);
+    knarr_list_names(call->knarr, upload->uri, after, max + 1, on_part, &page, &result);
     document_begin(document, "ListPartsResult");
     document_text(document, "Bucket", call->bucket.name);
     document_text(document, "Key", call->key);
@@ -369,7 +369,7 @@ list_parts_of(struct call *call, const struct multipart *upload, uint64_t marker
     add_owners(document, call);
     document_number(document, "PartNumberMarker", marker);
     document_number(document, "NextPartNumberMarker", page.last);
-    document_number(document, "MaxParts", most);
+    document_number(document, "MaxParts", max);
     document_flag(document, "IsTruncated", page.is_truncated);
     bytes_add(document, bytes_view(&page.elements));
     document_close(document, "ListPartsResult");
@@ -381,10 +381,10 @@ bool
 list_parts(struct call *call)
 {
     struct multipart upload = { .uri = NULL };
-    uint64_t most = LISTED_MAX, marker = 0;
-    const bool is_done = call_number(call, "max-parts", LISTED_MAX, &most) &&
+    uint64_t max = LISTED_MAX, marker = 0;
+    const bool is_done = call_number(call, "max-parts", LISTED_MAX, &max) &&
         call_number(call, "part-number-marker", PARTS_MAX, &marker) &&
-        multipart_find(call, &upload) && list_parts_of(call, &upload, marker, most);
+        multipart_find(call, &upload) && list_parts_of(call, &upload, marker, max);
 
     multipart_fini(&upload);
     return is_done;
@@ -392,14 +392,14 @@ list_parts(struct call *call)
 
 /* ---- ListMultipartUploads --------------------------------------------------------------------- */
 
-struct begun {
+struct open_upload {
     char *key;
     char id[ID_DIGITS + 1];
 };
 
-struct all_begun {
+struct open_uploads {
     struct call *call;
-    struct begun *at;
+    struct open_upload *at;
     size_t count;
 };
 
@@ -407,17 +407,17 @@ struct all_begun {
 static bool
 on_upload(void *context, const struct knarr_entry *entry)
 {
-    struct all_begun *all = context;
+    struct open_uploads *all = context;
     const char *id = id_in(entry->name, all->call->bucket.name);
-    struct begun begun = { .key = NULL };
+    struct open_upload upload = { .key = NULL };
 
     if (!id)
         return false;
-    strcpy(begun.id, id);
-    begun.key = read_key(all->call, entry->uri);
-    if (begun.key) {
+    strcpy(upload.id, id);
+    upload.key = read_key(all->call, entry->uri);
+    if (upload.key) {
         all->at = memory_resize(all->at, (all->count + 1) * sizeof *all->at);
-        all->at[all->count++] = begun;
+        all->at[all->count++] = upload;
     }
     return !all->call->refusal.error;
 }
@@ -425,14 +425,14 @@ on_upload(void *context, const struct knarr_entry *entry)
 static int
 by_key_and_time(const void *left, const void *right)
 {
-    const struct begun *a = left, *b = right;
+    const struct open_upload *a = left, *b = right;
     const int order = strcmp(a->key, b->key);
 
     return order != 0 ? order : strcmp(a->id, b->id);
 }
 
 static bool
-find_begun(struct call *call, struct all_begun *all)
+find_open_uploads(struct call *call, struct open_uploads *all)
 {
     char *first = memory_print("%s_", call->bucket.name);
     struct knarr_result result;
@@ -448,25 +448,25 @@ find_begun(struct call *call, struct all_begun *all)
 
 /* Returns the ID of the last upload on the page. */
 static const char *
-fill_page(struct listing *page, const struct all_begun *all)
+fill_page(struct listing *page, const struct open_uploads *all)
 {
     const char *key_marker = call_query(all->call, "key-marker");
     const char *id_marker = call_query(all->call, "upload-id-marker"), *last_id = "";
 
     for (size_t i = 0; i < all->count && !page->is_truncated; i++) {
-        const struct begun *begun = &all->at[i];
-        const bool is_past_marker =
-            strcmp(begun->key, key_marker) != 0 || (*id_marker && strcmp(begun->id, id_marker) > 0);
+        const struct open_upload *upload = &all->at[i];
+        const bool is_past_marker = strcmp(upload->key, key_marker) != 0 ||
+            (*id_marker && strcmp(upload->id, id_marker) > 0);
 
-        if (!is_past_marker || !listing_takes(page, begun->key))
+        if (!is_past_marker || !listing_takes(page, upload->key))
             continue;
         document_open(&page->keys, "Upload");
-        listing_add_key(page, &page->keys, "Key", begun->key);
-        document_text(&page->keys, "UploadId", begun->id);
+        listing_add_key(page, &page->keys, "Key", upload->key);
+        document_text(&page->keys, "UploadId", upload->id);
         add_owners(&page->keys, all->call);
-        document_time(&page->keys, "Initiated", time_of_id(begun->id));
+        document_time(&page->keys, "Initiated", time_of_id(upload->id));
         document_close(&page->keys, "Upload");
-        last_id = begun->id;
+        last_id = upload->id;
     }
     return page->last_is_common ? "" : last_id;
 }
@@ -474,11 +474,11 @@ fill_page(struct listing *page, const struct all_begun *all)
 bool
 list_uploads(struct call *call)
 {
-    struct all_begun all = { .call = call };
+    struct open_uploads all = { .call = call };
     struct bytes *document = &call->reply.body;
     struct listing page;
     const bool is_done = listing_init(&page, call, "max-uploads", call_query(call, "key-marker")) &&
-        root_exists(call, &call->bucket) && find_begun(call, &all);
+        bucket_exists(call, &call->bucket) && find_open_uploads(call, &all);
 
     if (is_done) {
         page.repeats_keys = true;
@@ -532,9 +532,10 @@ sweep(struct sweep self)
 void
 uploads_remove_old(struct knarr *knarr)
 {
-    const uint64_t kept_ns = UINT64_C(1000000000) * 3600 * 24 * KEPT_DAYS, now_ns = clock_wall_ns();
+    const uint64_t expiry_ns = UINT64_C(1000000000) * 3600 * 24 * EXPIRY_DAYS,
+                   now_ns = clock_wall_ns();
 
-    sweep((struct sweep){ knarr, NULL, now_ns > kept_ns ? now_ns - kept_ns : 0 });
+    sweep((struct sweep){ knarr, NULL, now_ns > expiry_ns ? now_ns - expiry_ns : 0 });
 }
 
 void

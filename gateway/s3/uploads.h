@@ -32,9 +32,9 @@ void multipart_fini(struct multipart *);
 /* Removes the upload with its parts. */
 void multipart_remove(struct knarr *, const char *uri, struct knarr_result *);
 
-bool part_number(struct call *, uint64_t *number);          /* the parameter partNumber */
-void part_note_start(const struct call *, struct source *); /* adds the attribute `began` */
-bool part_store(struct call *, const struct multipart *, struct source *);
+bool part_number(struct call *, uint64_t *number);                 /* the parameter partNumber */
+void part_note_start(const struct call *, struct object_source *); /* adds the attribute `began` */
+bool part_store(struct call *, const struct multipart *, struct object_source *);
 
 /* The number of parts of an object; 0: unknown.  Sets the range if the part `number` exists. */
 uint64_t parts_find(const char *attributes, uint64_t number, uint64_t *offset, uint64_t *length);

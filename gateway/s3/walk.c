@@ -38,7 +38,7 @@ struct item {
 
 struct items { /* at[first] to at[count - 1] are valid */
     struct item *at;
-    size_t first, count, room;
+    size_t first, count, capacity;
 };
 
 struct directory {
@@ -46,7 +46,7 @@ struct directory {
     struct directory *filling; /* the child whose names are arriving */
     struct listing *listing;
     char *uri, *key;
-    struct items page, held;
+    struct items page, deferred;
     char after[NAME_BYTES_MAX + 1]; /* the last listed name */
     uint64_t page_size, listed;     /* `listed`: names in the last page */
     uint64_t ahead;                 /* files that have arrived below the name `after` */
@@ -70,9 +70,9 @@ item_fini(struct item *self)
 static void
 items_insert(struct items *self, size_t position, struct item item)
 {
-    if (self->count == self->room) {
-        self->room = 2 * self->room + 8;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = 2 * self->capacity + 8;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     memmove(self->at + position + 1, self->at + position, (self->count++ - position) * sizeof item);
     self->at[position] = item;
@@ -104,7 +104,7 @@ directory_free(struct directory **self)
     if (!*self)
         return;
     items_fini(&(*self)->page);
-    items_fini(&(*self)->held);
+    items_fini(&(*self)->deferred);
     free((*self)->uri);
     free((*self)->key);
     free(*self);
@@ -112,19 +112,19 @@ directory_free(struct directory **self)
 }
 
 static void
-hold(struct directory *self, struct item item)
+defer(struct directory *self, struct item item)
 {
-    size_t low = self->held.first, high = self->held.count;
+    size_t low = self->deferred.first, high = self->deferred.count;
 
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
 
-        if (strcmp(self->held.at[middle].key, item.key) <= 0)
+        if (strcmp(self->deferred.at[middle].key, item.key) <= 0)
             low = middle + 1;
         else
             high = middle;
     }
-    items_insert(&self->held, low, item);
+    items_insert(&self->deferred, low, item);
 }
 
 /* False: no key leads to the entry. */
@@ -223,7 +223,7 @@ static struct item *
 peek(struct directory *self)
 {
     while (self->page.first == self->page.count && !self->is_at_end) {
-        const uint64_t left = self->listing->most - self->listing->count;
+        const uint64_t left = self->listing->max - self->listing->count;
         const uint64_t enough = (left > self->ahead ? left - self->ahead : 0) + PAGE_SMALL;
         char *after = view_dup(view_of(self->after));
         struct knarr_result result;
@@ -245,14 +245,14 @@ peek(struct directory *self)
 /* ---- a start in the middle of a directory --------------------------------------------------- */
 
 static void
-hold_escapes(struct directory *self)
+defer_escapes(struct directory *self)
 {
     begin_names(self, view_of(BEFORE_ESCAPES));
     self->page_size = PAGE_OF_PROBE;
     for (struct item *item = peek(self); item && item->comes_early; item = peek(self)) {
         self->page.first++;
         if (item->is_escaped)
-            hold(self, *item);
+            defer(self, *item);
         else
             item_fini(item);
     }
@@ -268,7 +268,7 @@ on_described(void *context, const struct knarr_entry *entry)
         if (item.is_escaped)
             item_fini(&item);
         else
-            hold(context, item);
+            defer(context, item);
     }
     return true;
 }
@@ -278,7 +278,7 @@ on_described(void *context, const struct knarr_entry *entry)
  * whose key is greater: "a/" for the name "a-b".
  */
 static void
-hold_earlier(struct directory *self, struct view first)
+defer_earlier(struct directory *self, struct view first)
 {
     struct call *call = self->listing->call;
 
@@ -320,7 +320,7 @@ first_name(const struct directory *self)
 
 /* False if no more keys below the directory can belong on the page. */
 static bool
-matters(const struct listing *listing, const char *key)
+may_add_keys(const struct listing *listing, const char *key)
 {
     const char *last = listing->last.at;
 
@@ -333,13 +333,13 @@ matters(const struct listing *listing, const char *key)
 
 /* True if no later name can have a smaller key than the held item. */
 static bool
-is_due(const struct directory *self, const struct item *held, const struct item *next)
+is_due(const struct directory *self, const struct item *deferred, const struct item *next)
 {
     const struct view name = { next->key, strlen(next->key) - next->object.is_directory };
 
     if (next->is_escaped || (next->comes_early && !self->has_escapes))
         return false;
-    return view_compare(view_of(held->key), name) < 0;
+    return view_compare(view_of(deferred->key), name) < 0;
 }
 
 static bool
@@ -356,16 +356,17 @@ is_beyond_prefix(const struct directory *self, const struct item *item)
 static bool
 next_item(struct directory *self, struct item *item)
 {
-    struct items *held = &self->held;
+    struct items *deferred = &self->deferred;
 
     for (;;) {
         struct item *next = peek(self);
 
         next = next && !is_beyond_prefix(self, next) ? next : NULL;
-        if (held->first < held->count && (!next || is_due(self, &held->at[held->first], next))) {
-            *item = held->at[held->first++];
-            if (held->first == held->count)
-                held->first = held->count = 0;
+        if (deferred->first < deferred->count &&
+            (!next || is_due(self, &deferred->at[deferred->first], next))) {
+            *item = deferred->at[deferred->first++];
+            if (deferred->first == deferred->count)
+                deferred->first = deferred->count = 0;
             return true;
         }
         if (!next)
@@ -374,7 +375,7 @@ next_item(struct directory *self, struct item *item)
         if (item->is_escaped && self->has_escapes)
             item_fini(item);
         else if (item->object.is_directory || (item->comes_early && !self->has_escapes))
-            hold(self, *item);
+            defer(self, *item);
         else
             return true;
     }
@@ -383,7 +384,7 @@ next_item(struct directory *self, struct item *item)
 static uint64_t
 first_page_size(const struct listing *listing, const char *key)
 {
-    const uint64_t wanted = listing->most - listing->count + 1;
+    const uint64_t wanted = listing->max - listing->count + 1;
 
     /* The prefix selects a part of the names, often a small part. */
     if (!view_begins(view_of(key), listing->prefix))
@@ -401,8 +402,8 @@ enter(struct directory *self, struct directory *parent)
 
     if (first.length > 0) {
         if (!self->listing->call->bucket.is_mapped)
-            hold_escapes(self);
-        hold_earlier(self, first);
+            defer_escapes(self);
+        defer_earlier(self, first);
         begin_names(self, first);
         self->is_empty = false;
     }
@@ -421,8 +422,9 @@ leave(struct directory *self, listing_found *found)
     struct object object = { .exists = false };
 
     if (call->bucket.is_mapped && self->is_empty && *self->key &&
-        matters(self->listing, self->key) && object_find(call, &call->bucket, self->key, &object) &&
-        object.exists && listing_takes(self->listing, self->key))
+        may_add_keys(self->listing, self->key) &&
+        object_find(call, &call->bucket, self->key, &object) && object.exists &&
+        listing_takes(self->listing, self->key))
         found(self->listing, self->key, &object);
     object_fini(&object);
     directory_free(&self);
@@ -433,7 +435,7 @@ leave(struct directory *self, listing_found *found)
 static struct directory *
 enter_prefix(struct listing *self)
 {
-    const struct root *bucket = &self->call->bucket;
+    const struct bucket_root *bucket = &self->call->bucket;
     const char *slash = strrchr(self->prefix, '/');
     const size_t length = slash ? (size_t) (slash - self->prefix) : 0;
     struct refusal impossible = { S3_NO_ERROR };
@@ -451,14 +453,14 @@ enter_prefix(struct listing *self)
 bool
 listing_walk(struct listing *self, listing_found *found)
 {
-    struct directory *directory = self->most > 0 ? enter_prefix(self) : NULL;
+    struct directory *directory = self->max > 0 ? enter_prefix(self) : NULL;
     struct item item;
 
     while (directory) {
-        if (!matters(self, directory->key) || !next_item(directory, &item)) {
+        if (!may_add_keys(self, directory->key) || !next_item(directory, &item)) {
             directory = leave(directory, found);
         } else if (item.object.is_directory && view_begins(view_of(item.key), self->prefix) &&
-            matters(self, item.key)) {
+            may_add_keys(self, item.key)) {
             item.below->early_levels = directory->early_levels + item.comes_early;
             directory = enter(item.below, directory);
             free(item.key);
@@ -470,5 +472,5 @@ listing_walk(struct listing *self, listing_found *found)
     }
     /* A key proves that the bucket exists. */
     return !self->call->refusal.error &&
-        (self->count > 0 || root_exists(self->call, &self->call->bucket));
+        (self->count > 0 || bucket_exists(self->call, &self->call->bucket));
 }

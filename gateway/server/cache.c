@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 
 #include <xxhash.h>
 
@@ -30,9 +30,10 @@ fill(struct slot *slot, uint64_t key, struct request *request, const struct open
     free(slot->attributes);
     free(slot->content);
     *slot = (struct slot){ .stat = file->stat,
-        .attributes = plain_attributes(file->fd),
+        .attributes = direct_attributes(file->fd),
         .content = memory_resize(NULL, (size_t) size + 1) };
-    if (!slot->attributes || plain_read(request, file->fd, slot->content, (size_t) size, 0) != size)
+    if (!slot->attributes ||
+        direct_read(request, file->fd, slot->content, (size_t) size, 0) != size)
         return false;
     if (slot->stat.st_ctime < now_s - TICK_SECONDS_MAX)
         slot->key = key;
@@ -51,9 +52,9 @@ cache_open(struct request *request, const char *uri, struct opened_file *file)
             slots = memory_new(SLOTS * sizeof *slots);
         slot = &slots[hash % SLOTS];
     }
-    if (!slot || slot->key != key || !plain_is_unchanged(request, uri, &slot->stat)) {
+    if (!slot || slot->key != key || !direct_is_unchanged(request, uri, &slot->stat)) {
         *file = (struct opened_file){ .content = NULL };
-        file->fd = plain_open(request, uri, &file->stat);
+        file->fd = direct_open(request, uri, &file->stat);
         if (file->fd < 0)
             return false;
         if (!slot || file->stat.st_size > CONTENT_BYTES_MAX || !fill(slot, key, request, file))

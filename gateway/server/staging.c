@@ -23,17 +23,17 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#define NOTE_PREFIX "staging-"
+#define INTENT_PREFIX "staging-"
 /* Of a cluster's notes. No user can forge a note in this account, and no backup gets this directory. */
 #define OWNER GATEWAY_ACCOUNT
-#define SHARED_NOTES URI_S3 UPLOADS_BUCKET
+#define SHARED_INTENTS URI_S3 UPLOADS_BUCKET
 
-enum { NOTE_TEXTS = 6, NOTE_BYTES_MAX = 32 << 10, AGAIN_MS = 1000 };
+enum { INTENT_TEXTS = 6, INTENT_BYTES_MAX = 32 << 10, RETRY_MS = 1000 };
 
 /* ---- finishing the work ---------------------------------------------------------------------- */
 
 static enum presence
-look(struct knarr *knarr, const char *uri)
+lookup(struct knarr *knarr, const char *uri)
 {
     struct knarr_result result;
     const enum presence presence = presence_of(knarr, uri, &result);
@@ -71,30 +71,30 @@ rename_tree(struct knarr *knarr, const char *from, const char *to)
  * tree may be the only copy, and stays.
  */
 static bool
-settle(struct knarr *knarr, const struct staging *self)
+finish(struct knarr *knarr, const struct staging *self)
 {
-    const enum presence source = look(knarr, self->source);
-    const enum presence replaced = look(knarr, self->replaced);
-    bool is_settled = true;
+    const enum presence source = lookup(knarr, self->source);
+    const enum presence replaced = lookup(knarr, self->replaced);
+    bool is_finished = true;
 
     if (source == IS_UNKNOWN || replaced == IS_UNKNOWN)
         return false;
     if (replaced != IS_ABSENT) {
-        const enum presence target = look(knarr, self->target);
+        const enum presence target = lookup(knarr, self->target);
 
         if (target == IS_UNKNOWN)
             return false;
         if (target == IS_ABSENT)
-            is_settled = rename_tree(knarr, self->replaced, self->target);
+            is_finished = rename_tree(knarr, self->replaced, self->target);
         else if (source == IS_ABSENT)
-            is_settled = remove_tree(knarr, self->replaced);
+            is_finished = remove_tree(knarr, self->replaced);
         else
             LOG(WARN, "http_tree_kept", "uri=%s at=%s", log_quote(self->target),
                 log_quote(self->replaced));
     }
     if (self->is_partial && source != IS_ABSENT)
-        is_settled = remove_tree(knarr, self->source) && is_settled;
-    return is_settled;
+        is_finished = remove_tree(knarr, self->source) && is_finished;
+    return is_finished;
 }
 
 /* ---- notes ------------------------------------------------------------------------------- */
@@ -106,23 +106,23 @@ open_uploads(const struct gateway *gateway)
 }
 
 static void
-add_text(struct bytes *note, const char *text)
+add_text(struct bytes *intent, const char *text)
 {
-    bytes_add(note, (struct view){ text, strlen(text) + 1 });
+    bytes_add(intent, (struct view){ text, strlen(text) + 1 });
 }
 
 /* Writes a cluster's note; without bytes, removes the note. `result` needs no clearing. */
 static void
-share_note(const struct gateway *gateway, const char *name, struct view note,
+share_intent(const struct gateway *gateway, const char *name, struct view intent,
     struct knarr_result *result)
 {
     struct knarr *knarr =
         gateway->conf->cluster.name ? session_take(gateway->sessions, OWNER, OWNER, result) : NULL;
-    char *uri = memory_print(SHARED_NOTES "/%s", name);
+    char *uri = memory_print(SHARED_INTENTS "/%s", name);
 
-    if (knarr && note.length > 0)
-        knarr_write(knarr, uri, note.at, note.length, &(struct knarr_write_options){ .acks = 0 },
-            result);
+    if (knarr && intent.length > 0)
+        knarr_write(knarr, uri, intent.at, intent.length,
+            &(struct knarr_write_options){ .acks = 0 }, result);
     else if (knarr)
         knarr_remove(knarr, uri, false, &(struct knarr_write_options){ .acks = 0 }, result);
     session_return(gateway->sessions, &knarr, OWNER, OWNER);
@@ -131,36 +131,36 @@ share_note(const struct gateway *gateway, const char *name, struct view note,
 }
 
 static bool
-write_note(struct request *request, struct staging *self, struct knarr_result *result)
+write_intent(struct request *request, struct staging *self, struct knarr_result *result)
 {
     const int directory = open_uploads(request->gateway);
-    struct bytes note = { NULL, 0, 0 };
+    struct bytes intent = { NULL, 0, 0 };
     bool is_written;
 
-    add_text(&note, request->identity.account);
-    add_text(&note, request->identity.user);
-    add_text(&note, self->target);
-    add_text(&note, self->source);
-    add_text(&note, self->replaced);
-    add_text(&note, self->is_partial ? "partial" : "");
-    self->fd = nofollow_open(directory, self->note, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC);
+    add_text(&intent, request->identity.account);
+    add_text(&intent, request->identity.user);
+    add_text(&intent, self->target);
+    add_text(&intent, self->source);
+    add_text(&intent, self->replaced);
+    add_text(&intent, self->is_partial ? "partial" : "");
+    self->fd = nofollow_open(directory, self->intent, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC);
     is_written = self->fd >= 0 && disk->lock(self->fd, LOCK_EX) == 0 &&
-        disk_write_all(self->fd, note.at, note.length, 0) == 0 && disk->datasync(self->fd) == 0 &&
-        disk->sync(directory) == 0;
+        disk_write_all(self->fd, intent.at, intent.length, 0) == 0 &&
+        disk->datasync(self->fd) == 0 && disk->sync(directory) == 0;
     if (directory >= 0)
         disk->close(directory);
     if (is_written)
-        share_note(request->gateway, self->note, bytes_view(&note), result);
-    bytes_free(&note);
+        share_intent(request->gateway, self->intent, bytes_view(&intent), result);
+    bytes_free(&intent);
     return is_written;
 }
 
 static void
-remove_note(const struct gateway *gateway, const char *name)
+remove_intent(const struct gateway *gateway, const char *name)
 {
     const int directory = open_uploads(gateway);
 
-    share_note(gateway, name, view_of(""), &(struct knarr_result){ .seq = 0 });
+    share_intent(gateway, name, view_of(""), &(struct knarr_result){ .seq = 0 });
     if (directory < 0)
         return;
     disk->unlinkat(directory, name, 0);
@@ -180,7 +180,7 @@ staging_fini(struct staging *self)
 /* ---- for handlers ------------------------------------------------------------------------ */
 
 static enum knarr_outcome
-no_note(const struct request *request, const char *target, struct knarr_result *result)
+fail_without_intent(const struct request *request, const char *target, struct knarr_result *result)
 {
     *result = (struct knarr_result){ .outcome = KNARR_RETRY };
     strcpy(result->cause, cause_name(CAUSE_IO));
@@ -201,40 +201,40 @@ staging_begin(struct request *request, struct staging *self, const char *target,
     if (getrandom(&number, sizeof number, 0) != sizeof number)
         number = clock_wall_ns();
     *self = (struct staging){ .target = target, .is_partial = !source, .fd = -1 };
-    snprintf(self->note, sizeof self->note, NOTE_PREFIX "%016" PRIx64, number);
+    snprintf(self->intent, sizeof self->intent, INTENT_PREFIX "%016" PRIx64, number);
     self->source = source ? memory_copy(source, strlen(source))
                           : memory_print("%.*s/%spartial-%016" PRIx64, parent, target, dot, number);
     self->replaced = memory_print("%.*s/%sreplaced-%016" PRIx64, parent, target, dot, number);
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
-    if (!write_note(request, self, result))
-        no_note(request, target, result);
+    if (!write_intent(request, self, result))
+        fail_without_intent(request, target, result);
     if (result->outcome == KNARR_DONE)
         return KNARR_DONE;
-    remove_note(request->gateway, self->note);
+    remove_intent(request->gateway, self->intent);
     staging_fini(self);
     return result->outcome;
 }
 
 enum knarr_outcome
-staging_place(struct request *request, struct staging *self, bool replaces,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+staging_commit(struct request *request, struct staging *self, bool replaces,
+    const struct knarr_write_options *options, struct knarr_result *result)
 {
     enum knarr_outcome outcome;
 
-    if (replaces && look(request->knarr, self->target) != IS_ABSENT) {
+    if (replaces && lookup(request->knarr, self->target) != IS_ABSENT) {
         outcome = knarr_move(request->knarr, self->target, self->replaced, NULL, result);
         if (outcome != KNARR_DONE && result->seq == 0)
             return outcome;
         knarr_result_clear(result);
     }
-    return knarr_move(request->knarr, self->source, self->target, wish, result);
+    return knarr_move(request->knarr, self->source, self->target, options, result);
 }
 
 void
 staging_end(struct request *request, struct staging *self)
 {
-    if (settle(request->knarr, self))
-        remove_note(request->gateway, self->note);
+    if (finish(request->knarr, self))
+        remove_intent(request->gateway, self->intent);
     staging_fini(self);
 }
 
@@ -245,7 +245,7 @@ staging_move(struct request *request, const char *from, const char *to, struct k
 
     if (staging_begin(request, &staging, to, from, result) != KNARR_DONE)
         return result->outcome;
-    staging_place(request, &staging, true, NULL, result);
+    staging_commit(request, &staging, true, NULL, result);
     staging_end(request, &staging);
     return result->outcome;
 }
@@ -261,28 +261,28 @@ struct recovery {
 };
 
 static bool
-parse_note(const char *note, size_t length, const char *texts[NOTE_TEXTS])
+parse_intent(const char *intent, size_t length, const char *texts[INTENT_TEXTS])
 {
-    const char *end = note + length;
+    const char *end = intent + length;
 
-    for (size_t i = 0; i < NOTE_TEXTS; i++) {
-        const char *next = note < end ? memchr(note, '\0', (size_t) (end - note)) : NULL;
+    for (size_t i = 0; i < INTENT_TEXTS; i++) {
+        const char *next = intent < end ? memchr(intent, '\0', (size_t) (end - intent)) : NULL;
 
         if (!next)
             return false;
-        texts[i] = note;
-        note = next + 1;
+        texts[i] = intent;
+        intent = next + 1;
     }
     return true;
 }
 
 static bool
-settle_note(struct gateway *gateway, const char *const texts[NOTE_TEXTS])
+finish_intent(struct gateway *gateway, const char *const texts[INTENT_TEXTS])
 {
     struct staging staging = { .target = texts[2], .fd = -1, .is_partial = *texts[5] };
     struct knarr_result result;
     struct knarr *knarr = session_take(gateway->sessions, texts[0], texts[1], &result);
-    bool is_settled;
+    bool is_finished;
 
     if (!knarr) {
         knarr_result_clear(&result);
@@ -290,49 +290,49 @@ settle_note(struct gateway *gateway, const char *const texts[NOTE_TEXTS])
     }
     staging.source = memory_copy(texts[3], strlen(texts[3]));
     staging.replaced = memory_copy(texts[4], strlen(texts[4]));
-    is_settled = settle(knarr, &staging);
+    is_finished = finish(knarr, &staging);
     session_return(gateway->sessions, &knarr, texts[0], texts[1]);
-    LOG(INFO, "http_recovered", "uri=%s done=%d", log_quote(staging.target), is_settled);
+    LOG(INFO, "http_recovered", "uri=%s done=%d", log_quote(staging.target), is_finished);
     staging_fini(&staging);
-    return is_settled;
+    return is_finished;
 }
 
 /* A lock means that another gateway still works on the tree. `uri`: of a cluster's note, or NULL. */
 static void
-recover_note(struct recovery *self, const char *name, const char *uri)
+recover_intent(struct recovery *self, const char *name, const char *uri)
 {
     const int fd = nofollow_open(self->directory, name, O_RDONLY | O_CREAT | O_CLOEXEC);
-    struct knarr_file note = { .uri = uri, .length = NOTE_BYTES_MAX };
-    const char *texts[NOTE_TEXTS];
+    struct knarr_file intent = { .uri = uri, .length = INTENT_BYTES_MAX };
+    const char *texts[INTENT_TEXTS];
     ssize_t got;
 
     if (fd < 0)
         return;
-    note.bytes = memory_new(note.length);
-    got = disk->lock(fd, LOCK_EX) == 0 ? disk_read_all(fd, note.bytes, note.length, 0) : -1;
+    intent.bytes = memory_new(intent.length);
+    got = disk->lock(fd, LOCK_EX) == 0 ? disk_read_all(fd, intent.bytes, intent.length, 0) : -1;
     if (got >= 0 && uri) {
-        knarr_read_batch(self->knarr, &note, 1, NULL);
-        got = note.result.outcome == KNARR_DONE && note.result.size <= note.length
-            ? (ssize_t) note.result.size
+        knarr_read_batch(self->knarr, &intent, 1, NULL);
+        got = intent.result.outcome == KNARR_DONE && intent.result.size <= intent.length
+            ? (ssize_t) intent.result.size
             : -1;
-        knarr_result_clear(&note.result);
+        knarr_result_clear(&intent.result);
     } else if (got > 0 && self->gateway->conf->cluster.name) {
         got = 0; /* another leader has finished the work */
     }
     if (got >= 0 &&
-        (!parse_note(note.bytes, (size_t) got, texts) || settle_note(self->gateway, texts)))
-        remove_note(self->gateway, name);
+        (!parse_intent(intent.bytes, (size_t) got, texts) || finish_intent(self->gateway, texts)))
+        remove_intent(self->gateway, name);
     else
         self->is_done = false;
-    free(note.bytes);
+    free(intent.bytes);
     disk->close(fd);
 }
 
 static bool
-on_shared_note(void *self, const struct knarr_entry *entry)
+on_shared_intent(void *self, const struct knarr_entry *entry)
 {
-    if (view_begins(view_of(entry->name), NOTE_PREFIX))
-        recover_note(self, entry->name, entry->uri);
+    if (view_begins(view_of(entry->name), INTENT_PREFIX))
+        recover_intent(self, entry->name, entry->uri);
     return true;
 }
 
@@ -340,11 +340,11 @@ on_shared_note(void *self, const struct knarr_entry *entry)
 static void
 recover_shared(struct recovery *self)
 {
-    for (struct knarr_result result; !self->is_done; poll(NULL, 0, AGAIN_MS)) {
+    for (struct knarr_result result; !self->is_done; poll(NULL, 0, RETRY_MS)) {
         self->is_done = true;
         self->knarr = session_take(self->gateway->sessions, OWNER, OWNER, &result);
         if (self->knarr)
-            knarr_list_names(self->knarr, SHARED_NOTES, "", 0, on_shared_note, self, &result);
+            knarr_list_names(self->knarr, SHARED_INTENTS, "", 0, on_shared_intent, self, &result);
         self->is_done &= result.outcome == KNARR_DONE || strcmp(result.cause, "not_found") == 0;
         session_return(self->gateway->sessions, &self->knarr, OWNER, OWNER);
         knarr_result_clear(&result);
@@ -363,8 +363,8 @@ run_recovery(struct job *job)
     if (self->gateway->conf->cluster.name)
         recover_shared(self);
     while (directory >= 0 && disk->list(directory, &stream, &name, &type) == 1)
-        if (strncmp(name, NOTE_PREFIX, strlen(NOTE_PREFIX)) == 0)
-            recover_note(self, name, NULL);
+        if (strncmp(name, INTENT_PREFIX, strlen(INTENT_PREFIX)) == 0)
+            recover_intent(self, name, NULL);
     if (directory >= 0)
         disk->close(directory);
     free(self);

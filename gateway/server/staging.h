@@ -23,7 +23,7 @@ struct staging {
     char *source;    /* the tree that gets the target's name */
     char *replaced;  /* temporary name of the old target */
     bool is_partial; /* remove the source if it does not become the target */
-    char note[32];   /* name of the note */
+    char intent[32]; /* name of the note */
     int fd;          /* of the note */
 };
 
@@ -31,7 +31,7 @@ struct staging {
 enum knarr_outcome staging_begin(struct request *, struct staging *, const char *target,
     const char *source, struct knarr_result *);
 /* `replaces`: an existing target is replaced.  Otherwise an existing directory is an error. */
-enum knarr_outcome staging_place(struct request *, struct staging *, bool replaces,
+enum knarr_outcome staging_commit(struct request *, struct staging *, bool replaces,
     const struct knarr_write_options *, struct knarr_result *);
 void staging_end(struct request *, struct staging *);
 

@@ -17,7 +17,7 @@ static const char *const uri_parameters[] = { "uri", "from_uri", "to_uri", "root
 bool
 access_is_limited(const struct request *request)
 {
-    return request->identity.role != ROLE_ROOT && request->exchange->route->least < ROLE_ADMIN;
+    return request->identity.role != ROLE_ROOT && request->exchange->route->min_role < ROLE_ADMIN;
 }
 
 bool

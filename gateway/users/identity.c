@@ -4,8 +4,8 @@
 #include "base/names/base64.h"
 #include "gateway/answer.h"
 #include "gateway/http/exchange.h"
-#include "gateway/users/guard.h"
 #include "gateway/users/link.h"
+#include "gateway/users/origin.h"
 #include "gateway/users/peer.h"
 #include "gateway/users/user_key.h"
 #include "gateway/users/users.h"
@@ -87,7 +87,7 @@ find_in_dev(struct request *request)
 {
     const struct conf *conf = request->gateway->conf;
 
-    if (guard_allows(request))
+    if (origin_is_allowed(request))
         set_identity(request, header_or(request, "X-OpenViking-Account", conf->default_account),
             header_or(request, "X-OpenViking-User", conf->default_user), ROLE_ROOT);
 }
@@ -134,7 +134,7 @@ find_in_trusted(struct request *request)
     else if (strcasecmp(role, "user") != 0 && strcasecmp(role, "admin") != 0)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "X-OpenViking-Role must be one of: user, admin.");
-    else if (root_key || guard_allows(request))
+    else if (root_key || origin_is_allowed(request))
         set_identity(request, account, user,
             strcasecmp(role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER);
     OPENSSL_cleanse(key, sizeof key);
@@ -143,7 +143,7 @@ find_in_trusted(struct request *request)
 static enum role
 listed_role(struct request *request, const char *key, const char *name)
 {
-    const struct listed_key *listed = pass_take(request, view_of(name));
+    const struct listed_key *listed = credential_take(request, view_of(name));
     char *right = listed && listed->user
         ? listed_key_for_http(listed, request->gateway->conf->http.root_key)
         : NULL;
@@ -163,9 +163,9 @@ find_user(struct request *request, const char *key, const struct user_key *parse
         : user_key_role(request->gateway->conf->http.root_key, key, parsed);
 
     if (role != ROLE_ANYONE &&
-        (is_listed || pass_take_for_user(request, parsed->account, parsed->user)))
+        (is_listed || credential_take_for_user(request, parsed->account, parsed->user)))
         set_identity(request, parsed->account, parsed->user, role);
-    else if ((!is_listed && role == ROLE_ANYONE) || pass_asks_for_list(request))
+    else if ((!is_listed && role == ROLE_ANYONE) || credential_asks_for_list(request))
         return false;
     else
         identity_refuse(request, "Invalid API Key: unknown, revoked or ended");
@@ -195,7 +195,7 @@ find_by_key(struct request *request)
 }
 
 void
-identity_look(struct request *request)
+identity_lookup(struct request *request)
 {
     const struct conf *conf = request->gateway->conf;
     char key[KEY_BYTES_MAX] = "";
@@ -204,12 +204,12 @@ identity_look(struct request *request)
     enum role role = ROLE_ANYONE;
 
     if (!conf->http.root_key) {
-        peer_look(request);
+        peer_lookup(request);
         return;
     }
     if (read_key(request, key) && user_key_parse(key, &parsed))
         *needs_hash = !users_find(request->gateway, key, &parsed, *needs_hash, &role);
-    if (role != ROLE_ANYONE && pass_take_for_user(request, parsed.account, parsed.user))
+    if (role != ROLE_ANYONE && credential_take_for_user(request, parsed.account, parsed.user))
         set_identity(request, parsed.account, parsed.user, role);
     else if (!*needs_hash)
         identity_refuse(request, "Invalid API Key");
@@ -234,15 +234,15 @@ is_for_root(const char *path)
 }
 
 static void
-check_role(struct request *request, enum role least)
+check_role(struct request *request, enum role min_role)
 {
     const enum role role = request->identity.role;
 
     if (strcasecmp(request->identity.account, GATEWAY_ACCOUNT) == 0)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "This account is knarr's own");
-    else if (role < least)
+    else if (role < min_role)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "Requires role: %s",
-            least == ROLE_ADMIN ? "root, admin" : "root");
+            min_role == ROLE_ADMIN ? "root, admin" : "root");
     else if (request->gateway->conf->http.auth == AUTH_KEY && role == ROLE_ROOT &&
         !is_for_root(request->path))
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
@@ -261,7 +261,7 @@ find_anyone(struct request *request)
         find_in_dev(request);
     else if (has_key)
         find_by_key(request);
-    if (request->pass.wants_list)
+    if (request->credential.wants_list)
         return false;
     request->exchange->has_unknown_key = has_key && !request->identity.account;
     if (!request->identity.account)
@@ -277,7 +277,7 @@ find_by_link(struct request *request)
     if (request->exchange->is_anonymous)
         set_identity(request, request_query(request, "account"), request_query(request, "user"),
             ROLE_USER);
-    else if (pass_asks_for_list(request))
+    else if (credential_asks_for_list(request))
         return false;
     else
         identity_refuse(request, "This link is wrong, or has ended. Ask for a new link");
@@ -305,16 +305,16 @@ find_by_mode(struct request *request)
 }
 
 bool
-identity_find(struct request *request, enum role least)
+identity_find(struct request *request, enum role min_role)
 {
-    if (least == ROLE_ANYONE)
+    if (min_role == ROLE_ANYONE)
         return find_anyone(request);
     if (request->exchange->route->flags & BY_LINK)
         return find_by_link(request);
     if (!request->identity.account && !find_by_mode(request))
         return false;
     if (request->identity.account)
-        check_role(request, least);
+        check_role(request, min_role);
     return true;
 }
 

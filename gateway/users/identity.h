@@ -19,8 +19,8 @@
  * Sets request->identity, or answers with an error.  False: neither yet, because the answer depends
  * on files.  Then call identity_look(), which may block, and try again.
  */
-bool identity_find(struct request *, enum role least);
-void identity_look(struct request *);
+bool identity_find(struct request *, enum role min_role);
+void identity_lookup(struct request *);
 void identity_refuse(struct request *, const char *why); /* answers 401 */
 
 void identity_fini(struct identity *);

@@ -12,7 +12,7 @@
 #include <openssl/hmac.h>
 #include <string.h>
 
-enum { LIFE_S_MAX = 7 * 86400, DIGEST_BYTES = 32 };
+enum { LIFETIME_SECONDS_MAX = 7 * 86400, DIGEST_BYTES = 32 };
 enum { URI, ACCOUNT, USER, KEY, END_S, SIGNATURE, PARAMETERS };
 
 static const char *const names[] = { "uri", "account", "user", "key", "end_s", "signature" };
@@ -25,8 +25,8 @@ sign(const struct request *request, const char *const *values, char signature[2 
     struct bytes text = { NULL, 0, 0 };
     unsigned char digest[DIGEST_BYTES];
 
-    if (request->pass.key.record)
-        listed_key_secret(&request->pass.key, root_key, secret);
+    if (request->credential.key.record)
+        listed_key_secret(&request->credential.key, root_key, secret);
     bytes_add_text(&text, "knarr link 1 ");
     for (size_t i = 0; i < SIGNATURE; i++)
         bytes_add(&text, (struct view){ values[i], strlen(values[i]) + 1 });
@@ -48,8 +48,8 @@ link_is_valid(struct request *request)
         if (!values[i] || request->gateway->conf->http.auth != AUTH_KEY)
             return false;
     }
-    if (*values[KEY] ? !pass_take(request, view_of(values[KEY]))
-                     : !pass_take_for_user(request, values[ACCOUNT], values[USER]))
+    if (*values[KEY] ? !credential_take(request, view_of(values[KEY]))
+                     : !credential_take_for_user(request, values[ACCOUNT], values[USER]))
         return false;
     sign(request, values, signature);
     return keys_are_equal(signature, values[SIGNATURE]) &&
@@ -64,7 +64,7 @@ answer_link(struct request *request, const char *uri, unsigned long long end_s)
     char signature[2 * DIGEST_BYTES + 1], end[TEXT_BYTES],
         *canonical = request_canonical(request, uri);
     const char *values[] = { canonical, request->identity.account, request->identity.user,
-        request->pass.key.record ? request->pass.name : "", end, signature };
+        request->credential.key.record ? request->credential.name : "", end, signature };
     struct bytes url = { NULL, 0, 0 };
 
     snprintf(end, sizeof end, "%llu", end_s);
@@ -95,7 +95,7 @@ fs_share(struct request *request)
     if (request->gateway->conf->http.auth != AUTH_KEY)
         answer_error(request, CAUSE_UNSUPPORTED, NULL,
             "links need server.root_api_key, and the key of a user: knarr access add NAME");
-    else if (seconds < 1 || seconds > LIFE_S_MAX)
+    else if (seconds < 1 || seconds > LIFETIME_SECONDS_MAX)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "a link lasts from 1 second to 7 days");
     else
         answer_link(request, uri, clock_wall_ns() / 1000000000 + (uint64_t) seconds);

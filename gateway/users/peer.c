@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { KNOWN_MAX = 64, KNOWN_MS = 10000, GROUPS_MAX = 1024, NAMES_BYTES = 4096 };
+enum { CACHE_SLOTS = 64, CACHE_MS = 10000, GROUPS_MAX = 1024, NAMES_BYTES = 4096 };
 enum { LOOPBACK_INDEX = 1 }; /* the same in every network namespace */
 
-#define NOBODY_KNOWS ((uid_t) -1)
+#define UNKNOWN_USER ((uid_t) -1)
 
 static bool has_sock_diag = true; /* set before the first connection */
 
@@ -123,7 +123,7 @@ peer_owner(const struct conf *conf, int fd)
 
     if (conf->http.root_key || !ask_kernel(fd, false, &found) || found.idiag_inode == 0 ||
         found.idiag_state == TCP_LISTEN)
-        return NOBODY_KNOWS;
+        return UNKNOWN_USER;
     return found.idiag_uid;
 }
 
@@ -148,17 +148,17 @@ static struct {
     uid_t user;
     bool is_allowed;
     uint64_t until_ms;
-} known[KNOWN_MAX];
+} cache[CACHE_SLOTS];
 
 static enum peer
-recall(uid_t user)
+cached_permission(uid_t user)
 {
     const uint64_t now_ms = clock_ms();
     enum peer peer = PEER_UNKNOWN;
 
     pthread_mutex_lock(&mutex);
-    if (known[user % KNOWN_MAX].user == user && now_ms < known[user % KNOWN_MAX].until_ms)
-        peer = known[user % KNOWN_MAX].is_allowed ? PEER_ALLOWED : PEER_REFUSED;
+    if (cache[user % CACHE_SLOTS].user == user && now_ms < cache[user % CACHE_SLOTS].until_ms)
+        peer = cache[user % CACHE_SLOTS].is_allowed ? PEER_ALLOWED : PEER_REFUSED;
     pthread_mutex_unlock(&mutex);
     return peer;
 }
@@ -166,13 +166,14 @@ recall(uid_t user)
 enum peer
 peer_find(const struct request *request)
 {
-    const uid_t user = request->exchange->visitor->user;
+    const uid_t user = request->exchange->client->user;
     struct stat socket;
 
     if (user == 0 || user == geteuid() || !has_sock_diag ||
         !find_socket(request->gateway->conf, &socket))
         return PEER_ALLOWED;
-    return user != NOBODY_KNOWS && socket.st_mode & S_IWGRP ? recall(user) : PEER_REFUSED;
+    return user != UNKNOWN_USER && socket.st_mode & S_IWGRP ? cached_permission(user)
+                                                            : PEER_REFUSED;
 }
 
 static bool
@@ -193,9 +194,9 @@ is_member(uid_t user, gid_t group)
 }
 
 void
-peer_look(const struct request *request)
+peer_lookup(const struct request *request)
 {
-    const uid_t user = request->exchange->visitor->user;
+    const uid_t user = request->exchange->client->user;
     struct stat socket;
     bool is_allowed;
 
@@ -203,9 +204,9 @@ peer_look(const struct request *request)
         return;
     is_allowed = is_member(user, socket.st_gid);
     pthread_mutex_lock(&mutex);
-    known[user % KNOWN_MAX].user = user;
-    known[user % KNOWN_MAX].is_allowed = is_allowed;
-    known[user % KNOWN_MAX].until_ms = clock_ms() + KNOWN_MS;
+    cache[user % CACHE_SLOTS].user = user;
+    cache[user % CACHE_SLOTS].is_allowed = is_allowed;
+    cache[user % CACHE_SLOTS].until_ms = clock_ms() + CACHE_MS;
     pthread_mutex_unlock(&mutex);
 }
 

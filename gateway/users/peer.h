@@ -28,7 +28,7 @@ enum peer { PEER_ALLOWED, PEER_REFUSED, PEER_UNKNOWN };
 
 /* PEER_UNKNOWN: ask again after peer_look(), which looks up the user's groups and may block. */
 enum peer peer_find(const struct request *);
-void peer_look(const struct request *);
+void peer_lookup(const struct request *);
 
 /* Answers with the error, and with the command that helps. */
 void peer_refuse(struct request *);

@@ -76,54 +76,54 @@ read_users(const struct gateway *gateway, const char *account)
 
 /* ---- hashed keys --------------------------------------------------------------------------- */
 
-enum verdict { WRONG, RIGHT, UNKNOWN };
+enum key_match { WRONG, RIGHT, UNKNOWN };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static json_t *proven; /* for each Argon2 hash: the SHA-256 of its key */
+static json_t *verified; /* for each Argon2 hash: the SHA-256 of its key */
 
-static enum verdict
-recall(const char *hash, const char *digest)
+static enum key_match
+match_cached(const char *hash, const char *digest)
 {
     const char *right;
-    enum verdict verdict;
+    enum key_match match;
 
     pthread_mutex_lock(&mutex);
-    right = json_string_value(json_object_get(proven, hash));
-    verdict = !right ? UNKNOWN : keys_are_equal(right, digest) ? RIGHT : WRONG;
+    right = json_string_value(json_object_get(verified, hash));
+    match = !right ? UNKNOWN : keys_are_equal(right, digest) ? RIGHT : WRONG;
     pthread_mutex_unlock(&mutex);
-    return verdict;
+    return match;
 }
 
 static void
-remember(const char *hash, const char *digest)
+cache_key(const char *hash, const char *digest)
 {
     pthread_mutex_lock(&mutex);
-    if (!proven)
-        proven = json_object();
-    json_object_set_new(proven, hash, json_string(digest));
+    if (!verified)
+        verified = json_object();
+    json_object_set_new(verified, hash, json_string(digest));
     pthread_mutex_unlock(&mutex);
 }
 
-static enum verdict
+static enum key_match
 check_hashed(const char *hash, const char *key, bool may_hash)
 {
     unsigned char sum[SHA256_DIGEST_LENGTH];
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
-    enum verdict verdict;
+    enum key_match match;
 
     hex_write(digest, SHA256((const unsigned char *) key, strlen(key), sum), sizeof sum);
-    verdict = recall(hash, digest);
-    if (verdict != UNKNOWN || !may_hash)
-        return verdict;
+    match = match_cached(hash, digest);
+    if (match != UNKNOWN || !may_hash)
+        return match;
     if (argon2id_verify(hash, key, strlen(key)) != ARGON2_OK)
         return WRONG;
-    remember(hash, digest);
+    cache_key(hash, digest);
     return RIGHT;
 }
 
 /* ---- users ------------------------------------------------------------------------------- */
 
-static enum verdict
+static enum key_match
 check_key(const json_t *user, const char *key, bool may_hash)
 {
     const char *known = json_string_value(json_object_get(user, "key"));
@@ -144,11 +144,11 @@ users_find(const struct gateway *gateway, const char *key, const struct user_key
         : NULL;
     const json_t *user = json_object_get(json_object_get(all, "users"), parsed->user);
     const char *name = json_string_value(json_object_get(user, "role"));
-    const enum verdict verdict = check_key(user, key, may_hash);
+    const enum key_match match = check_key(user, key, may_hash);
 
     *role = ROLE_ANYONE;
-    if (verdict == RIGHT)
+    if (match == RIGHT)
         *role = name && strcmp(name, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
     json_decref(all);
-    return verdict != UNKNOWN;
+    return match != UNKNOWN;
 }

@@ -22,7 +22,7 @@ enum {
     CREATED = 201,
     NO_CONTENT = 204,
     METHOD_NOT_ALLOWED = 405,
-    FAILED = 412,
+    PRECONDITION_FAILED = 412,
     UNSUPPORTED = 415,
 };
 
@@ -62,13 +62,13 @@ webdav_changeable(struct request *request)
 static void
 refuse_condition(struct request *request)
 {
-    answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL,
+    answer_error_code(request, PRECONDITION_FAILED, "FAILED_PRECONDITION", NULL,
         "%s does not meet the condition of the request", request->path);
 }
 
 /* Another client has changed the file since the check of the conditions. */
 static bool
-is_overtaken(const struct request *request, const struct knarr_result *result)
+has_lost_race(const struct request *request, const struct knarr_result *result)
 {
     return conditions_are_given(request) &&
         (strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
@@ -80,7 +80,7 @@ bool
 webdav_succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_result *result,
     const char *uri)
 {
-    if (outcome != KNARR_DONE && !is_overtaken(request, result)) {
+    if (outcome != KNARR_DONE && !has_lost_race(request, result)) {
         answer_failure(request, result, uri);
         return false;
     }
@@ -92,15 +92,15 @@ webdav_succeeded(struct request *request, enum knarr_outcome outcome, struct kna
 
 /* ---- conditions (RFC 9110, section 13) --------------------------------------------------- */
 
-struct present {
+struct file_state {
     uint64_t mtime_ns, version; /* only a file has a version */
     char tag[TEXT_BYTES];       /* "": nothing has the name */
 };
 
 static bool
-learn(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
-    struct present *self = context;
+    struct file_state *self = context;
 
     self->mtime_ns = entry->mtime_ns;
     self->version = entry->is_directory ? 0 : entry->version;
@@ -111,12 +111,12 @@ learn(void *context, const struct knarr_entry *entry)
 struct files {
     struct request *request;
     const char *uri; /* of the request */
-    struct present own, other;
+    struct file_state own, other;
 };
 
 /* A file of another user stays unknown, so that its ETag cannot be guessed. */
 static bool
-learn_other(struct files *self, const char *uri)
+describe_other(struct files *self, const char *uri)
 {
     struct knarr_result result;
     bool is_known;
@@ -124,7 +124,7 @@ learn_other(struct files *self, const char *uri)
     if (!access_shows(self->request, uri))
         return false;
     is_known =
-        knarr_describe(self->request->knarr, uri, learn, &self->other, &result) == KNARR_DONE ||
+        knarr_describe(self->request->knarr, uri, on_entry, &self->other, &result) == KNARR_DONE ||
         strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0;
     knarr_result_clear(&result);
     return is_known;
@@ -138,8 +138,8 @@ find_tag(void *context, struct view address, const char **tag)
     const bool is_own = uri && strcmp(uri, self->uri) == 0;
     bool is_known;
 
-    self->other = is_own ? self->own : (struct present){ .tag = "" };
-    is_known = is_own || (uri && learn_other(self, uri));
+    self->other = is_own ? self->own : (struct file_state){ .tag = "" };
+    is_known = is_own || (uri && describe_other(self, uri));
     *tag = *self->other.tag ? self->other.tag : NULL;
     free(text);
     free(uri);
@@ -155,7 +155,7 @@ lists_permit(struct files *self, enum presence presence)
 
     if (presence != IS_ABSENT &&
         !webdav_succeeded(request,
-            knarr_describe(request->knarr, self->uri, learn, &self->own, &result), &result,
+            knarr_describe(request->knarr, self->uri, on_entry, &self->own, &result), &result,
             self->uri))
         return false;
     if (conditions_lists_hold(request, *self->own.tag ? self->own.tag : NULL, find_tag, self))
@@ -166,7 +166,7 @@ lists_permit(struct files *self, enum presence presence)
 
 bool
 webdav_permits(struct request *request, const char *uri, enum presence presence,
-    struct knarr_write_options *wish)
+    struct knarr_write_options *options)
 {
     struct files files = { .request = request, .uri = uri };
     const char *tag;
@@ -180,9 +180,9 @@ webdav_permits(struct request *request, const char *uri, enum presence presence,
         refuse_condition(request);
         return false;
     }
-    if (wish) {
-        wish->version = files.own.version;
-        wish->how = tag ? KNARR_REPLACE : KNARR_CREATE;
+    if (options) {
+        options->version = files.own.version;
+        options->how = tag ? KNARR_REPLACE : KNARR_CREATE;
     }
     return true;
 }
@@ -209,20 +209,20 @@ webdav_get(struct request *request)
 void
 webdav_delete(struct request *request)
 {
-    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
     char *uri = webdav_changeable(request);
     enum presence presence;
     struct knarr_result result;
 
     if (!uri)
         return;
-    presence = webdav_look(request, uri);
+    presence = webdav_lookup(request, uri);
     if (presence == IS_ABSENT)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
     if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
-        webdav_permits(request, uri, presence, &wish) &&
-        webdav_succeeded(request, knarr_remove(request->knarr, uri, true, &wish, &result), &result,
-            uri))
+        webdav_permits(request, uri, presence, &options) &&
+        webdav_succeeded(request, knarr_remove(request->knarr, uri, true, &options, &result),
+            &result, uri))
         answer_empty(request, NO_CONTENT);
     free(uri);
 }
@@ -252,7 +252,7 @@ webdav_mkcol(struct request *request)
 
     if (!uri)
         return;
-    presence = webdav_look(request, uri);
+    presence = webdav_lookup(request, uri);
     if (upload_size(&request->upload) > 0)
         answer_error_code(request, UNSUPPORTED, "INVALID_ARGUMENT", NULL, "MKCOL takes no body");
     else if (presence == IS_FILE || presence == IS_DIRECTORY)
@@ -290,8 +290,8 @@ static void
 copy_or_move(struct request *request, const char *from, const char *to)
 {
     const char *overwrite = request_header(request, "Overwrite");
-    const enum presence source = webdav_look(request, from);
-    const enum presence target = source == IS_UNKNOWN ? source : webdav_look(request, to);
+    const enum presence source = webdav_lookup(request, from);
+    const enum presence target = source == IS_UNKNOWN ? source : webdav_lookup(request, to);
     struct knarr_result result;
     struct report report;
 
@@ -300,7 +300,8 @@ copy_or_move(struct request *request, const char *from, const char *to)
     if (source == IS_ABSENT)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", from);
     else if (target != IS_ABSENT && overwrite && strcasecmp(overwrite, "F") == 0)
-        answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s exists", to);
+        answer_error_code(request, PRECONDITION_FAILED, "FAILED_PRECONDITION", NULL, "%s exists",
+            to);
     else if (copy_overlaps(from, to))
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "%s and %s are in each other, or the same", from, to);
@@ -375,7 +376,8 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
 void
 webdav_lock(struct request *request)
 {
-    const struct knarr_write_options wish = { .how = KNARR_CREATE, .acks = KNARR_ACKS_CONFIGURED };
+    const struct knarr_write_options options = { .how = KNARR_CREATE,
+        .acks = KNARR_ACKS_CONFIGURED };
     enum presence presence;
     struct webdav_body body;
     struct knarr_result result;
@@ -384,14 +386,14 @@ webdav_lock(struct request *request)
     if (!webdav_body_read(request, &body))
         return;
     uri = webdav_uri(request, request->path);
-    presence = webdav_look(request, uri);
+    presence = webdav_lookup(request, uri);
     if (presence != IS_UNKNOWN && !webdav_permits(request, uri, presence, NULL))
         presence = IS_UNKNOWN; /* the error is answered */
     if (presence == IS_FILE || presence == IS_DIRECTORY)
         answer_lock(request, uri, body.owner.at ? body.owner.at : "", OK);
     else if (presence == IS_ABSENT && webdav_has_parent(request, uri) &&
-        webdav_succeeded(request, knarr_write(request->knarr, uri, "", 0, &wish, &result), &result,
-            uri))
+        webdav_succeeded(request, knarr_write(request->knarr, uri, "", 0, &options, &result),
+            &result, uri))
         answer_lock(request, uri, body.owner.at ? body.owner.at : "", CREATED);
     webdav_body_fini(&body);
     free(uri);

@@ -201,10 +201,10 @@ add_entry(void *context, const struct knarr_entry *entry)
 }
 
 static ssize_t
-more(struct request *request, void *spool, char *into, size_t room)
+more(struct request *request, void *spool, char *into, size_t capacity)
 {
     (void) request;
-    return upload_more(spool, into, room);
+    return upload_more(spool, into, capacity);
 }
 
 static void
@@ -295,15 +295,15 @@ webdav_propfind(struct request *request)
 
 /* ---- PROPPATCH --------------------------------------------------------------------------- */
 
-struct dated {
+struct described_file {
     struct knarr_entry entry; /* only the numbers */
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
 };
 
 static bool
-learn(void *context, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
-    struct dated *self = context;
+    struct described_file *self = context;
 
     self->entry = *entry;
     snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
@@ -313,21 +313,22 @@ learn(void *context, const struct knarr_entry *entry)
 /* An impossible date changes nothing, as in a PUT. False: the error is answered. */
 static bool
 set_time(struct request *request, const char *uri, const char *date,
-    struct knarr_write_options *wish)
+    struct knarr_write_options *options)
 {
     struct knarr_result result;
     struct tm parts = { 0 };
-    struct dated old;
+    struct described_file old;
 
     if (strptime(date, " %a, %d %b %Y %H:%M:%S GMT", &parts))
-        wish->mtime_ns = webdav_time(timegm(&parts));
-    if (knarr_describe(request->knarr, uri, learn, &old, &result) == KNARR_DONE && wish->mtime_ns &&
-        mtime_seconds(wish->mtime_ns) != mtime_seconds(old.entry.mtime_ns)) {
-        wish->version = wish->version ? wish->version : old.entry.version;
+        options->mtime_ns = webdav_time(timegm(&parts));
+    if (knarr_describe(request->knarr, uri, on_entry, &old, &result) == KNARR_DONE &&
+        options->mtime_ns &&
+        mtime_seconds(options->mtime_ns) != mtime_seconds(old.entry.mtime_ns)) {
+        options->version = options->version ? options->version : old.entry.version;
         if (old.entry.is_directory)
-            knarr_chmod(request->knarr, uri, old.entry.mode, wish, &result);
+            knarr_chmod(request->knarr, uri, old.entry.mode, options, &result);
         else
-            knarr_set_attributes(request->knarr, uri, old.attributes, wish, &result);
+            knarr_set_attributes(request->knarr, uri, old.attributes, options, &result);
     }
     return webdav_succeeded(request, result.outcome, &result, uri);
 }
@@ -353,17 +354,17 @@ void
 webdav_proppatch(struct request *request)
 {
     char *uri = webdav_uri(request, request->path);
-    const enum presence presence = webdav_look(request, uri);
-    struct knarr_write_options wish = { .acks = KNARR_ACKS_CONFIGURED };
+    const enum presence presence = webdav_lookup(request, uri);
+    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
     struct webdav_body body;
 
-    if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &wish) &&
+    if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &options) &&
         webdav_body_read(request, &body)) {
         bool is_allowed = body.count > 0;
 
         for (size_t i = 0; i < body.count; i++)
             is_allowed = is_allowed && view_begins(view_of(body.names[i]), WINDOWS_PROPERTY);
-        if (!is_allowed || set_time(request, uri, bytes_text(&body.time), &wish))
+        if (!is_allowed || set_time(request, uri, bytes_text(&body.time), &options))
             answer_patch(request, uri, &body, is_allowed);
         webdav_body_fini(&body);
     }

@@ -5,7 +5,7 @@
 #include "gateway/http/conditions.h"
 #include "gateway/quick.h"
 #include "gateway/routes.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/webdav/webdav.h"
 
 #include "base/clock.h"
@@ -108,7 +108,7 @@ is_taken(const struct knarr_result *result)
 }
 
 static struct knarr_write_options
-wish_for(const struct request *request, enum knarr_write_mode how)
+options_for(const struct request *request, enum knarr_write_mode how)
 {
     return (struct knarr_write_options){ .how = how,
         .acks = KNARR_ACKS_CONFIGURED,
@@ -116,12 +116,12 @@ wish_for(const struct request *request, enum knarr_write_mode how)
 }
 
 static void
-put(struct request *request, const char *uri, const struct knarr_write_options *wish,
+put(struct request *request, const char *uri, const struct knarr_write_options *options,
     struct knarr_result *result)
 {
     request->upload.read = 0;
     knarr_put(request->knarr, uri, upload_size(&request->upload), upload_more, &request->upload,
-        wish, result);
+        options, result);
 }
 
 /* If the file exists, there is no answer yet. */
@@ -144,7 +144,7 @@ static bool
 has_cached_parent(const struct request *request, const char *uri)
 {
     char *parent = memory_copy(uri, (size_t) (strrchr(uri, '/') - uri));
-    const enum presence presence = plain_look(request, parent);
+    const enum presence presence = direct_lookup(request, parent);
 
     free(parent);
     return presence == IS_DIRECTORY;
@@ -155,14 +155,14 @@ static void
 put_quickly(struct request *request, const char *uri)
 {
     const struct view content = { request->upload.buffer.at, request->upload.buffer.length };
-    const enum presence presence = plain_look(request, uri);
+    const enum presence presence = direct_lookup(request, uri);
     const bool replaces = presence == IS_FILE;
-    const struct knarr_write_options wish =
-        wish_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
+    const struct knarr_write_options options =
+        options_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
 
     if (!conditions_are_given(request) &&
         (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))))
-        quick_write(request, uri, content, &wish, replaces ? end_replacement : end_creation);
+        quick_write(request, uri, content, &options, replaces ? end_replacement : end_creation);
 }
 
 /*
@@ -172,32 +172,32 @@ put_quickly(struct request *request, const char *uri)
 static bool
 put_new(struct request *request, const char *uri)
 {
-    const struct knarr_write_options wish = wish_for(request, KNARR_CREATE);
+    const struct knarr_write_options options = options_for(request, KNARR_CREATE);
     struct knarr_result result;
     bool is_answered;
 
-    if (plain_look(request, uri) != IS_UNKNOWN || conditions_are_given(request))
+    if (direct_lookup(request, uri) != IS_UNKNOWN || conditions_are_given(request))
         return false;
     if (!webdav_has_parent(request, uri))
         return true;
-    put(request, uri, &wish, &result);
+    put(request, uri, &options, &result);
     is_answered = !is_taken(&result);
     end_creation(request, uri, &result);
     return is_answered;
 }
 
 static void
-put_anywhere(struct request *request, const char *uri)
+put_after_lookup(struct request *request, const char *uri)
 {
-    const enum presence presence = webdav_look(request, uri);
-    struct knarr_write_options wish = wish_for(request, KNARR_REPLACE);
+    const enum presence presence = webdav_lookup(request, uri);
+    struct knarr_write_options options = options_for(request, KNARR_REPLACE);
     struct knarr_result result;
 
     if (presence == IS_DIRECTORY) {
         webdav_not_allowed(request, "a directory is not replaced by a file");
-    } else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &wish) &&
+    } else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &options) &&
         (presence == IS_FILE || webdav_has_parent(request, uri))) {
-        put(request, uri, &wish, &result);
+        put(request, uri, &options, &result);
         end_put(request, uri, &result, presence == IS_ABSENT ? CREATED : NO_CONTENT);
     }
 }
@@ -208,7 +208,7 @@ put_intact(struct request *request, const char *uri)
     if (!request->knarr)
         put_quickly(request, uri);
     else if (!put_new(request, uri))
-        put_anywhere(request, uri);
+        put_after_lookup(request, uri);
 }
 
 void

@@ -1,5 +1,5 @@
 #include "gateway/http/target.h"
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 #include "gateway/webdav/webdav.h"
 
 #include "base/memory.h"
@@ -79,10 +79,10 @@ webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
 }
 
 enum presence
-webdav_look(struct request *request, const char *uri)
+webdav_lookup(struct request *request, const char *uri)
 {
     struct knarr_result result;
-    enum presence presence = plain_look(request, uri);
+    enum presence presence = direct_lookup(request, uri);
 
     if (presence != IS_UNKNOWN)
         return presence;
@@ -99,7 +99,7 @@ webdav_has_parent(struct request *request, const char *uri)
     enum presence presence = IS_DIRECTORY;
 
     if (strlen(parent) > strlen(SCHEME))
-        presence = webdav_look(request, parent);
+        presence = webdav_lookup(request, parent);
     if (presence == IS_ABSENT || presence == IS_FILE)
         answer_error(request, CAUSE_CONFLICT, json_pack("{s:s}", "resource", parent),
             "There is no directory %s", parent);

@@ -28,7 +28,7 @@ char *webdav_destination(struct request *);
 void webdav_add_href(struct bytes *, const char *uri, bool is_directory);
 
 /* IS_UNKNOWN: the error is answered. */
-enum presence webdav_look(struct request *, const char *uri);
+enum presence webdav_lookup(struct request *, const char *uri);
 /* True if the parent directory of a new file exists.  False: 409 is the answer. */
 bool webdav_has_parent(struct request *, const char *uri);
 

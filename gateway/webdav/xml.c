@@ -154,9 +154,9 @@ escape_of(char c)
 void
 xml_add_text(struct bytes *into, const char *text)
 {
-    json_t *sound = text_json(text);
+    json_t *valid = text_json(text);
 
-    for (const char *at = json_string_value(sound); *at; at++) {
+    for (const char *at = json_string_value(valid); *at; at++) {
         const char *escape = escape_of(*at);
 
         if (strncmp(at, "\xef\xbf", 2) == 0 && (unsigned char) at[2] >= 0xbe) {
@@ -165,7 +165,7 @@ xml_add_text(struct bytes *into, const char *text)
         }
         bytes_add(into, escape ? view_of(escape) : (struct view){ at, 1 });
     }
-    json_decref(sound);
+    json_decref(valid);
 }
 
 void

@@ -22,7 +22,7 @@ must(bool condition)
 }
 
 static void
-check_manifest(const struct manifest *manifest)
+check_manifest(const struct ovpack_manifest *manifest)
 {
     must(manifest->count > 0 && !*manifest->entries[0].path && manifest->entries[0].is_directory);
     must(!strchr(manifest->name, '/'));
@@ -37,19 +37,19 @@ check_manifest(const struct manifest *manifest)
 static void
 try_manifest(struct view text)
 {
-    struct manifest manifest;
+    struct ovpack_manifest manifest;
     struct report report;
 
-    if (manifest_parse(&manifest, text, &report) == DONE)
+    if (ovpack_manifest_parse(&manifest, text, &report) == DONE)
         check_manifest(&manifest);
-    manifest_fini(&manifest);
+    ovpack_manifest_fini(&manifest);
 }
 
 static void
 read_files(const struct package *package)
 {
     for (size_t i = 0; i < package->manifest.count; i++) {
-        const struct pack_entry *entry = &package->manifest.entries[i];
+        const struct ovpack_entry *entry = &package->manifest.entries[i];
         struct package_file file;
         struct report report;
         char part[4096];

@@ -9,14 +9,14 @@
 
 /* In `text`, ' stands for ". */
 static enum outcome
-parse(struct manifest *manifest, const char *text, struct report *report)
+parse(struct ovpack_manifest *manifest, const char *text, struct report *report)
 {
     char *quoted = memory_copy(text, strlen(text));
     enum outcome outcome;
 
     for (char *at = quoted; *at; at++)
         *at = *at == '\'' ? '"' : *at;
-    outcome = manifest_parse(manifest, view_of(quoted), report);
+    outcome = ovpack_manifest_parse(manifest, view_of(quoted), report);
     free(quoted);
     return outcome;
 }
@@ -24,24 +24,25 @@ parse(struct manifest *manifest, const char *text, struct report *report)
 static void
 content_is_hashed_as_openviking_does(void)
 {
-    static const struct pack_entry files[] = { { .path = "a \"b\"\n\x01/\xc3\xbc", .sha256 = HASH },
+    static const struct ovpack_entry files[] = { { .path = "a \"b\"\n\x01/\xc3\xbc",
+                                                     .sha256 = HASH },
         { .path = "b", .size = 12, .sha256 = HASH } };
     char found[SHA256_TEXT];
     EVP_MD_CTX *content = sha256_new();
 
-    content_finish(content, true, found); /* of "[]" */
+    ovpack_content_finish(content, true, found); /* of "[]" */
     check(strcmp(found, "4f53cda18c2baa0c0354bb5f9a3ecbe5ed12ab4d8e11ba873c2f11161202b945") == 0);
     content = sha256_new();
-    content_add(content, &files[0], true);
-    content_add(content, &files[1], false);
-    content_finish(content, false, found);
+    ovpack_content_add(content, &files[0], true);
+    ovpack_content_add(content, &files[1], false);
+    ovpack_content_finish(content, false, found);
     check(strcmp(found, "27218d08f96ea2436b1fe42c17c0960861097a1b4759ec1d42d3a86bb2ea8a38") == 0);
 }
 
 static void
 entries_are_sorted(void)
 {
-    struct manifest manifest;
+    struct ovpack_manifest manifest;
     struct report report;
 
     check(parse(&manifest,
@@ -54,7 +55,7 @@ entries_are_sorted(void)
     check(strcmp(manifest.entries[0].path, "") == 0 && manifest.entries[0].is_directory);
     check(strcmp(manifest.entries[2].path, "d-a") == 0 && manifest.entries[2].mode == 0644);
     check(strcmp(manifest.name, "p") == 0 && strcmp(manifest.uri, "viking://resources/p") == 0);
-    manifest_fini(&manifest);
+    ovpack_manifest_fini(&manifest);
 }
 
 static void
@@ -106,7 +107,7 @@ a_hostile_manifest_is_refused(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct manifest manifest;
+        struct ovpack_manifest manifest;
         struct report report = { CAUSE_NONE, "accepted" };
         const enum outcome outcome = parse(&manifest, rows[i].text, &report);
 
@@ -114,7 +115,7 @@ a_hostile_manifest_is_refused(void)
             fprintf(stderr, "%s: %s\n", rows[i].text, report.text);
         check(outcome == REFUSED && strstr(report.text, rows[i].reason));
         check(report.cause == CAUSE_INVALID_ARGUMENT);
-        manifest_fini(&manifest);
+        ovpack_manifest_fini(&manifest);
     }
 }
 

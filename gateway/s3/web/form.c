@@ -124,7 +124,7 @@ form_read(struct form *self, struct head *head, struct bytes *buffer, struct ref
 
 /* ---- the conditions --------------------------------------------------------------------------- */
 
-struct trial {
+struct policy_check {
     struct form *form;
     json_t *values, *unchecked; /* both by the name of a field */
     struct refusal *refusal;
@@ -132,7 +132,7 @@ struct trial {
 
 /* A browser takes the last type of "image/png,text/html". */
 static bool
-compare(struct trial *self, const char *field, const char *wanted, bool is_prefix)
+compare(struct policy_check *self, const char *field, const char *wanted, bool is_prefix)
 {
     char *copy = view_dup(view_of(field));
     const char *name = header_name(copy);
@@ -156,13 +156,13 @@ read_size(const json_t *value, uint64_t *size)
 
 /* {"NAME": VALUE}, ["eq" or "starts-with", "$NAME", VALUE], or ["content-length-range", FROM, TO] */
 static bool
-holds(struct trial *self, json_t *condition)
+holds(struct policy_check *self, json_t *condition)
 {
     void *member = json_object_iter(condition);
     struct form *form = self->form;
     json_t *first = NULL, *second = json_object_iter_value(member);
     const char *verb = "";
-    uint64_t least, most;
+    uint64_t min, max;
 
     if (json_object_size(condition) == 1 && json_is_string(second))
         return compare(self, json_object_iter_key(member), text_in(second), false);
@@ -171,13 +171,13 @@ holds(struct trial *self, json_t *condition)
     if (*text_in(first) == '$' && json_is_string(second) &&
         (strcasecmp(verb, "eq") == 0 || strcasecmp(verb, "starts-with") == 0))
         return compare(self, text_in(first) + 1, text_in(second), strcasecmp(verb, "eq") != 0);
-    if (strcasecmp(verb, "content-length-range") != 0 || !read_size(first, &least) ||
-        !read_size(second, &most))
+    if (strcasecmp(verb, "content-length-range") != 0 || !read_size(first, &min) ||
+        !read_size(second, &max))
         return refuse(self->refusal, S3_INVALID_FORM_POLICY,
             "A condition must be a field with its text, or eq, starts-with or content-length-range "
             "with two arguments.");
-    form->least = least > form->least ? least : form->least;
-    form->most = most < form->most ? most : form->most;
+    form->min = min > form->min ? min : form->min;
+    form->max = max < form->max ? max : form->max;
     return true;
 }
 
@@ -193,25 +193,25 @@ form_obeys(struct form *self, const struct head *fields, const char *bucket,
     struct refusal *refusal)
 {
     const json_t *conditions = json_object_get(self->policy, "conditions");
-    struct trial trial = { self, json_object(), NULL, refusal };
+    struct policy_check check = { self, json_object(), NULL, refusal };
     struct parameter field = { NULL, NULL };
     bool obeys = true;
 
     while (head_next(fields, &field))
-        json_object_set_new(trial.values, field.name, json_string_nocheck(field.value));
-    json_object_set_new(trial.values, "key", json_string_nocheck(self->key.at));
-    json_object_set_new(trial.values, "bucket", json_string_nocheck(bucket));
-    trial.unchecked = json_copy(trial.values);
-    self->most = INT64_MAX;
+        json_object_set_new(check.values, field.name, json_string_nocheck(field.value));
+    json_object_set_new(check.values, "key", json_string_nocheck(self->key.at));
+    json_object_set_new(check.values, "bucket", json_string_nocheck(bucket));
+    check.unchecked = json_copy(check.values);
+    self->max = INT64_MAX;
     for (size_t i = 0; obeys && i < json_array_size(conditions); i++)
-        obeys = holds(&trial, json_array_get(conditions, i));
-    for (void *at = json_object_iter(trial.unchecked); obeys && at;
-         at = json_object_iter_next(trial.unchecked, at))
+        obeys = holds(&check, json_array_get(conditions, i));
+    for (void *at = json_object_iter(check.unchecked); obeys && at;
+         at = json_object_iter_next(check.unchecked, at))
         obeys = !needs_condition(json_object_iter_key(at)) ||
             refuse(refusal, S3_ACCESS_DENIED, "The policy has no condition for '%.80s'.",
                 json_object_iter_key(at));
-    json_decref(trial.values);
-    json_decref(trial.unchecked);
+    json_decref(check.values);
+    json_decref(check.unchecked);
     return obeys;
 }
 
@@ -220,22 +220,22 @@ form_obeys(struct form *self, const struct head *fields, const char *bucket,
 void
 form_take(struct form *self, struct bytes *buffer)
 {
-    const size_t length = strlen(self->delimiter), all = self->held.length + buffer->length;
+    const size_t length = strlen(self->delimiter), all = self->tail.length + buffer->length;
     const char *end;
 
     if (self->has_ended) {
         buffer->length = 0; /* as at Amazon, later fields have no effect */
         return;
     }
-    bytes_more(buffer, self->held.length + 1);
-    memmove(buffer->at + self->held.length, buffer->at, buffer->length);
-    memcpy(buffer->at, bytes_view(&self->held).at, self->held.length);
+    bytes_more(buffer, self->tail.length + 1);
+    memmove(buffer->at + self->tail.length, buffer->at, buffer->length);
+    memcpy(buffer->at, bytes_view(&self->tail).at, self->tail.length);
     end = memmem(buffer->at, all, self->delimiter, length);
     self->has_ended = end;
     buffer->length = end ? (size_t) (end - buffer->at) : all > length ? all - length : 0;
-    self->held.length = 0;
+    self->tail.length = 0;
     if (!end)
-        bytes_add(&self->held, (struct view){ buffer->at + buffer->length, all - buffer->length });
+        bytes_add(&self->tail, (struct view){ buffer->at + buffer->length, all - buffer->length });
 }
 
 bool
@@ -243,9 +243,9 @@ form_end(const struct form *self, uint64_t size, struct refusal *refusal)
 {
     if (!self->has_ended)
         return refuse(refusal, S3_MALFORMED_FORM, "The body ends inside of the file.");
-    return size >= self->least ||
+    return size >= self->min ||
         refuse(refusal, S3_ENTITY_TOO_SMALL,
-            "According to the policy, the file needs at least %" PRIu64 " bytes.", self->least);
+            "According to the policy, the file needs at least %" PRIu64 " bytes.", self->min);
 }
 
 void
@@ -255,7 +255,7 @@ form_free(struct form **self)
         return;
     head_fini(&(*self)->replaced);
     bytes_free(&(*self)->key);
-    bytes_free(&(*self)->held);
+    bytes_free(&(*self)->tail);
     json_decref((*self)->policy);
     free(*self);
     *self = NULL;

@@ -22,9 +22,9 @@ struct form { /* begins zeroed */
     struct bytes key;
     json_t *policy;
     int64_t expires_s;
-    uint64_t least, most; /* bytes of the file */
+    uint64_t min, max; /* bytes of the file */
     char delimiter[DELIMITER_BYTES];
-    struct bytes held; /* may be the start of the delimiter */
+    struct bytes tail; /* may be the start of the delimiter */
     bool has_ended;
 };
 

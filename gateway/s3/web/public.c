@@ -18,7 +18,7 @@
 
 /* One text for all reasons, so that a stranger learns no names. */
 static bool
-refuse_stranger(struct call *call)
+refuse_anonymous(struct call *call)
 {
     return refuse(&call->refusal, S3_ACCESS_DENIED,
         "The request has no signature, and is not a plain read of public data. Use an access key.");
@@ -26,7 +26,7 @@ refuse_stranger(struct call *call)
 
 /* With response-content-type, a stranger's link could turn a picture into a page. */
 static bool
-is_plain(const struct call *call)
+is_simple_read(const struct call *call)
 {
     for (size_t i = 0; i < call->head.target->count; i++)
         if (view_begins(view_of(call->head.target->parameters[i].name), "response-"))
@@ -58,9 +58,10 @@ public_admit(struct call *call, struct view bucket)
         .is_read_only = true };
     call->access = &call->anyone;
     call->signature.payload = EMPTY_HASH;
-    if (!is_allowed(call) || !is_plain(call) || !root_init(call, &call->bucket, bucket) ||
+    if (!is_allowed(call) || !is_simple_read(call) ||
+        !bucket_root_init(call, &call->bucket, bucket) ||
         strcmp(settings_get(call, "uri"), call->bucket.uri) != 0)
-        return refuse_stranger(call);
+        return refuse_anonymous(call);
     call->request->exchange->is_anonymous = true;
     return call->service->anonymous++ < call->service->gateway->connections_max / 2 ||
         refuse(&call->refusal, S3_SLOW_DOWN, "Requests without a key use half of all connections.");
@@ -70,7 +71,8 @@ bool
 public_may_read(struct call *call, const struct object *object)
 {
     return call->access != &call->anyone || call->rights & MAY_READ ||
-        view_is(attributes_get(object->attributes, ACL_ATTRIBUTE), PUBLIC) || refuse_stranger(call);
+        view_is(attributes_get(object->attributes, ACL_ATTRIBUTE), PUBLIC) ||
+        refuse_anonymous(call);
 }
 
 enum s3_error
@@ -79,7 +81,7 @@ public_hide(struct call *call)
     const int status = s3_error_status(call->refusal.error);
 
     if (call->access == &call->anyone && status == 404 && !(call->rights & (MAY_READ | MAY_LIST)))
-        refuse_stranger(call);
+        refuse_anonymous(call);
     return call->refusal.error;
 }
 
@@ -95,7 +97,7 @@ acl_is_public(const struct call *call)
 
 /* A stranger finds a public object only if the settings name the account. */
 static bool
-own_name(struct call *call)
+claim_bucket_name(struct call *call)
 {
     return settings_load_own(call) &&
         (*settings_get(call, "owner") || settings_change(call, "owner", call->access->account));
@@ -106,7 +108,7 @@ acl_add(struct call *call, char *attributes)
 {
     return metadata_set(call, attributes, ACL_ATTRIBUTE,
                view_of(acl_is_public(call) ? PUBLIC : "")) &&
-        (!acl_is_public(call) || own_name(call));
+        (!acl_is_public(call) || claim_bucket_name(call));
 }
 
 bool
@@ -125,8 +127,8 @@ get_acl(struct call *call)
 {
     struct bytes *document = &call->reply.body;
     struct object object = { .exists = false };
-    const bool exists =
-        *call->key ? object_need(call, &call->bucket, call->key, &object) : settings_load_own(call);
+    const bool exists = *call->key ? object_require(call, &call->bucket, call->key, &object)
+                                   : settings_load_own(call);
 
     document_begin(document, "AccessControlPolicy");
     document_owner(document, "Owner", call->access->account);
@@ -186,7 +188,7 @@ put_acl(struct call *call)
                                         : OWNER };
 
     grants.all |= grants.all && upload_size(call->body) > 0 ? OTHER : 0;
-    if (!root_exists(call, &call->bucket) ||
+    if (!bucket_exists(call, &call->bucket) ||
         (!grants.all && !call_read_xml(call, on_grant, &grants)))
         return false;
     if ((grants.all & ~ANYONE) != OWNER)
@@ -194,6 +196,6 @@ put_acl(struct call *call)
             "The only ACLs are 'private' and '" PUBLIC "', either as a header or as grants.");
     if (!*call->key)
         return settings_change(call, "acl", grants.all & ANYONE ? PUBLIC : NULL);
-    return (!(grants.all & ANYONE) || own_name(call)) &&
+    return (!(grants.all & ANYONE) || claim_bucket_name(call)) &&
         object_set_attribute(call, ACL_ATTRIBUTE, view_of(grants.all & ANYONE ? PUBLIC : ""));
 }

@@ -81,7 +81,7 @@ drop_foreign(struct call *call)
 bool
 settings_load_own(struct call *call)
 {
-    if (!root_exists(call, &call->bucket) || !settings_load(call, view_of(call->bucket.name)))
+    if (!bucket_exists(call, &call->bucket) || !settings_load(call, view_of(call->bucket.name)))
         return false;
     drop_foreign(call);
     return true;
@@ -96,14 +96,14 @@ save(struct call *call, bool removes)
     struct knarr *knarr = session_take(sessions, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT, &result);
     char *uri = memory_print(SETTINGS_URI, VIEW(view_of(call->bucket.name)));
     char *text = json_dumps(call->settings, 0);
-    struct knarr_write_options wish = *call->key ? without_waiting : call->wish;
+    struct knarr_write_options options = *call->key ? without_waiting : call->options;
 
-    wish.version = call->settings_version;
-    wish.how = wish.version ? KNARR_REPLACE : KNARR_CREATE;
+    options.version = call->settings_version;
+    options.how = options.version ? KNARR_REPLACE : KNARR_CREATE;
     if (knarr && removes)
-        knarr_remove(knarr, uri, false, &wish, &result);
+        knarr_remove(knarr, uri, false, &options, &result);
     else if (knarr)
-        knarr_write(knarr, uri, text, strlen(text), &wish, &result);
+        knarr_write(knarr, uri, text, strlen(text), &options, &result);
     session_return(sessions, &knarr, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT);
     free(text);
     free(uri);
@@ -182,7 +182,7 @@ put_setting(struct call *call)
         return refuse(&call->refusal, S3_INVALID_REQUEST,
             "A setting is a text of at most %d bytes.", SETTING_BYTES_MAX);
     call->reply.status = is_about(call, "policy") ? 204 : 200;
-    return root_exists(call, &call->bucket) &&
+    return bucket_exists(call, &call->bucket) &&
         (is_about(call, "policy") ? policy_read(&policy, text, &call->refusal)
                                   : cors_read(text, NULL, NULL, &call->refusal)) &&
         settings_change(call, call->operation->resource, text);
@@ -192,6 +192,6 @@ bool
 delete_setting(struct call *call)
 {
     call->reply.status = 204;
-    return root_exists(call, &call->bucket) &&
+    return bucket_exists(call, &call->bucket) &&
         settings_change(call, call->operation->resource, NULL);
 }

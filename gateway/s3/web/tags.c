@@ -136,7 +136,7 @@ get_tags(struct call *call)
 {
     struct bytes *document = &call->reply.body;
     struct object object;
-    const bool exists = object_need(call, &call->bucket, call->key, &object);
+    const bool exists = object_require(call, &call->bucket, call->key, &object);
     const struct view text = attributes_get(object.attributes, TAGS_ATTRIBUTE);
     json_t *all = json_loadb(text.at, text.length, 0, NULL);
 

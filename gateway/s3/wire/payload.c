@@ -34,9 +34,9 @@ read_framing(struct payload *self, struct refusal *refusal)
 static bool
 is_within_limit(const struct payload *self, uint64_t size, struct refusal *refusal)
 {
-    return size <= self->most ||
+    return size <= self->max ||
         refuse(refusal, S3_ENTITY_TOO_LARGE,
-            "The body of this request may have at most %" PRIu64 " bytes.", self->most);
+            "The body of this request may have at most %" PRIu64 " bytes.", self->max);
 }
 
 static bool
@@ -99,12 +99,12 @@ payload_init(struct payload *self, const struct head *head, struct signature *si
 
     *self = (struct payload){ .signature = signature,
         .expected = UINT64_MAX,
-        .most = use == FOR_OBJECT ? INT64_MAX : DOCUMENT_BYTES_MAX,
+        .max = use == FOR_OBJECT ? INT64_MAX : DOCUMENT_BYTES_MAX,
         .has_md5 = md5 };
     if (md5 && !checksum_parse(&checksum_md5, view_of(md5), self->given_md5))
         return refuse(refusal, S3_INVALID_DIGEST, "Content-MD5 is not an MD5 in base64.");
     if (!md5 && use == FOR_NOTHING && strcmp(signature->payload, EMPTY_HASH) == 0) {
-        self->most = 0; /* the usual read: there is nothing to hash */
+        self->max = 0; /* the usual read: there is nothing to hash */
         return true;
     }
     if (md5 || use == FOR_OBJECT)
@@ -124,7 +124,7 @@ payload_fini(struct payload *self)
 /* ---- chunks -------------------------------------------------------------------------------- */
 
 static bool
-broken(struct refusal *refusal, const char *problem)
+refuse_chunks(struct refusal *refusal, const char *problem)
 {
     return refuse(refusal, S3_INCOMPLETE_BODY, "The chunks of the body are broken: %s.", problem);
 }
@@ -150,16 +150,16 @@ on_size(struct payload *self, struct refusal *refusal)
     const struct view rest = view_of(self->line + digits);
 
     if (digits == 0 || digits > SIZE_DIGITS_MAX || (rest.length > 0 && rest.at[0] != ';'))
-        return broken(refusal, "a chunk does not begin with its size");
+        return refuse_chunks(refusal, "a chunk does not begin with its size");
     if (self->has_signed_chunks) {
         if (!view_begins(rest, CHUNK_SIGNATURE) ||
             rest.length != strlen(CHUNK_SIGNATURE) + SIGV4_HEX_BYTES - 1)
-            return broken(refusal, "a chunk has no signature");
+            return refuse_chunks(refusal, "a chunk has no signature");
         strcpy(self->chunk_signature, rest.at + strlen(CHUNK_SIGNATURE));
     }
     self->left = strtoull(self->line, NULL, 16);
     if (self->left > self->expected - self->size)
-        return broken(refusal, "the content is longer than x-amz-decoded-content-length");
+        return refuse_chunks(refusal, "the content is longer than x-amz-decoded-content-length");
     self->state = self->left > 0 ? IN_CHUNK : IN_TRAILERS;
     return self->left > 0 || is_signed_by(self, false, self->chunk_signature, refusal);
 }
@@ -171,7 +171,7 @@ on_trailer(struct payload *self, struct refusal *refusal)
     char *value = strchr(self->line, ':');
 
     if (++self->trailer_lines > TRAILER_LINES_MAX || (!value && *self->line))
-        return broken(refusal, "more than trailers follows the last chunk");
+        return refuse_chunks(refusal, "more than trailers follows the last chunk");
     if (!value)
         return true;
     *value++ = '\0';
@@ -181,7 +181,7 @@ on_trailer(struct payload *self, struct refusal *refusal)
         return is_signed_by(self, true, value, refusal);
     }
     if (!self->sum.kind || self->has_sum || strcasecmp(self->line, self->sum.kind->header) != 0)
-        return broken(refusal, "x-amz-trailer does not announce a trailer");
+        return refuse_chunks(refusal, "x-amz-trailer does not announce a trailer");
     checksum_add(&self->sha256, view_of(self->sum.kind->header));
     checksum_add(&self->sha256, view_of(":"));
     checksum_add(&self->sha256, view_of(value));
@@ -198,7 +198,7 @@ on_line(struct payload *self, struct refusal *refusal)
     if (self->state == IN_TRAILERS)
         return on_trailer(self, refusal);
     if (*self->line)
-        return broken(refusal, "a chunk is longer than its size");
+        return refuse_chunks(refusal, "a chunk is longer than its size");
     self->state = AT_SIZE;
     return is_signed_by(self, false, self->chunk_signature, refusal);
 }
@@ -210,7 +210,7 @@ take_line_byte(struct payload *self, char byte, struct refusal *refusal)
 
     if (byte != '\n') {
         if (length == PAYLOAD_LINE_BYTES || byte == '\0')
-            return broken(refusal, "a line between the chunks is too long, or has a NUL");
+            return refuse_chunks(refusal, "a line between the chunks is too long, or has a NUL");
         self->line[self->line_length++] = byte;
         return true;
     }
@@ -289,9 +289,9 @@ has_all_chunks(struct payload *self, struct refusal *refusal)
     if (self->line_length > 0 && !take_line_byte(self, '\n', refusal))
         return false;
     if (self->state != IN_TRAILERS || self->size != self->expected)
-        return broken(refusal, "the content is shorter than x-amz-decoded-content-length");
+        return refuse_chunks(refusal, "the content is shorter than x-amz-decoded-content-length");
     if ((self->sum.kind && !self->has_sum) || self->needs_trailer_signature)
-        return broken(refusal, "an announced trailer is missing");
+        return refuse_chunks(refusal, "an announced trailer is missing");
     return true;
 }
 

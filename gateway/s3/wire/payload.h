@@ -29,7 +29,7 @@ struct payload {
     bool has_signed_chunks;
     uint64_t size;     /* of the content so far */
     uint64_t expected; /* size of the content; UINT64_MAX: unknown */
-    uint64_t most;     /* limit of the size */
+    uint64_t max;      /* limit of the size */
 
     struct checksum md5; /* always computed for an object */
     struct checksum sum; /* the x-amz-checksum-... of the client, if any */

@@ -139,11 +139,11 @@ parse_link(struct signature *self, const struct head *head, struct refusal *refu
 }
 
 static bool
-parse_old_link(struct signature *self, const struct head *head, struct refusal *refusal)
+parse_v2_link(struct signature *self, const struct head *head, struct refusal *refusal)
 {
     uint64_t expires_s;
 
-    self->kind = IN_OLD_LINK;
+    self->kind = IN_V2_LINK;
     self->access_key = query_view(head, "AWSAccessKeyId");
     self->given = query_view(head, "Signature");
     self->payload = SIGV4_UNSIGNED;
@@ -162,7 +162,7 @@ signature_parse_form(struct signature *self, const struct head *fields, int64_t 
     const char *key = credential ? credential : head_header(fields, "awsaccesskeyid");
     const char *given = head_header(fields, credential ? "x-amz-signature" : "signature"), *problem;
 
-    *self = (struct signature){ .kind = credential ? IN_FORM : IN_OLD_FORM,
+    *self = (struct signature){ .kind = credential ? IN_FORM : IN_V2_FORM,
         .payload = SIGV4_UNSIGNED,
         .expires_s = expires_s };
     if (!key || !given || (credential && !parse_time(self, head_header(fields, "x-amz-date"))))
@@ -187,18 +187,18 @@ signature_parse(struct signature *self, const struct head *head, struct refusal 
 {
     const char *header = head_header(head, "authorization");
     const bool is_link = head_query(head, "X-Amz-Algorithm") || head_query(head, "X-Amz-Signature");
-    const bool is_old_link = head_query(head, "AWSAccessKeyId");
+    const bool is_v2_link = head_query(head, "AWSAccessKeyId");
 
     *self = (struct signature){ .kind = IN_HEADER };
-    if (header && (is_link || is_old_link))
+    if (header && (is_link || is_v2_link))
         return refuse(refusal, S3_INVALID_ARGUMENT,
             "A request has either the header Authorization or a signature in the query.");
     if (header && *header)
         return parse_header(self, head, header, refusal);
     if (is_link)
         return parse_link(self, head, refusal);
-    if (is_old_link)
-        return parse_old_link(self, head, refusal);
+    if (is_v2_link)
+        return parse_v2_link(self, head, refusal);
     return refuse(refusal, S3_ACCESS_DENIED,
         "The request has no signature. Use an access key of s3_api.keys in ov.conf.");
 }
@@ -353,7 +353,7 @@ is_equal(struct view given, const char *right)
 }
 
 static bool
-mismatch(struct refusal *refusal, struct bytes *string)
+refuse_mismatch(struct refusal *refusal, struct bytes *string)
 {
     refuse(refusal, S3_SIGNATURE_MISMATCH,
         "The signature is wrong. Check the secret key. A proxy in front of this server must pass "
@@ -402,7 +402,7 @@ verify(struct signature *self, const struct head *head, const char *secret, stru
         sigv4_add_string(&string, self->time, self->region, bytes_view(&canonical));
         find_key(self, secret);
         sigv4_sign(self->key, bytes_view(&string), self->last);
-        is_right = is_equal(self->given, self->last) || mismatch(refusal, &string);
+        is_right = is_equal(self->given, self->last) || refuse_mismatch(refusal, &string);
         if (!is_right)
             document_text(&refusal->details, "CanonicalRequest", bytes_text(&canonical));
     }
@@ -433,7 +433,7 @@ is_on_time(const struct signature *self, int64_t now_s, struct refusal *refusal)
 
 /* The x-amz- headers, sorted by name. */
 static void
-add_old_headers(struct bytes *into, const struct head *head)
+add_v2_headers(struct bytes *into, const struct head *head)
 {
     for (const char *done = "x-amz-";;) {
         struct parameter header = { NULL, NULL };
@@ -452,7 +452,7 @@ add_old_headers(struct bytes *into, const struct head *head)
 
 /* The list is sorted.  Every parameter that selects stored data must be in the list. */
 static void
-add_old_resource(struct bytes *into, const struct head *head)
+add_v2_resource(struct bytes *into, const struct head *head)
 {
     static const char *const signed_names[] = { "acl", "cors", "delete", "location", "partNumber",
         "policy", "response-cache-control", "response-content-disposition",
@@ -478,7 +478,7 @@ add_old_resource(struct bytes *into, const struct head *head)
 }
 
 static void
-sign_old(const char *secret, struct view text, char signature[SIGV4_HEX_BYTES])
+sign_v2(const char *secret, struct view text, char signature[SIGV4_HEX_BYTES])
 {
     uint8_t mac[SHA1_BYTES];
 
@@ -489,7 +489,7 @@ sign_old(const char *secret, struct view text, char signature[SIGV4_HEX_BYTES])
 }
 
 static bool
-verify_old(const struct signature *self, const struct head *head, const char *secret,
+verify_v2(const struct signature *self, const struct head *head, const char *secret,
     struct refusal *refusal)
 {
     const char *const lines[] = { head->method, head_header(head, "content-md5"),
@@ -502,10 +502,10 @@ verify_old(const struct signature *self, const struct head *head, const char *se
         bytes_add_text(&string, lines[i] ? lines[i] : "");
         bytes_add_text(&string, "\n");
     }
-    add_old_headers(&string, head);
-    add_old_resource(&string, head);
-    sign_old(secret, bytes_view(&string), right);
-    is_right = is_equal(self->given, right) || mismatch(refusal, &string);
+    add_v2_headers(&string, head);
+    add_v2_resource(&string, head);
+    sign_v2(secret, bytes_view(&string), right);
+    is_right = is_equal(self->given, right) || refuse_mismatch(refusal, &string);
     bytes_free(&string);
     return is_right;
 }
@@ -517,7 +517,7 @@ verify_form(struct signature *self, struct view policy, const char *secret, stru
         find_key(self, secret);
         sigv4_sign(self->key, policy, self->last);
     } else {
-        sign_old(secret, policy, self->last);
+        sign_v2(secret, policy, self->last);
     }
     return is_equal(self->given, self->last) ||
         refuse(refusal, S3_SIGNATURE_MISMATCH, "The signature of the policy is wrong.");
@@ -529,10 +529,10 @@ signature_verify(struct signature *self, const struct head *head, const char *se
 {
     if (!is_on_time(self, now_s, refusal))
         return false;
-    if (self->kind == IN_FORM || self->kind == IN_OLD_FORM)
+    if (self->kind == IN_FORM || self->kind == IN_V2_FORM)
         return verify_form(self, view_of(head_header(head, "policy")), secret, refusal);
-    return self->kind == IN_OLD_LINK ? verify_old(self, head, secret, refusal)
-                                     : verify(self, head, secret, refusal);
+    return self->kind == IN_V2_LINK ? verify_v2(self, head, secret, refusal)
+                                    : verify(self, head, secret, refusal);
 }
 
 bool

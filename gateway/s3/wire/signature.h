@@ -16,7 +16,7 @@
 
 #define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-enum signature_kind { IN_HEADER, IN_LINK, IN_OLD_LINK, IN_FORM, IN_OLD_FORM };
+enum signature_kind { IN_HEADER, IN_LINK, IN_V2_LINK, IN_FORM, IN_V2_FORM };
 
 struct signature { /* the views point into the head */
     enum signature_kind kind;

@@ -121,8 +121,8 @@ def sound_parameters(dice, handler, upload):
     elif handler == "content_batch_write":
         sound = {"root_uri": R, "wait": False, "operations": [{"uri": R + "/a", "content_base64": "YQ=="},
                                                               {"uri": R + "/d/b", "content": "b", "mode": "append"}]}
-    elif handler in ("pack_import", "pack_restore"):
-        sound = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": dice.uri()} if handler == "pack_import" else {})}
+    elif handler in ("ovpack_import", "ovpack_restore"):
+        sound = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": dice.uri()} if handler == "ovpack_import" else {})}
     else:
         sound = {"uri": dice.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
                                   "fs_versions": {"backup": "b1"}, "fs_deleted": {"backup": "b1"},
@@ -159,14 +159,14 @@ def http_requests(site):
         rest, query, body = dice.uri(), None, None
 
         def upload():
-            answer = ask(site, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "pack_restore"), headers=form_headers)
+            answer = ask(site, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "ovpack_restore"), headers=form_headers)
             return answer.result()["temp_file_id"] if answer.status == 200 else ""
 
         if pattern.startswith("/webdav"):
             rest, body = rest.replace("viking://", ""), dice.text(DAV.get(method, b""), 0.4)
             target = dice.choice(("", site.url)) + "/webdav/" + dice.uri().replace("viking://", "")
             headers.update(header_values({"Destination": dice.text(target)}))
-        elif handler == "pack_upload":
+        elif handler == "ovpack_upload":
             body = dice.text(form(dice, False), 0.5)
             headers.update(header_values({"Content-Type": dice.text(form_headers["Content-Type"])}))
         elif method == "POST":
@@ -180,7 +180,7 @@ def http_requests(site):
     keys = [site.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
     keys = [keys[0], *[keys[1]] * 8, ROOT]
     rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
-    with_work = [row for row in rows if re.match("content|fs|search|pack|webdav", row[2])]
+    with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav", row[2])]
     prepare()
     for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
         for short in shortened(sound_parameters(Dice(SEED), handler, lambda: "absent")):

@@ -1,4 +1,4 @@
-#include "gateway/users/pass.h"
+#include "gateway/users/credential.h"
 
 #include "base/clock.h"
 #include "gateway/answer.h"
@@ -10,8 +10,9 @@
 
 /* ---- the copy of the list ------------------------------------------------------------------ */
 
-static pthread_mutex_t asking = PTHREAD_MUTEX_INITIALIZER; /* one job at a time asks the server */
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;  /* for `list` */
+static pthread_mutex_t fetch_mutex =
+    PTHREAD_MUTEX_INITIALIZER;                            /* one job at a time asks the server */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for `list` */
 static json_t *list;
 static uint64_t version; /* of the file; 0: no file */
 static _Atomic uint64_t trusted_until_ms;
@@ -28,7 +29,7 @@ copy_entry(const char *name)
 }
 
 static enum outcome
-replace_list(json_t *take_list, uint64_t its_version)
+replace_list(json_t *take_list, uint64_t new_version)
 {
     if (!take_list)
         return RETRY;
@@ -36,14 +37,14 @@ replace_list(json_t *take_list, uint64_t its_version)
     json_decref(list);
     list = take_list;
     pthread_mutex_unlock(&mutex);
-    version = its_version;
+    version = new_version;
     return DONE;
 }
 
 static bool
-keep_version(void *kept, const struct knarr_entry *entry)
+on_entry(void *context, const struct knarr_entry *entry)
 {
-    *(uint64_t *) kept = entry->version;
+    *(uint64_t *) context = entry->version;
     return true;
 }
 
@@ -57,7 +58,7 @@ fetch_list(struct sessions *sessions, struct report *report)
     enum outcome outcome = DONE;
     uint64_t found = 0;
 
-    if (knarr && knarr_describe(knarr, KEY_LIST_URI, keep_version, &found, &result) == KNARR_DONE &&
+    if (knarr && knarr_describe(knarr, KEY_LIST_URI, on_entry, &found, &result) == KNARR_DONE &&
         found != version)
         knarr_get(knarr, KEY_LIST_URI, 0, KEY_LIST_BYTES_MAX, key_list_collect, &text,
             &(struct knarr_read_options){ .consistency = KNARR_PRIMARY }, &result);
@@ -82,7 +83,7 @@ renew_lease(struct sessions *sessions, struct report *report)
     static uint64_t failed_ms;
     const uint64_t needed_ms = clock_ms();
 
-    pthread_mutex_lock(&asking);
+    pthread_mutex_lock(&fetch_mutex);
     if (needed_ms >= trusted_until_ms && needed_ms >= failed_ms) {
         const uint64_t asked_ms = clock_ms();
 
@@ -92,14 +93,14 @@ renew_lease(struct sessions *sessions, struct report *report)
             failed_ms = clock_ms();
     }
     *report = failure;
-    pthread_mutex_unlock(&asking);
+    pthread_mutex_unlock(&fetch_mutex);
     return needed_ms < trusted_until_ms ? DONE : RETRY;
 }
 
 /* ---- passes -------------------------------------------------------------------------------- */
 
 static bool
-holds(const struct pass *self)
+matches_list(const struct credential *self)
 {
     const json_t *entry;
     bool is_same;
@@ -112,70 +113,71 @@ holds(const struct pass *self)
 }
 
 void
-pass_drop(struct pass *self)
+credential_drop(struct credential *self)
 {
     free(self->name);
     json_decref(self->key.record);
-    *self = (struct pass){ .has_asked = self->has_asked };
+    *self = (struct credential){ .has_asked = self->has_asked };
 }
 
 const struct listed_key *
-pass_take(struct request *request, struct view name)
+credential_take(struct request *request, struct view name)
 {
-    struct pass *self = &request->pass;
+    struct credential *self = &request->credential;
 
-    pass_drop(self);
+    credential_drop(self);
     self->name = view_dup(name);
-    return listed_key_read(&self->key, self->name, copy_entry(self->name)) && holds(self)
+    return listed_key_read(&self->key, self->name, copy_entry(self->name)) && matches_list(self)
         ? &self->key
         : NULL;
 }
 
 bool
-pass_take_for_user(struct request *request, const char *account, const char *user)
+credential_take_for_user(struct request *request, const char *account, const char *user)
 {
-    pass_drop(&request->pass);
-    request->pass.name = memory_print("%s/%s", account, user);
-    return holds(&request->pass);
+    credential_drop(&request->credential);
+    request->credential.name = memory_print("%s/%s", account, user);
+    return matches_list(&request->credential);
 }
 
 bool
-pass_asks_for_list(struct request *request)
+credential_asks_for_list(struct request *request)
 {
-    struct pass *self = &request->pass;
+    struct credential *self = &request->credential;
 
-    pass_drop(self);
+    credential_drop(self);
     self->wants_list = !self->has_asked;
     self->has_asked = true;
     return self->wants_list;
 }
 
 bool
-pass_is_sure(const struct request *request)
+credential_is_current(const struct request *request)
 {
-    return !request->pass.name || (clock_ms() < trusted_until_ms && holds(&request->pass));
+    return !request->credential.name ||
+        (clock_ms() < trusted_until_ms && matches_list(&request->credential));
 }
 
 enum outcome
-pass_check(const struct request *request, struct report *report)
+credential_check(const struct request *request, struct report *report)
 {
-    const struct pass *self = &request->pass;
+    const struct credential *self = &request->credential;
 
     if ((self->name || self->wants_list) && renew_lease(request->gateway->sessions, report) != DONE)
         return RETRY;
-    if (self->name && !holds(self))
+    if (self->name && !matches_list(self))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "The key is revoked, or has ended.");
     return DONE;
 }
 
 bool
-pass_admits(struct request *request)
+credential_admits(struct request *request)
 {
     struct report report;
-    const enum outcome outcome = pass_check(request, &report);
+    const enum outcome outcome = credential_check(request, &report);
 
-    request->pass.wants_list = false;
+    request->credential.wants_list = false;
     if (outcome == REFUSED && !request->gateway->s3)
         identity_refuse(request, report.text);
     else if (outcome != DONE)

@@ -1,4 +1,4 @@
-#include "gateway/monitor/pace.h"
+#include "gateway/monitor/samples.h"
 #include "tests/check.h"
 
 #include <math.h>
@@ -6,20 +6,20 @@
 #include <stdlib.h>
 
 /* One point every two seconds, with the bytes given; each change has 100 bytes. */
-static struct points *
+static struct samples *
 history(const uint64_t *bytes, size_t count)
 {
-    struct points *points = calloc(1, sizeof *points);
+    struct samples *samples = calloc(1, sizeof *samples);
 
     for (size_t i = 0; i < count; i++)
-        points_add(points,
-            &(struct point){
-                .at_ms = i * POINT_MS,
+        samples_add(samples,
+            &(struct sample){
+                .at_ms = i * SAMPLE_MS,
                 .pending = bytes[i] / 100,
                 .pending_bytes = bytes[i],
                 .applied = 7 * i,
             });
-    return points;
+    return samples;
 }
 
 static bool
@@ -47,41 +47,41 @@ the_end_follows_from_the_last_minute(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct points *points = history(rows[i].bytes, rows[i].count);
-        const struct pace pace = points_pace(points);
+        struct samples *samples = history(rows[i].bytes, rows[i].count);
+        const struct rate rate = samples_rate(samples);
 
-        if (!is_near(pace.ends_in_s, rows[i].ends_in_s))
-            fprintf(stderr, "row %zu: ends in %g s\n", i, pace.ends_in_s);
-        check(is_near(pace.bytes_per_s, rows[i].bytes_per_s));
-        check(is_near(pace.ends_in_s, rows[i].ends_in_s));
-        check(is_near(pace.changes_per_s, rows[i].count > 1 ? 3.5 : 0));
-        free(points);
+        if (!is_near(rate.ends_in_s, rows[i].ends_in_s))
+            fprintf(stderr, "row %zu: ends in %g s\n", i, rate.ends_in_s);
+        check(is_near(rate.bytes_per_s, rows[i].bytes_per_s));
+        check(is_near(rate.ends_in_s, rows[i].ends_in_s));
+        check(is_near(rate.changes_per_s, rows[i].count > 1 ? 3.5 : 0));
+        free(samples);
     }
 }
 
 static void
 a_backlog_without_bytes_ends_too(void)
 {
-    struct points *points = calloc(1, sizeof *points);
+    struct samples *samples = calloc(1, sizeof *samples);
 
     for (uint64_t i = 0; i < 3; i++)
-        points_add(points, &(struct point){ .at_ms = i * 2000, .pending = 100 - 10 * i });
-    check(is_near(points_pace(points).ends_in_s, 16));
-    free(points);
+        samples_add(samples, &(struct sample){ .at_ms = i * 2000, .pending = 100 - 10 * i });
+    check(is_near(samples_rate(samples).ends_in_s, 16));
+    free(samples);
 }
 
 static void
 an_hour_is_kept(void)
 {
-    struct points *points = calloc(1, sizeof *points);
+    struct samples *samples = calloc(1, sizeof *samples);
 
-    check(!points_back(points, 0));
-    for (uint64_t i = 0; i < POINT_COUNT + 5; i++)
-        points_add(points, &(struct point){ .at_ms = i });
-    check(points_back(points, 0)->at_ms == POINT_COUNT + 4);
-    check(points_back(points, POINT_COUNT - 1)->at_ms == 5);
-    check(!points_back(points, POINT_COUNT));
-    free(points);
+    check(!samples_back(samples, 0));
+    for (uint64_t i = 0; i < SAMPLE_COUNT + 5; i++)
+        samples_add(samples, &(struct sample){ .at_ms = i });
+    check(samples_back(samples, 0)->at_ms == SAMPLE_COUNT + 4);
+    check(samples_back(samples, SAMPLE_COUNT - 1)->at_ms == 5);
+    check(!samples_back(samples, SAMPLE_COUNT));
+    free(samples);
 }
 
 static const struct test tests[] = {

@@ -1,4 +1,4 @@
-#include "gateway/monitor/scan.h"
+#include "gateway/monitor/page_scan.h"
 
 #include "base/clock.h"
 #include "client/backups/operate.h"
@@ -8,15 +8,15 @@
 
 #include <pthread.h>
 
-static pthread_mutex_t asking = PTHREAD_MUTEX_INITIALIZER; /* keeps the reports in order */
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;  /* for `last` */
-static json_t *last;
+static pthread_mutex_t request_mutex = PTHREAD_MUTEX_INITIALIZER; /* keeps the reports in order */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;         /* for `last` */
+static json_t *last_report;
 static _Atomic bool is_busy;
 
 static void
-add_place(void *report, const char *place, bool goes_on, uint64_t files, const char *unseen)
+add_place(void *report, const char *place, bool is_running, uint64_t files, const char *unseen)
 {
-    json_object_set_new(report, "is_busy", json_boolean(goes_on));
+    json_object_set_new(report, "is_busy", json_boolean(is_running));
     json_array_append_new(json_object_get(report, "locations"),
         json_pack("{s:o, s:I, s:o}", "name", text_json(place), "files", (json_int_t) files,
             "unseen", text_json(unseen)));
@@ -24,55 +24,55 @@ add_place(void *report, const char *place, bool goes_on, uint64_t files, const c
 
 /* A refused scan leaves no report. */
 static void
-ask(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
+send_step(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
 {
     json_t *report = json_pack("{s:b, s:[], s:I}", "is_busy", false, "locations", "at_s",
         (json_int_t) (clock_wall_ns() / 1000000000));
 
-    pthread_mutex_lock(&asking);
+    pthread_mutex_lock(&request_mutex);
     operate_scan(knarr, step, (struct scan_observer){ add_place, report }, result);
     json_object_set_new(report, "reason", text_json(result->reason));
     if (step == SCAN_ONLY_REPORT || result->outcome == KNARR_DONE) {
         is_busy = json_is_true(json_object_get(report, "is_busy"));
         pthread_mutex_lock(&mutex);
-        json_decref(last);
-        last = json_incref(report);
+        json_decref(last_report);
+        last_report = json_incref(report);
         pthread_mutex_unlock(&mutex);
     }
     json_decref(report);
-    pthread_mutex_unlock(&asking);
+    pthread_mutex_unlock(&request_mutex);
 }
 
 void
-scan_follow(struct knarr *knarr)
+page_scan_poll(struct knarr *knarr)
 {
     struct knarr_result result;
 
     if (!is_busy)
         return;
-    ask(knarr, SCAN_ONLY_REPORT, &result);
+    send_step(knarr, SCAN_ONLY_REPORT, &result);
     knarr_result_clear(&result);
 }
 
 json_t *
-scan_json(void)
+page_scan_json(void)
 {
     json_t *copy;
 
     pthread_mutex_lock(&mutex);
-    copy = last ? json_deep_copy(last) : json_null();
+    copy = last_report ? json_deep_copy(last_report) : json_null();
     pthread_mutex_unlock(&mutex);
     return copy;
 }
 
 void
-scan_begin(struct request *request)
+page_scan_begin(struct request *request)
 {
     struct knarr_result result;
     bool content = false;
 
     if (!request_flag(request, "content", &content))
         return;
-    ask(request->knarr, content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, &result);
-    answer_outcome(request, &result, "viking://", scan_json());
+    send_step(request->knarr, content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, &result);
+    answer_outcome(request, &result, "viking://", page_scan_json());
 }

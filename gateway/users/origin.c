@@ -1,4 +1,4 @@
-#include "gateway/users/guard.h"
+#include "gateway/users/origin.h"
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
@@ -66,7 +66,7 @@ is_own_page(const char *origin, const char *host)
 }
 
 bool
-guard_allows(struct request *request)
+origin_is_allowed(struct request *request)
 {
     const struct conf_http *conf = &request->gateway->conf->http;
     const char *host = request_header(request, "Host"), *origin = request_header(request, "Origin");
@@ -86,7 +86,7 @@ guard_allows(struct request *request)
 }
 
 const char *
-guard_origin(const struct request *request)
+origin_for_cors(const struct request *request)
 {
     const struct conf_http *conf = &request->gateway->conf->http;
     const char *origin = request_header(request, "Origin");

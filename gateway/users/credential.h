@@ -1,8 +1,8 @@
-#ifndef GATEWAY_USERS_PASS_H
-#define GATEWAY_USERS_PASS_H
+#ifndef GATEWAY_USERS_CREDENTIAL_H
+#define GATEWAY_USERS_CREDENTIAL_H
 
 /*
- * pass - the entry in the list of keys (conf/gateway/key_list.h) on which a request depends.
+ * credential - the entry in the list of keys (conf/gateway/key_list.h) on which a request depends.
  *
  * A request takes its pass from the gateway's copy of the list, however old.  Every later step checks
  * the pass against a copy within its lease: a piece of the body, the handler, a piece of the answer.
@@ -13,28 +13,28 @@
 
 struct request;
 
-struct pass {
+struct credential {
     char *name;            /* of the entry; NULL: the request needs no pass */
     struct listed_key key; /* key.record NULL: the list must lack the entry */
     bool wants_list, has_asked;
 };
 
 /* NULL: the copy has no such key, or the key has ended. */
-const struct listed_key *pass_take(struct request *, struct view name);
+const struct listed_key *credential_take(struct request *, struct view name);
 /* For a key that is in no list.  False: the user is revoked. */
-bool pass_take_for_user(struct request *, const char *account, const char *user);
+bool credential_take_for_user(struct request *, const char *account, const char *user);
 /*
  * Call before a key is refused.  True: a newer list may know the key.  Then return false from the
  * protocol's `admit`, which is called again.
  */
-bool pass_asks_for_list(struct request *);
-void pass_drop(struct pass *);
+bool credential_asks_for_list(struct request *);
+void credential_drop(struct credential *);
 
 /* Never blocks.  False: a job must call pass_check(). */
-bool pass_is_sure(const struct request *);
+bool credential_is_current(const struct request *);
 /* REFUSED: the key is revoked, or has ended.  RETRY: the list cannot be read. */
-enum outcome pass_check(const struct request *, struct report *);
+enum outcome credential_check(const struct request *, struct report *);
 /* The same.  False: the error is answered. */
-bool pass_admits(struct request *);
+bool credential_admits(struct request *);
 
 #endif

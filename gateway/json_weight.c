@@ -1,12 +1,12 @@
-#include "gateway/weight.h"
+#include "gateway/json_weight.h"
 
 /* Estimates for jansson 2.14, with the overhead of malloc(). */
 enum { OBJECT_BYTES = 256, ARRAY_BYTES = 192, MEMBER_BYTES = 80, VALUE_BYTES = 96 };
 
 static unsigned
-bytes_of(char sign)
+bytes_of(char character)
 {
-    switch (sign) {
+    switch (character) {
     case '{': return OBJECT_BYTES;
     case '[': return ARRAY_BYTES;
     case ':': return MEMBER_BYTES;
@@ -16,18 +16,18 @@ bytes_of(char sign)
 }
 
 void
-weight_add(struct weight *self, struct view piece)
+json_weight_add(struct json_weight *self, struct view piece)
 {
     for (size_t i = 0; i < piece.length; i++) {
-        const char sign = piece.at[i];
+        const char character = piece.at[i];
 
         if (self->is_escaped)
             self->is_escaped = false;
-        else if (sign == '"')
+        else if (character == '"')
             self->is_in_string = !self->is_in_string;
         else if (self->is_in_string)
-            self->is_escaped = sign == '\\';
+            self->is_escaped = character == '\\';
         else
-            self->bytes += bytes_of(sign);
+            self->bytes += bytes_of(character);
     }
 }

@@ -1,8 +1,8 @@
-#ifndef GATEWAY_USERS_GUARD_H
-#define GATEWAY_USERS_GUARD_H
+#ifndef GATEWAY_USERS_ORIGIN_H
+#define GATEWAY_USERS_ORIGIN_H
 
 /*
- * guard - protects a server without keys from foreign web pages.
+ * origin - protects a server without keys from foreign web pages.
  *
  * A browser on this machine can reach 127.0.0.1, and every page in the browser can send requests
  * there.  Two headers reveal such requests, and a page cannot change them:
@@ -16,9 +16,9 @@
 #include "gateway/request.h"
 
 /* False: the request is refused, and the error is answered. */
-bool guard_allows(struct request *);
+bool origin_is_allowed(struct request *);
 
 /* The value for Access-Control-Allow-Origin: "*", the origin, or NULL. */
-const char *guard_origin(const struct request *);
+const char *origin_for_cors(const struct request *);
 
 #endif

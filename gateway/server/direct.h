@@ -1,8 +1,8 @@
-#ifndef GATEWAY_SERVER_PLAIN_H
-#define GATEWAY_SERVER_PLAIN_H
+#ifndef GATEWAY_SERVER_DIRECT_H
+#define GATEWAY_SERVER_DIRECT_H
 
 /*
- * plain - reads files of the primary without the server.
+ * direct - reads files of the primary without the server.
  *
  * The primary has every change before the client gets the answer.  So a file of a local primary is
  * equal to the server's answer, unless the file is encrypted, redirected or damaged. In a cluster,
@@ -16,33 +16,33 @@
 #include <sys/stat.h>
 
 /* The directory of the primary, or -1: all files come from the server. */
-int plain_root(const struct conf *);
+int direct_root(const struct conf *);
 
 /*
  * An open regular file.  -1: ask the server, which also knows the reason.  Without a session in the
  * request, the function never blocks and finds only cached files.  Fills request->plain.  A file
  * that has lost its end gets the size that was written.
  */
-int plain_open(struct request *, const char *uri, struct stat *);
+int direct_open(struct request *, const char *uri, struct stat *);
 
 /* The attributes of an open file, on the heap.  NULL: ask the server. */
-char *plain_attributes(int fd);
+char *direct_attributes(int fd);
 /* True if the file is known to have no attributes. */
-bool plain_is_bare(struct request *, const char *uri);
+bool direct_lacks_attributes(struct request *, const char *uri);
 
 /*
  * True if the URI still names the file of an earlier plain_open(), without a change.  Waits for the
  * disk if the system has forgotten the name since then.
  */
-bool plain_is_unchanged(const struct request *, const char *uri, const struct stat *then);
+bool direct_is_unchanged(const struct request *, const char *uri, const struct stat *then);
 
 /*
  * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a session,
  * the function finds only cached names.
  */
-enum presence plain_look(const struct request *, const char *uri);
+enum presence direct_lookup(const struct request *, const char *uri);
 
 /* Reads and checks bytes of the last file of plain_open().  The number of bytes, or -1. */
-ssize_t plain_read(const struct request *, int fd, void *into, size_t bytes, uint64_t offset);
+ssize_t direct_read(const struct request *, int fd, void *into, size_t bytes, uint64_t offset);
 
 #endif

@@ -1,4 +1,4 @@
-#include "gateway/monitor/room.h"
+#include "gateway/monitor/space.h"
 
 #include "base/disk.h"
 #include "base/memory.h"
@@ -7,9 +7,9 @@
 
 /* Asks at the marker: at an empty mount point, the numbers would come from another disk. */
 static void
-ask(struct job *job)
+measure(struct job *job)
 {
-    struct room *self = (struct room *) ((char *) job - offsetof(struct room, job));
+    struct space *self = (struct space *) ((char *) job - offsetof(struct space, job));
     char *marker = memory_print("%s/.knarr-place", self->place);
     const int fd = disk->openat(AT_FDCWD, marker, O_PATH | O_CLOEXEC, 0);
     struct statvfs found = { 0 };
@@ -21,23 +21,23 @@ ask(struct job *job)
     if (fd >= 0)
         disk->close(fd);
     free(marker);
-    self->is_asked = false;
+    self->is_refreshing = false;
 }
 
 void
-room_init(struct room *self, const struct conf_backend *backend)
+space_init(struct space *self, const struct conf_backend *backend)
 {
     const bool is_local = strcmp(backend->kind, "local") == 0;
 
-    *self = (struct room){ .job.run = ask, .place = is_local ? backend->place : NULL };
+    *self = (struct space){ .job.run = measure, .place = is_local ? backend->place : NULL };
 }
 
 void
-room_ask(struct room *self, struct jobs *jobs)
+space_refresh(struct space *self, struct jobs *jobs)
 {
     if (!self->place)
         return;
-    if (atomic_exchange(&self->is_asked, true))
+    if (atomic_exchange(&self->is_refreshing, true))
         self->total_bytes = 0;
     else
         jobs_add(jobs, &self->job);

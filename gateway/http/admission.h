@@ -1,8 +1,8 @@
-#ifndef GATEWAY_HTTP_LOBBY_H
-#define GATEWAY_HTTP_LOBBY_H
+#ifndef GATEWAY_HTTP_ADMISSION_H
+#define GATEWAY_HTTP_ADMISSION_H
 
 /*
- * lobby - the connections of a loop, and their budget before authentication.
+ * admission - the connections of a loop, and their budget before authentication.
  *
  *     accept ──▶ stranger ──authenticated──▶ guest ──answered──▶ resting
  *                 ▲ │  ▲                                           │
@@ -21,42 +21,42 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { STRANGER_MS = 10000 };
+enum { LOGIN_TIMEOUT_MS = 10000 };
 
 struct gateway;
 
-enum standing { STRANGER, GUEST, RESTING, DISMISSED };
+enum http_client_state { HTTP_UNAUTHENTICATED, HTTP_ADMITTED, HTTP_IDLE, HTTP_CLOSING };
 
-struct visitor { /* a connection */
-    struct lobby *lobby;
-    struct visitor *prev, *next;
+struct http_client { /* a connection */
+    struct admission *admission;
+    struct http_client *prev, *next;
     int fd;
     uint64_t address; /* a hash; the same for all addresses of an IPv6 network */
     uid_t user;       /* without keys: gateway/users/peer.h */
-    enum standing standing;
-    bool has_shown_key; /* in any request */
-    bool was_answered;  /* at least once */
-    bool is_served;     /* by a job, so the connection cannot end now */
-    uint64_t since_ms;  /* the beginning of the standing */
+    enum http_client_state state;
+    bool has_authenticated; /* in any request */
+    bool was_answered;      /* at least once */
+    bool has_job;           /* by a job, so the connection cannot end now */
+    uint64_t since_ms;      /* the beginning of the standing */
     uint64_t deadline_ms;
 };
 
-struct lobby { /* begins with the gateway, and zeros */
+struct admission { /* begins with the gateway, and zeros */
     struct gateway *gateway;
-    struct visitor *visitors; /* the oldest first */
+    struct http_client *clients; /* the oldest first */
     uint64_t swept_ms;
 };
 
 /* For MHD_OPTION_NOTIFY_CONNECTION. */
-void lobby_note(void *lobby, struct MHD_Connection *, void **visitor,
+void admission_on_connection(void *admission, struct MHD_Connection *, void **client,
     enum MHD_ConnectionNotificationCode);
 /* Ends connections over their budget.  Returns the time until the next call. */
-int lobby_sweep(struct lobby *);
+int admission_sweep(struct admission *);
 
-struct visitor *visitor_of(struct MHD_Connection *);
-void visitor_asks(struct visitor *); /* a request line has arrived */
+struct http_client *http_client_of(struct MHD_Connection *);
+void http_client_begin_request(struct http_client *); /* a request line has arrived */
 /* Without a key, the connection is a guest only until the answer is sent. */
-void visitor_is_known(struct visitor *, bool has_key);
-void visitor_is_answered(struct visitor *);
+void http_client_admit(struct http_client *, bool has_key);
+void http_client_end_request(struct http_client *);
 
 #endif

@@ -1,4 +1,4 @@
-#include "gateway/server/plain.h"
+#include "gateway/server/direct.h"
 
 #include "base/attributes.h"
 #include "base/content_hash.h"
@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 int
-plain_root(const struct conf *conf)
+direct_root(const struct conf *conf)
 {
     if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_encrypted ||
         conf->has_redirects || conf->cluster.name)
@@ -62,7 +62,7 @@ is_same(const struct stat *then, const struct stat *now)
 
 /* During an append, the size may include a part of the new bytes. Only the server knows. */
 static bool
-is_settled(int fd, const struct stat *stat)
+is_size_final(int fd, const struct stat *stat)
 {
     struct stat again;
 
@@ -71,7 +71,7 @@ is_settled(int fd, const struct stat *stat)
 
 /* Only the server can check a file without checksums. */
 int
-plain_open(struct request *request, const char *uri, struct stat *stat)
+direct_open(struct request *request, const char *uri, struct stat *stat)
 {
     char path[PATH_BYTES_MAX + 1];
     int fd;
@@ -80,20 +80,20 @@ plain_open(struct request *request, const char *uri, struct stat *stat)
         return -1;
     fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd >= 0 &&
-        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_settled(fd, stat) ||
-            !sums_load(&request->plain.sums, fd, stat))) {
+        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
+            !sums_load(&request->direct.sums, fd, stat))) {
         disk->close(fd);
         fd = -1;
     }
     if (fd < 0)
         return -1;
-    stat->st_size = (off_t) request->plain.sums.size;
-    request->plain.version = read_version((uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
+    stat->st_size = (off_t) request->direct.sums.size;
+    request->direct.version = read_version((uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
     return fd;
 }
 
 char *
-plain_attributes(int fd)
+direct_attributes(int fd)
 {
     char text[ATTRIBUTES_BYTES];
     const ssize_t got = disk->getxattr(fd, ATTRIBUTES_XATTR, text, sizeof text);
@@ -104,21 +104,21 @@ plain_attributes(int fd)
 }
 
 bool
-plain_is_bare(struct request *request, const char *uri)
+direct_lacks_attributes(struct request *request, const char *uri)
 {
-    const int fd = plain_open(request, uri, &(struct stat){ 0 });
-    char *attributes = fd < 0 ? NULL : plain_attributes(fd);
-    const bool is_bare = attributes && !*attributes;
+    const int fd = direct_open(request, uri, &(struct stat){ 0 });
+    char *attributes = fd < 0 ? NULL : direct_attributes(fd);
+    const bool has_none = attributes && !*attributes;
 
     if (fd >= 0)
         disk->close(fd);
     free(attributes);
-    return is_bare;
+    return has_none;
 }
 
 /* A link in the path does no harm: the caller has opened the same inode beneath the root. */
 bool
-plain_is_unchanged(const struct request *request, const char *uri, const struct stat *then)
+direct_is_unchanged(const struct request *request, const char *uri, const struct stat *then)
 {
     char path[PATH_BYTES_MAX + 1];
     struct stat now;
@@ -129,7 +129,7 @@ plain_is_unchanged(const struct request *request, const char *uri, const struct 
 }
 
 enum presence
-plain_look(const struct request *request, const char *uri)
+direct_lookup(const struct request *request, const char *uri)
 {
     enum presence presence = IS_UNKNOWN;
     char path[PATH_BYTES_MAX + 1];
@@ -160,10 +160,10 @@ read_cached(int fd, void *into, size_t bytes, off_t offset)
 }
 
 ssize_t
-plain_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
+direct_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
 {
     const struct sums_source source = { fd, request->knarr ? disk_read_all : read_cached,
         .is_bounded = !request->knarr };
 
-    return sums_read(&request->plain.sums, &source, into, bytes, offset);
+    return sums_read(&request->direct.sums, &source, into, bytes, offset);
 }

@@ -1,8 +1,8 @@
-#ifndef GATEWAY_WEIGHT_H
-#define GATEWAY_WEIGHT_H
+#ifndef GATEWAY_JSON_WEIGHT_H
+#define GATEWAY_JSON_WEIGHT_H
 
 /*
- * weight - estimates the memory for the values of a JSON text, before jansson parses the text.
+ * json_weight - estimates the memory for the values of a JSON text, before jansson parses the text.
  *
  * The three bytes `{},` become more than 200 bytes, so a limit on the length is not enough.  The
  * weight does not include the content of strings, which cannot be longer than the text.
@@ -13,12 +13,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct weight { /* begins with zeros */
+struct json_weight { /* begins with zeros */
     uint64_t bytes;
     bool is_in_string, is_escaped;
 };
 
 /* Adds the next piece of the text. */
-void weight_add(struct weight *, struct view piece);
+void json_weight_add(struct json_weight *, struct view piece);
 
 #endif

@@ -1,4 +1,4 @@
-#include "gateway/ovpack/kept.h"
+#include "gateway/ovpack/temp_files.h"
 
 #include "base/clock.h"
 #include "base/disk.h"
@@ -9,25 +9,25 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-enum { FILES_MAX = 32, LIFE_MS = 12 * 3600 * 1000 };
+enum { FILES_MAX = 32, LIFETIME_MS = 12 * 3600 * 1000 };
 
 struct file {
-    char id[KEPT_ID]; /* "": a free slot */
+    char id[TEMP_FILE_ID_BYTES]; /* "": a free slot */
     char *account, *user;
     struct upload upload;
     uint64_t offset, length;
     uint64_t since_ms;
 };
 
-struct kept {
+struct temp_files {
     pthread_mutex_t mutex;
     struct file files[FILES_MAX];
 };
 
-struct kept *
-kept_new(void)
+struct temp_files *
+temp_files_new(void)
 {
-    struct kept *self = memory_new(sizeof *self);
+    struct temp_files *self = memory_new(sizeof *self);
 
     pthread_mutex_init(&self->mutex, NULL);
     return self;
@@ -45,36 +45,36 @@ drop(struct file *file)
 }
 
 static void
-drop_old(struct kept *self)
+drop_expired(struct temp_files *self)
 {
     for (size_t i = 0; i < FILES_MAX; i++)
-        if (self->files[i].since_ms + LIFE_MS < clock_ms())
+        if (self->files[i].since_ms + LIFETIME_MS < clock_ms())
             drop(&self->files[i]);
 }
 
 static bool
-is_of(const struct file *file, const char *account, const char *user)
+belongs_to(const struct file *file, const char *account, const char *user)
 {
     return strcmp(file->account, account) == 0 && strcmp(file->user, user) == 0;
 }
 
 /* The number of files of the same user, including a new file of `who`.  No slot may be free. */
 static size_t
-share_of(const struct kept *self, const struct file *file, const struct identity *who)
+share_of(const struct temp_files *self, const struct file *file, const struct identity *who)
 {
-    size_t count = is_of(file, who->account, who->user);
+    size_t count = belongs_to(file, who->account, who->user);
 
     for (size_t i = 0; i < FILES_MAX; i++)
-        count += is_of(&self->files[i], file->account, file->user);
+        count += belongs_to(&self->files[i], file->account, file->user);
     return count;
 }
 
 /* A free slot, or else the slot of the oldest file of the user with the most files. */
 static struct file *
-choose(struct kept *self, const struct identity *who)
+take_slot(struct temp_files *self, const struct identity *who)
 {
     struct file *chosen = &self->files[0];
-    size_t most = 0;
+    size_t max = 0;
 
     for (size_t i = 0; i < FILES_MAX; i++)
         if (!self->files[i].id[0])
@@ -82,9 +82,9 @@ choose(struct kept *self, const struct identity *who)
     for (size_t i = 0; i < FILES_MAX; i++) {
         const size_t share = share_of(self, &self->files[i], who);
 
-        if (share > most || (share == most && self->files[i].since_ms < chosen->since_ms)) {
+        if (share > max || (share == max && self->files[i].since_ms < chosen->since_ms)) {
             chosen = &self->files[i];
-            most = share;
+            max = share;
         }
     }
     drop(chosen);
@@ -92,10 +92,10 @@ choose(struct kept *self, const struct identity *who)
 }
 
 void
-kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_t length,
-    const struct identity *who, char id[KEPT_ID])
+temp_files_add(struct temp_files *self, struct upload *take_upload, uint64_t offset,
+    uint64_t length, const struct identity *who, char id[TEMP_FILE_ID_BYTES])
 {
-    unsigned char bytes[(KEPT_ID - 1) / 2];
+    unsigned char bytes[(TEMP_FILE_ID_BYTES - 1) / 2];
     struct file *file;
 
     if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
@@ -103,8 +103,8 @@ kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_
     for (size_t i = 0; i < sizeof bytes; i++)
         snprintf(id + 2 * i, 3, "%02x", bytes[i]);
     pthread_mutex_lock(&self->mutex);
-    drop_old(self);
-    file = choose(self, who);
+    drop_expired(self);
+    file = take_slot(self, who);
     *file = (struct file){ .account = memory_copy(who->account, strlen(who->account)),
         .user = memory_copy(who->user, strlen(who->user)),
         .upload = *take_upload,
@@ -117,7 +117,7 @@ kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_
 }
 
 static struct file *
-find(struct kept *self, const char *id)
+find(struct temp_files *self, const char *id)
 {
     for (size_t i = 0; i < FILES_MAX; i++)
         if (*id && strcmp(self->files[i].id, id) == 0)
@@ -126,14 +126,14 @@ find(struct kept *self, const char *id)
 }
 
 bool
-kept_find(struct kept *self, const char *id, const char *account, struct upload *upload,
+temp_files_find(struct temp_files *self, const char *id, const char *account, struct upload *upload,
     uint64_t *offset, uint64_t *length)
 {
     const struct file *file;
 
     upload_init(upload);
     pthread_mutex_lock(&self->mutex);
-    drop_old(self);
+    drop_expired(self);
     file = find(self, id);
     if (file && strcmp(file->account, account) == 0) {
         upload->stored = file->upload.stored;
@@ -147,7 +147,7 @@ kept_find(struct kept *self, const char *id, const char *account, struct upload 
 }
 
 void
-kept_drop(struct kept *self, const char *id)
+temp_files_drop(struct temp_files *self, const char *id)
 {
     struct file *file;
 

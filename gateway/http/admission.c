@@ -1,0 +1,190 @@
+#include "gateway/http/admission.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "gateway/gateway.h"
+#include "gateway/users/peer.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <utlist.h>
+#include <xxhash.h>
+
+enum {
+    SWEEP_MS = 500,
+    BUSY_SWEEP_MS = 20,
+    GRACE_MS = 500,       /* for the first request, even if the gateway is full */
+    ANSWER_MS = 2000,     /* for the answer of a job that ends after the deadline */
+    GROUPS = 1024,        /* of addresses, for counting */
+    EVICTED_DIVISOR = 16, /* a sweep of a full gateway frees this part of all connections */
+    NETWORK_BYTES = 8,    /* of an IPv6 address */
+};
+
+/* ---- a connection ------------------------------------------------------------------------ */
+
+static void
+set_state(struct http_client *self, enum http_client_state state)
+{
+    if (self->state == HTTP_CLOSING)
+        return;
+    self->state = state;
+    self->since_ms = clock_ms();
+    self->deadline_ms = self->since_ms + LOGIN_TIMEOUT_MS;
+}
+
+struct http_client *
+http_client_of(struct MHD_Connection *connection)
+{
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+void
+http_client_begin_request(struct http_client *self)
+{
+    if (self->state == HTTP_IDLE)
+        set_state(self, HTTP_UNAUTHENTICATED);
+}
+
+void
+http_client_admit(struct http_client *self, bool has_key)
+{
+    self->has_authenticated |= has_key;
+    if (self->state != HTTP_CLOSING)
+        self->state = HTTP_ADMITTED;
+}
+
+/* The requests of a stranger renew the deadline, but not the grace. */
+void
+http_client_end_request(struct http_client *self)
+{
+    if (!self->was_answered)
+        self->admission->gateway->unanswered--;
+    self->was_answered = true;
+    if (self->has_authenticated)
+        set_state(self, HTTP_IDLE);
+    else if (self->state == HTTP_ADMITTED)
+        self->state = HTTP_UNAUTHENTICATED;
+    self->deadline_ms = clock_ms() + LOGIN_TIMEOUT_MS;
+}
+
+static uint64_t
+address_of(struct MHD_Connection *connection)
+{
+    const void *any =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    const struct sockaddr_in *four = any;
+    const struct in6_addr *six;
+
+    if (four->sin_family == AF_INET)
+        return XXH3_64bits(&four->sin_addr, sizeof four->sin_addr);
+    six = &((const struct sockaddr_in6 *) any)->sin6_addr;
+    return XXH3_64bits(six, IN6_IS_ADDR_V4MAPPED(six) ? sizeof *six : NETWORK_BYTES);
+}
+
+static struct http_client *
+add_client(struct admission *self, struct MHD_Connection *connection)
+{
+    struct http_client *client = memory_new(sizeof *client);
+
+    self->gateway->unanswered++;
+    client->admission = self;
+    client->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    client->address = address_of(connection);
+    if (!self->gateway->s3)
+        client->user = peer_owner(self->gateway->conf, client->fd);
+    set_state(client, HTTP_UNAUTHENTICATED);
+    DL_APPEND(self->clients, client);
+    self->gateway->connections++;
+    return client;
+}
+
+void
+admission_on_connection(void *admission, struct MHD_Connection *connection, void **context,
+    enum MHD_ConnectionNotificationCode code)
+{
+    struct admission *self = admission;
+    struct http_client *client = *context;
+
+    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+        *context = add_client(self, connection);
+        return;
+    }
+    DL_DELETE(self->clients, client);
+    self->gateway->connections--;
+    if (!client->was_answered)
+        self->gateway->unanswered--;
+    free(client);
+}
+
+/* ---- the budget -------------------------------------------------------------------------- */
+
+/* The library sees the end of the connection, and closes the socket. */
+static void
+disconnect(struct http_client *client)
+{
+    shutdown(client->fd, SHUT_RDWR);
+    client->state = HTTP_CLOSING;
+}
+
+/* The library does not report the bytes of an unfinished request line. */
+static bool
+has_sent_bytes(const struct http_client *client, uint64_t now_ms)
+{
+    struct tcp_info info;
+    socklen_t length = sizeof info;
+
+    return getsockopt(client->fd, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 &&
+        client->since_ms + GRACE_MS + info.tcpi_last_data_recv < now_ms;
+}
+
+static void
+check_deadline(struct http_client *client, uint64_t now_ms)
+{
+    if (client->has_job && client->deadline_ms < now_ms + ANSWER_MS)
+        client->deadline_ms = now_ms + ANSWER_MS;
+    if (now_ms < client->deadline_ms)
+        return;
+    if (client->state == HTTP_UNAUTHENTICATED)
+        disconnect(client);
+    else if (client->state == HTTP_IDLE && has_sent_bytes(client, now_ms))
+        set_state(client, HTTP_UNAUTHENTICATED);
+    else
+        client->deadline_ms = now_ms + LOGIN_TIMEOUT_MS;
+}
+
+/* Dismisses the oldest strangers of the addresses that have at least the average number. */
+static void
+evict_unauthenticated(struct admission *self, uint64_t now_ms)
+{
+    size_t counts[GROUPS] = { 0 }, unauthenticated = 0, groups = 0;
+    size_t wanted = self->gateway->connections_max / EVICTED_DIVISOR + 1;
+
+    for (const struct http_client *at = self->clients; at; at = at->next)
+        if (at->state == HTTP_UNAUTHENTICATED) {
+            groups += counts[at->address % GROUPS]++ == 0;
+            unauthenticated++;
+        }
+    for (struct http_client *at = self->clients; at && wanted > 0; at = at->next)
+        if (at->state == HTTP_UNAUTHENTICATED && !at->has_job &&
+            now_ms >= at->since_ms + GRACE_MS &&
+            counts[at->address % GROUPS] * groups >= unauthenticated) {
+            disconnect(at);
+            wanted--;
+        }
+}
+
+int
+admission_sweep(struct admission *self)
+{
+    const size_t open = self->gateway->connections, max = self->gateway->connections_max;
+    const uint64_t now_ms = clock_ms();
+
+    if (now_ms >= self->swept_ms + (open >= max ? BUSY_SWEEP_MS : SWEEP_MS)) {
+        self->swept_ms = now_ms;
+        for (struct http_client *at = self->clients; at; at = at->next)
+            check_deadline(at, now_ms);
+        if (open >= max)
+            evict_unauthenticated(self, now_ms);
+    }
+    return open > max / 2 ? BUSY_SWEEP_MS : SWEEP_MS;
+}

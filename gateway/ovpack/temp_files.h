@@ -1,0 +1,30 @@
+#ifndef GATEWAY_OVPACK_TEMP_FILES_H
+#define GATEWAY_OVPACK_TEMP_FILES_H
+
+/*
+ * temp_files - uploaded files that a later request names.
+ *
+ * The files have no names on the disk, so they disappear with the process.
+ */
+
+#include "gateway/request.h"
+#include "gateway/upload.h"
+
+enum { TEMP_FILE_ID_BYTES = 33 };
+
+struct temp_files;
+
+struct temp_files *temp_files_new(void);
+
+/*
+ * Keeps a part of an upload, and takes over its file.  upload_store() must have moved the whole
+ * upload to the file.
+ */
+void temp_files_add(struct temp_files *, struct upload *take_upload, uint64_t offset,
+    uint64_t length, const struct identity *who, char id[TEMP_FILE_ID_BYTES]);
+/* False: no such file, or not any more.  The caller must upload_fini() the upload. */
+bool temp_files_find(struct temp_files *, const char *id, const char *account, struct upload *,
+    uint64_t *offset, uint64_t *length);
+void temp_files_drop(struct temp_files *, const char *id);
+
+#endif

@@ -1,0 +1,49 @@
+#include "gateway/gateway.h"
+#include "gateway/http/admission.h"
+#include "tests/check.h"
+
+static enum http_client_state
+after_request(struct http_client *client, bool has_key)
+{
+    http_client_begin_request(client);
+    check(client->state == HTTP_UNAUTHENTICATED);
+    if (has_key)
+        http_client_admit(client, true);
+    http_client_end_request(client);
+    return client->state;
+}
+
+static void
+a_connection_rests_only_after_a_key(void)
+{
+    struct gateway gateway = { .unanswered = 1 };
+    struct admission admission = { .gateway = &gateway };
+    struct http_client client = { .admission = &admission, .state = HTTP_UNAUTHENTICATED };
+
+    check(after_request(&client, false) == HTTP_UNAUTHENTICATED);
+    check(after_request(&client, true) == HTTP_IDLE);
+    check(after_request(&client, false) == HTTP_IDLE);
+    check(gateway.unanswered == 0); /* only the first answer counts */
+}
+
+static void
+a_public_read_renews_no_grace(void)
+{
+    struct gateway gateway = { .unanswered = 1 };
+    struct admission admission = { .gateway = &gateway };
+    struct http_client client = { .admission = &admission,
+        .state = HTTP_UNAUTHENTICATED,
+        .since_ms = 1 };
+
+    http_client_admit(&client, false);
+    check(client.state == HTTP_ADMITTED);
+    http_client_end_request(&client);
+    check(client.state == HTTP_UNAUTHENTICATED && client.since_ms == 1);
+}
+
+static const struct test tests[] = {
+    { "a connection rests only after a key", a_connection_rests_only_after_a_key },
+    { "a public read renews no grace", a_public_read_renews_no_grace },
+};
+
+TEST_MAIN(tests)
