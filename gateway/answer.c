@@ -18,7 +18,7 @@ answer_init(struct answer *self)
     *self = (struct answer){ .fd = -1 };
 }
 
-/* Drops the content, but not the headers. */
+/* Drop the content, but not the headers. */
 static void
 drop_content(struct answer *self)
 {
@@ -96,7 +96,10 @@ answer_json(struct request *request, int status, json_t *take_json)
     answer_bytes(request, status, type_json, &text);
 }
 
-/* OpenViking's clients expect the null members, too. */
+/*
+ * Wrap a result or an error in OpenViking's envelope.  OpenViking's clients expect the null
+ * members, too.
+ */
 static json_t *
 envelope_of(const char *status, json_t *take_result, json_t *take_error)
 {
@@ -141,7 +144,7 @@ answer_headers(struct request *request, struct view headers)
     bytes_add(&request->exchange->answer.headers, headers);
 }
 
-/* RFC 6266 and 8187: escapes every byte that could end the header. */
+/* Add Content-Disposition (RFC 6266 and 8187).  Escape every byte that could end the header. */
 void
 answer_attachment(struct request *request, const char *name)
 {

@@ -146,7 +146,7 @@ fill_staged(struct copier *self, bool is_directory)
         *self->result = listed;
 }
 
-/* Copies to a name beside the target, then renames the copy. */
+/* Copy to a name beside the target, then rename the copy. */
 static enum knarr_outcome
 copy_staged(struct copier *self, bool is_directory)
 {
@@ -178,7 +178,10 @@ on_source(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* A file can replace a file directly, but not a directory. */
+/*
+ * Return true if the copy replaces a directory.  A file can replace a file directly, but not a
+ * directory.
+ */
 static bool
 replaces_directory(struct copier *self)
 {

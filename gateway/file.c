@@ -1,6 +1,6 @@
 /*
- * Answers with a file.  The headers let a client ask for a part of the file, or for the file only
- * after a change.
+ * file - answers with a file.  The headers let a client ask for a part of the file, or for the file
+ * only after a change.
  */
 
 #include "base/disk.h"
@@ -35,7 +35,10 @@ struct download {
     char uri[];
 };
 
-/* The server delivers each piece that is damaged or unreadable in the open file. */
+/*
+ * Read the next piece.  The server delivers each piece that is damaged or unreadable in the open
+ * file.
+ */
 static ssize_t
 download_more(struct request *request, void *context, char *into, size_t capacity)
 {
@@ -73,14 +76,14 @@ answer_in_pieces(struct request *request, int status, const char *type, int take
     self->fd = take_fd;
     if (take_fd >= 0) {
         self->reader.version = request->direct.version;
-        self->reader.consistency = KNARR_PRIMARY; /* so the server mends the file */
+        self->reader.consistency = KNARR_PRIMARY; /* so the server repairs the file */
     }
     answer_stream(request, status, type,
         &(struct stream){ download_more, download_free, self, .size = part->length,
             .is_quick = take_fd >= 0 });
 }
 
-/* False: no answer. */
+/* Answer with a small part from memory.  Return false, without an answer, if the read fails. */
 static bool
 answer_small(struct request *request, int status, const char *type, int fd,
     const struct reader *part)
@@ -131,7 +134,10 @@ add_dates(struct request *request, const struct file *file)
     answer_header(request, "Accept-Ranges", "bytes");
 }
 
-/* 200 or 206; or an answer without content: 304, 412 or 416. */
+/*
+ * Apply the conditions and the range.  Return 200 or 206; or 304, 412 or 416, which have no
+ * content.
+ */
 static int
 status_of(struct request *request, struct file *file)
 {
@@ -172,8 +178,8 @@ on_entry(void *context, const struct knarr_entry *entry)
 }
 
 /*
- * False: the error is answered.  Without a session, there may be no answer, and a job must try
- * again.
+ * Find the size and the time of the file, and open the file if possible.  False: the error is
+ * answered.  Without a session, there may be no answer, and a job must try again.
  */
 static bool
 open_file(struct request *request, struct file *file)

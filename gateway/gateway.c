@@ -40,7 +40,10 @@ make_uploads(const struct conf *conf)
     return path;
 }
 
-/* Clients above the limit wait in the queue of the socket. */
+/*
+ * Return the number of connections that the limit of descriptors allows.  Clients above the limit
+ * wait in the queue of the socket.
+ */
 static unsigned
 connections_max(void)
 {
@@ -53,7 +56,7 @@ connections_max(void)
                                                   : (unsigned) limit.rlim_cur / 2;
 }
 
-/* Wrong keys must not take all processors. */
+/* Return the number of threads for password hashes.  Wrong keys must not take all processors. */
 static size_t
 hash_threads(void)
 {
@@ -62,7 +65,7 @@ hash_threads(void)
     return half < 1 ? 1 : half < HASH_THREADS_MAX ? (size_t) half : HASH_THREADS_MAX;
 }
 
-/* The HTTP API also reads OpenViking's users from the primary. */
+/* Enter the sandbox.  The HTTP API also reads OpenViking's users from the primary. */
 static void
 confine(const struct gateway *self)
 {

@@ -54,16 +54,18 @@ struct gateway {
 };
 
 /*
- * The memory limit of a request.  Slow clients keep their buffers for long, so the limit is lower
- * while many buffers are in use.
+ * Return the memory limit of a request.  Slow clients keep their buffers for long, so the limit is
+ * lower while many buffers are in use.
  */
 size_t gateway_buffer_bytes(const struct gateway *);
 
-/* Takes over `listener`, and confines the process.  Call before any thread starts. */
+/*
+ * Start the gateway: take over `listener`, and confine the process.  Call before any thread starts.
+ */
 enum outcome gateway_start(struct gateway *, const struct conf *, const struct client_key *,
     bool is_s3, int listener, struct report *);
 /*
- * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way,
+ * gateway_drain() stops accepting connections. gateway_finish() waits for the requests under way,
  * until `by_ms` at the latest.
  */
 void gateway_drain(struct gateway *);

@@ -18,7 +18,7 @@ struct json_weight { /* begins with zeros */
     bool is_in_string, is_escaped;
 };
 
-/* Adds the next piece of the text. */
+/* Add the next piece of the text. */
 void json_weight_add(struct json_weight *, struct view piece);
 
 #endif

@@ -49,7 +49,10 @@ load(const char *named)
     return conf;
 }
 
-/* Call before any thread starts, because threads inherit the signal mask. */
+/*
+ * Block the signals that end the process.  Call before any thread starts, because threads inherit
+ * the signal mask.
+ */
 static void
 block_signals(sigset_t *ends)
 {
@@ -62,7 +65,7 @@ block_signals(sigset_t *ends)
 }
 
 /*
- * Ends this process with the server, even after a crash.  An attacker could ignore SIGTERM, and the
+ * End this process with the server, even after a crash.  An attacker could ignore SIGTERM, and the
  * next server would take this process for an operator.  False: the server has already ended.
  */
 static bool
@@ -72,8 +75,8 @@ end_with_server(int server)
 }
 
 /*
- * True while an exit would fail a request. Clients repeat a request if a used connection ends, but
- * not if a new connection ends. The lobby limits the wait for a first request.
+ * Return true while an exit would fail a request.  Clients repeat a request if a used connection
+ * ends, but not if a new connection ends.  The login timeout limits the wait for a first request.
  */
 static bool
 has_clients(const struct gateway *gateway)
@@ -82,9 +85,9 @@ has_clients(const struct gateway *gateway)
 }
 
 /*
- * SIGTERM: the requests under way get a few seconds.  SIGHUP: another gateway has taken over, and
- * the requests under way get as long as they need.  The process exits without a stop of the library
- * and its threads.
+ * Wait for a signal, then exit.  SIGTERM: the requests under way get a few seconds.  SIGHUP:
+ * another gateway has taken over, and the requests under way get as long as they need.  The process
+ * exits without a stop of the library and its threads.
  */
 static _Noreturn void
 wait_for_end(struct gateway *gateway, const sigset_t *ends)
@@ -149,7 +152,10 @@ serve(const struct options *options)
     wait_for_end(&gateway, &ends);
 }
 
-/* A gateway that a user starts connects with the server's own key pair, like the command line. */
+/*
+ * Load the CURVE keys.  A gateway that a user starts connects with the server's own key pair, like
+ * the command line.
+ */
 static bool
 load_client_key(const struct conf *conf, struct client_key *key)
 {
@@ -168,7 +174,10 @@ load_client_key(const struct conf *conf, struct client_key *key)
     return *key->server;
 }
 
-/* This process has read all secrets.  A new program image forgets them. */
+/*
+ * Execute this program again, with only an excerpt of the configuration.  This process has read all
+ * secrets.  A new program image forgets them.
+ */
 static int
 exec_with_excerpt(const struct conf *conf, bool is_s3)
 {

@@ -11,14 +11,14 @@
 #include "gateway/request.h"
 
 /*
- * Gets the result and clears the result.  Must not block.  If the function gives no answer, a job
- * calls the route's handler again.
+ * Handle and clear the result.  Must not block.  If the function gives no answer, a job calls the
+ * route's handler again.
  */
 typedef void quick_end(struct request *, const char *uri, struct knarr_result *);
 
 /*
- * The handler returns without an answer after this call.  If the write cannot begin at once, `end`
- * is not called, and a job calls the handler again.
+ * Begin a write.  The handler returns without an answer after this call.  If the write cannot begin
+ * at once, `end` is not called, and a job calls the handler again.
  */
 void quick_write(struct request *, const char *uri, struct view content,
     const struct knarr_write_options *, quick_end *end);

@@ -24,11 +24,12 @@ struct reader {
 };
 
 /*
- * Fits `more` of knarr_put(), with a struct reader as the context.  -1: see the reader's `result`.
+ * Read the next piece.  Fits `more` of knarr_put(), with a struct reader as the context. -1: see
+ * the reader's `result`.
  */
 ssize_t reader_more(void *reader, void *into, size_t capacity);
 
-/* The same from `fd`, a result of plain_open() for this request.  -1: ask the server. */
+/* The same from `fd`, a result of direct_open() for this request.  -1: ask the server. */
 struct request;
 ssize_t reader_more_direct(struct reader *, const struct request *, int fd, void *into,
     size_t capacity);

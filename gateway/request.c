@@ -67,7 +67,7 @@ request_any_header(const struct request *request, const char *name,
 
 /* ---- typed parameters ------------------------------------------------------------------------ */
 
-/* OpenViking's structure and wording. */
+/* Answer that a parameter is wrong, in OpenViking's structure and wording.  Return false. */
 static bool
 refuse_parameter(struct request *request, const char *name, const char *why, const char *type)
 {
@@ -80,7 +80,7 @@ refuse_parameter(struct request *request, const char *name, const char *why, con
     return false;
 }
 
-/* A member of the body; NULL if the member is absent or null. */
+/* Return a member of the body; NULL if the member is absent or null. */
 static json_t *
 member(const struct request *request, const char *name)
 {

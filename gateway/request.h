@@ -52,57 +52,64 @@ struct request {
     struct direct_file {
         struct sums sums;
         uint64_t version; /* for a read from the server */
-    } direct;             /* the last file of plain_open() */
+    } direct;             /* the last file of direct_open() */
 
     void *state;               /* of the protocol */
     struct exchange *exchange; /* private: gateway/http/exchange.h */
 };
 
-/* A decoded parameter of the query, or NULL.  The last parameter with the name counts. */
+/* Return a decoded parameter of the query, or NULL.  The last parameter with the name counts. */
 const char *request_query(const struct request *, const char *name);
-/* The next parameter with the name; begin with *at = 0.  NULL at the end. */
+/* Return the next parameter with the name; begin with *at = 0.  NULL at the end. */
 const char *request_query_next(const struct request *, const char *name, size_t *at);
-/* A header, or NULL.  Ignores the case of the name. */
+/* Return a header, or NULL.  Ignore the case of the name. */
 const char *request_header(const struct request *, const char *name);
-/* True if the test holds for a line of a header that may have several lines. */
+/* Return true if the test holds for a line of a header that may have several lines. */
 bool request_any_header(const struct request *, const char *name,
     bool (*test)(const char *value, const char *arg), const char *arg);
 
 /*
- * Typed parameters, from the query or from the JSON body.  An absent parameter, or null, keeps the
- * default.  False: the parameter is wrong, and the error is answered, so the handler returns.  Only
- * the text `content` may have a NUL.
+ * Read typed parameters, from the query or from the JSON body.  An absent parameter, or null, keeps
+ * the default.  False: the parameter is wrong, and the error is answered, so the handler returns.
+ * Only the text `content` may have a NUL.
  */
 bool request_text(struct request *, const char *name, const char **value);   /* required */
 bool request_option(struct request *, const char *name, const char **value); /* keeps the default */
 bool request_flag(struct request *, const char *name, bool *value);
 bool request_number(struct request *, const char *name, int64_t *value);
 bool request_seconds(struct request *, const char *name, double *value); /* not negative */
-/* An option with one of the words in `choices`, which are separated by blanks. */
+/* Read an option with one of the words in `choices`, which are separated by blanks. */
 bool request_choice(struct request *, const char *name, const char *choices, const char **value);
 
 /*
- * A member that would change the outcome is never ignored.  `names` are separated by blanks.
- * `object` is request->json, or an object in the body.  False: the error is answered.
+ * Refuse members other than `names`, which are separated by blanks; or refuse an access list.  A
+ * member that would change the outcome is never ignored.  `object` is request.json, or an object in
+ * the body.  False: the error is answered.
  */
 bool request_has_only(struct request *, const char *names);
 bool request_has_no_acl(struct request *, const json_t *object);
-/* The first member that is not among the names, or NULL. */
+/* Return the first member that is not among the names, or NULL. */
 const char *unknown_member(json_t *object, const char *names);
 bool is_among(const char *name, const char *names);
 
 /*
- * The canonical form of a URI, as in listings: with "~" and dates filled in, and without a final
- * slash.  An invalid URI stays unchanged, so that the server reports the reason.  free() the
+ * Return the canonical form of a URI, as in listings: with "~" and dates filled in, and without a
+ * final slash.  An invalid URI stays unchanged, so that the server reports the reason. free() the
  * result.
  */
 char *request_canonical(const struct request *, const char *uri);
 
-/* The server's checks of a name, for a handler that must know the result before its first change. */
+/*
+ * Run the server's checks of a name, for a handler that must know the result before its first
+ * change.
+ */
 enum outcome request_may_create(const struct request *, const char *uri, enum uri_use,
     struct report *);
 
-/* True if the result misses a directory that OpenViking creates by itself.  That counts as empty. */
+/*
+ * Return true if the result misses a directory that OpenViking creates by itself.  That counts as
+ * empty.
+ */
 bool request_is_preset(const struct request *, const char *uri, const struct knarr_result *);
 
 #endif

@@ -17,7 +17,10 @@ route_at(size_t row)
     return &routes[row];
 }
 
-/* A pattern has at most one star, so there is only one way to match. */
+/*
+ * Return true if the path matches.  A pattern has at most one star, so there is only one way to
+ * match.
+ */
 static bool
 matches(const char *pattern, const char *path, struct view *rest)
 {
@@ -34,7 +37,7 @@ matches(const char *pattern, const char *path, struct view *rest)
     return true;
 }
 
-/* "*" stands for every method. */
+/* Return true if the route takes the method.  "*" stands for every method. */
 static bool
 has_method(const struct route *route, const char *method)
 {

@@ -13,8 +13,9 @@ enum {              /* flags of a row */
     INLINE = 4,     /* the HTTP thread answers: the handler must not block, and has no session */
     NO_SESSION = 8, /* a job that may block, but needs no server */
     /*
-     * If the body is small, the HTTP thread calls the handler first, without a session.  The handler
-     * must not block then.  Without an answer or a quick_write(), a job calls the handler again.
+     * If the body is small, the HTTP thread calls the handler first, without a session.  The
+     * handler must not block then.  Without an answer or a quick_write(), a job calls the handler
+     * again.
      */
     QUICK = 16,
     BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
@@ -32,12 +33,12 @@ struct route {
 #define ROUTE(method, pattern, handler, min_role, flags, text) void handler(struct request *);
 #include "gateway/routes.def"
 
-/* The rows of gateway/routes.def, in order. */
+/* Return a row of gateway/routes.def. */
 const struct route *route_at(size_t row);
 
 /*
- * The first row that fits, or NULL.  Then `methods` lists the methods of the path, as in "GET,
- * PUT", or is empty.  `rest` is the text for the `*`, on the heap, or NULL.
+ * Return the first row that fits, or NULL.  Then `methods` lists the methods of the path, as in
+ * "GET, PUT", or is empty.  `rest` is the text for the `*`, on the heap, or NULL.
  */
 const struct route *route_find(const char *method, const char *path, char **rest,
     char methods[128]);

@@ -7,7 +7,10 @@
 #include <stdio.h>
 #include <time.h>
 
-/* A view may end in the middle of a character, and has no final NUL. */
+/*
+ * Return true if the text is valid UTF-8.  A view may end in the middle of a character, and has no
+ * final NUL.
+ */
 static bool
 is_utf8(struct view text)
 {

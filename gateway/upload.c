@@ -21,7 +21,7 @@ upload_encrypt_all(void)
     encrypts = true;
 }
 
-/* Encrypts or decrypts the bytes at `offset` of the file, in place: AES-256-CTR. */
+/* Encrypt or decrypt the bytes at `offset` of the file, in place: AES-256-CTR. */
 static void
 apply_key(const struct upload *self, uint64_t offset, void *bytes, size_t length)
 {

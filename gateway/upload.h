@@ -36,24 +36,24 @@ upload_size(const struct upload *upload)
 }
 
 /*
- * Reads any part, at any time.  Returns the number of bytes, or -1.  The number is lower only at
- * the end.
+ * Read any part, at any time.  Return the number of bytes, or -1.  The number is lower only at the
+ * end.
  */
 ssize_t upload_read(const struct upload *, uint64_t offset, void *into, size_t capacity);
 
-/* Reads the next part.  Fits `more` of knarr_put(), with a struct upload as the context. */
+/* Read the next part.  Fits `more` of knarr_put(), with a struct upload as the context. */
 ssize_t upload_more(void *upload, void *into, size_t capacity);
 
 /*
- * A spool is an upload that the gateway itself writes into the buffer.  Call this after each
- * addition: a long buffer moves to the file.
+ * Move a long buffer of a spool to the file.  Call this after each addition.  A spool is an upload
+ * that the gateway itself writes.
  */
 enum outcome upload_spool(struct upload *, const char *directory, struct report *);
 
 /* ---- for gateway/http/exchange.c ----------------------------------------------------------- */
 
 /*
- * Moves a full buffer to the file; may block.  Some space stays free, because the server's journal
+ * Move a full buffer to the file; may block.  Some space stays free, because the server's journal
  * may be on the same disk.
  */
 enum outcome upload_store(struct upload *, const char *directory, struct report *);

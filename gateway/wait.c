@@ -24,7 +24,10 @@ wait_options_read(struct request *request, struct wait_options *self)
     return true;
 }
 
-/* libmicrohttpd does not watch the connection during a request. */
+/*
+ * Return true if the client has closed the connection. libmicrohttpd does not watch the connection
+ * during a request.
+ */
 static bool
 has_hung_up(const struct request *request)
 {
@@ -77,7 +80,10 @@ poll_backups(struct request *request, const struct wait_options *self, uint64_t 
     return true;
 }
 
-/* Every wait occupies a job thread, so the number of waits is limited. */
+/*
+ * Wait, or answer that the gateway is busy.  Every wait occupies a job thread, so the number of
+ * waits is limited.
+ */
 bool
 wait_for_backups(struct request *request, const struct wait_options *self, uint64_t seq,
     const char *uri)

@@ -14,11 +14,14 @@ struct wait_options {
     uint64_t timeout_ms; /* from the parameter `timeout`, in seconds; UINT64_MAX: no limit */
 };
 
-/* False: a parameter is wrong, and the error is answered. */
+/*
+ * Read the parameters `wait` and `timeout`.  False: a parameter is wrong, and the error is
+ * answered.
+ */
 bool wait_options_read(struct request *, struct wait_options *);
 
 /*
- * Waits for the change `seq`.  0: the last change of `uri`; `uri` NULL: all changes so far.  False:
+ * Wait for the change `seq`. 0: the last change of `uri`; `uri` NULL: all changes so far.  False:
  * the backups lack the change, and the error is answered.
  */
 bool wait_for_backups(struct request *, const struct wait_options *, uint64_t seq, const char *uri);

@@ -1,5 +1,5 @@
 /*
- * POST /api/v1/content/batch-write: writes many files with one request, also binary files.
+ * batch - POST /api/v1/content/batch-write: writes many files with one request, also binary files.
  *
  * All operations are checked before the first write.  An operation with `expected_sha256` writes
  * only over the version that had this hash, so a concurrent write makes a conflict, too.
@@ -94,7 +94,7 @@ read_content(struct operation *operation, const json_t *json)
     return NULL;
 }
 
-/* The text of a member; "" for another type; NULL if the member is absent or null. */
+/* Return the text of a member; "" for another type; NULL if the member is absent or null. */
 static const char *
 text_of(const json_t *json, const char *name)
 {
@@ -204,7 +204,10 @@ read_batch(struct request *request, struct batch *batch, const char *root)
 
 /* ---- the present files ------------------------------------------------------------------- */
 
-/* False: the conflict is the answer. */
+/*
+ * Record a conflict of the operation.  False: the batch skips no conflicts, and the error is
+ * answered.
+ */
 static bool
 add_conflict(struct request *request, struct batch *batch, struct operation *operation,
     enum cause cause, const char *what)
@@ -230,7 +233,10 @@ add_hash_conflict(struct request *request, struct batch *batch, struct operation
         "The file does not have the expected_sha256");
 }
 
-/* False: the error is answered.  Clears the result. */
+/*
+ * Turn the server's result into a success, a conflict or an error, and clear the result.  False:
+ * the error is answered.
+ */
 static bool
 accept_result(struct request *request, struct batch *batch, struct operation *operation,
     struct knarr_result *result)
@@ -292,7 +298,10 @@ check_expected_hash(struct request *request, struct batch *batch, struct operati
     return true;
 }
 
-/* False: the server would refuse the write, and the error is answered. */
+/*
+ * Check the name and the present file of an operation.  False: the server would refuse the write,
+ * and the error is answered.
+ */
 static bool
 check_target(struct request *request, struct batch *batch, struct operation *operation)
 {
@@ -336,8 +345,8 @@ write_one(struct request *request, struct batch *batch, struct operation *operat
 }
 
 /*
- * Writes with a condition go first, by name.  Two batches for the same files then meet at their
- * first write, and the loser has written nothing.
+ * Order the operations.  Writes with a condition go first, by name.  Two batches for the same files
+ * then meet at their first write, and the loser has written nothing.
  */
 static int
 by_write_order(const void *first, const void *second)

@@ -50,7 +50,10 @@ content_take_lines(struct view *text, int64_t count)
     return (struct view){ whole.at, whole.length - text->length };
 }
 
-/* Lines [offset, offset + limit).  A negative bound counts from the end.  Limit -1: no limit. */
+/*
+ * Return lines [offset, offset + limit).  A negative bound counts from the end.  Limit -1: no
+ * limit.
+ */
 static struct view
 lines_of(struct view text, int64_t offset, int64_t limit)
 {
@@ -127,7 +130,7 @@ on_entry(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* A file gets the summary of its directory. */
+/* Answer with a summary.  A file gets the summary of its directory. */
 static void
 answer_summary(struct request *request, const char *file, const char *what)
 {
@@ -189,7 +192,7 @@ read_mode(struct request *request, enum knarr_write_mode *how)
     return false;
 }
 
-/* The directory of the file. */
+/* Return the directory of the file. */
 static json_t *
 parent_of(const char *uri)
 {
@@ -237,7 +240,10 @@ end_write(struct request *request, const char *uri, struct knarr_result *result)
         answer_written(request, uri, content_length(request), result->seq, &wait);
 }
 
-/* An existing file may have tags to keep.  Without an answer, a job writes that file. */
+/*
+ * End a quick write that has tried to create the file.  An existing file may have tags to keep.
+ * Without an answer, a job writes that file.
+ */
 static void
 end_tentative_create(struct request *request, const char *uri, struct knarr_result *result)
 {

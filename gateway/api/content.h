@@ -9,9 +9,9 @@
 
 enum { READ_BYTES_MAX = 16 << 20 };
 
-/* Replaces `text` with the file.  False: the error is answered. */
+/* Replace `text` with the file.  False: the error is answered. */
 bool content_load(struct request *, const char *uri, struct bytes *text);
-/* Removes up to `count` lines from the start of `text`, and returns these lines with their ends. */
+/* Remove up to `count` lines from the start of `text`, and return these lines with their ends. */
 struct view content_take_lines(struct view *text, int64_t count);
 
 #endif

@@ -5,7 +5,7 @@
 #include <iconv.h>
 #include <stdint.h>
 
-/* NULL: the text has another encoding. */
+/* Convert the text to UTF-8.  NULL: the text has another encoding. */
 static json_t *
 decode_as(const char *encoding, struct view text)
 {
@@ -26,7 +26,7 @@ decode_as(const char *encoding, struct view text)
     return json;
 }
 
-/* Every byte is a Latin-1 character. */
+/* Convert Latin-1 to UTF-8.  This cannot fail.  Every byte is a Latin-1 character. */
 static json_t *
 decode_latin(struct view text)
 {

@@ -22,7 +22,10 @@ part_length(const char *path)
     return strcspn(path, "/");
 }
 
-/* A part with another part below is a directory. */
+/*
+ * Return true if this part of the entry's path is a directory.  A part with another part below is a
+ * directory.
+ */
 static bool
 is_directory(const struct entry *entry, const char *part)
 {

@@ -32,7 +32,9 @@ struct entries {
 };
 
 bool entries_add(void *entries, const struct knarr_entry *); /* a callback of type knarr_found */
-/* Afterwards, `at` and `count` are the requested entries. */
+/*
+ * Sort the entries, and cut out the page.  Afterwards, `at` and `count` are the requested entries.
+ */
 void entries_finish(struct entries *);
 void entries_fini(struct entries *);
 
@@ -48,7 +50,7 @@ struct entry_form {
 };
 
 /*
- * Reads the parameters `output`, `abs_limit`, `extra_fields`, `include_...`.  False: the error is
+ * Read the parameters `output`, `abs_limit`, `extra_fields`, `include_...`.  False: the error is
  * answered.
  */
 bool entry_form_read(struct request *, struct entry_form *);

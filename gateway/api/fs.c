@@ -1,5 +1,5 @@
 /*
- * /api/v1/fs: operations on directories and whole files.
+ * fs - /api/v1/fs: operations on directories and whole files.
  */
 
 #include "base/memory.h"
@@ -26,7 +26,7 @@ length_of_base(const char *uri)
     return strlen(uri) + !text_ends_with_slash(uri); /* only "viking://" ends with a slash */
 }
 
-/* Reads the requested part of the list: `offset`, and `limit` or `node_limit`. */
+/* Read the requested part of the list: `offset`, and `limit` or `node_limit`. */
 static bool
 read_page(struct request *request, struct entries *entries)
 {
@@ -183,10 +183,7 @@ fs_attrs(struct request *request)
 
 /* ---- changes ----------------------------------------------------------------------------- */
 
-/*
- * The directory exists already.  False: the description cannot be written, and the error is
- * answered.
- */
+/* Write the description of an existing directory.  False: the error is answered. */
 static bool
 write_description(struct request *request, const char *uri, const char *description)
 {
@@ -209,7 +206,10 @@ is_cause(const struct knarr_result *result, enum cause cause)
     return strcmp(result->cause, cause_name(cause)) == 0;
 }
 
-/* OpenViking has different error codes for existing directories and existing files. */
+/*
+ * Answer that the directory exists.  OpenViking has different error codes for existing directories
+ * and existing files.
+ */
 static void
 refuse_existing(struct request *request, struct knarr_result *result, const char *uri)
 {
@@ -249,7 +249,7 @@ count(void *context, const struct knarr_entry *entry)
     return ++*counted < COUNTED_MAX;
 }
 
-/* The number of files and directories that a removal takes, counted up to COUNTED_MAX. */
+/* Return the number of files and directories that a removal takes, counted up to COUNTED_MAX. */
 static json_int_t
 count_below(struct request *request, const char *uri)
 {
@@ -401,7 +401,10 @@ require_entry(struct transfer *self, const char *uri, bool *is_directory)
     return exists || accept_result(self, &result, uri);
 }
 
-/* A directory in the place of viking://user or s3:// would bring files for other users. */
+/*
+ * Read and check the two URIs.  A directory in the place of viking://user or s3:// would bring
+ * files for other users.
+ */
 static bool
 transfer_init(struct transfer *self, const char **from, const char **to, bool *is_directory)
 {

@@ -1,5 +1,5 @@
 /*
- * The steps of an exchange for OpenViking's API, WebDAV and the page.
+ * protocol - the steps of an exchange for OpenViking's API, WebDAV and the page.
  */
 
 #include "base/clock.h"
@@ -10,7 +10,10 @@
 
 #include <inttypes.h>
 
-/* A browser asks for permission before a page from another server may send its request (CORS). */
+/*
+ * Answer a preflight request; return false for other requests.  A browser asks for permission
+ * before a page from another server may send its request (CORS).
+ */
 static bool
 answer_preflight(struct request *request)
 {
@@ -83,7 +86,7 @@ is_request_id(const char *id)
     return id[length] == '\0' && length <= 128;
 }
 
-/* The client may choose the id of the request. */
+/* Add the headers of every answer.  The client may choose the id of the request. */
 static void
 finish(struct request *request)
 {
@@ -98,7 +101,9 @@ finish(struct request *request)
             atomic_fetch_add(&count, 1));
     answer_header(request, "X-Process-Time", "%" PRIu64 ".%06" PRIu64, took_us / 1000000,
         took_us % 1000000);
-    /* A foreign page must not load a file as a script or an image.  Such requests have no Origin. */
+    /*
+     * A foreign page must not load a file as a script or an image.  Such requests have no Origin.
+     */
     answer_header(request, "X-Content-Type-Options", "nosniff");
     if (origin)
         answer_header(request, "Access-Control-Allow-Origin", "%s", origin);

@@ -1,5 +1,5 @@
 /*
- * /api/v1/search: by name and by content.  Other searches need OpenViking's index.
+ * search - /api/v1/search: by name and by content.  Other searches need OpenViking's index.
  */
 
 #include "base/memory.h"
@@ -48,7 +48,10 @@ add_match(void *context, const struct knarr_entry *entry)
         json_array_size(self->matches) < MATCHES_MAX;
 }
 
-/* With `extra_fields` or tags, a match is a full entry, otherwise a URI. */
+/*
+ * Return the form of a match.  With `extra_fields` or tags, a match is a full entry, otherwise a
+ * URI.
+ */
 static struct entry_form
 form_of(struct request *request)
 {
@@ -64,7 +67,7 @@ form_of(struct request *request)
     return form;
 }
 
-/* "./a//b/" means "a/b".  The caller frees the result. */
+/* Remove empty parts and dots: "./a//b/" means "a/b".  The caller frees the result. */
 static char *
 normalize_pattern(const char *given)
 {
@@ -143,7 +146,7 @@ is_excluded(const struct grep_search *self, const char *uri)
         (uri[length] == '/' || !uri[length]);
 }
 
-/* Takes up to `count` lines from `text`, whose first line has the number `line`. */
+/* Take up to `count` lines from `text`, whose first line has the number `line`. */
 static json_t *
 take_context(struct grep_search *self, struct view *text, int64_t line, int64_t count)
 {

@@ -16,7 +16,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     return true;
 }
 
-/* Skips the YAML between two lines `---` at the beginning. */
+/* Skip the YAML between two lines `---` at the beginning. */
 static struct view
 without_front_matter(struct view text)
 {
@@ -33,7 +33,7 @@ without_front_matter(struct view text)
     return (struct view){ end, (size_t) (text.at + text.length - end) };
 }
 
-/* Empty if the file cannot be read. */
+/* Return the content of the file, or no bytes if the file cannot be read. */
 static struct bytes
 read_file(struct request *request, const char *directory, const char *file)
 {

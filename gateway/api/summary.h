@@ -8,10 +8,10 @@
 
 #include "gateway/request.h"
 
-/* The text of `file` in the directory, or a sentence about the missing text. */
+/* Return the text of `file` in the directory, or a sentence about the missing text. */
 json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);
 
-/* A summary for a list, cut to `most` characters. */
+/* Return a summary for a list, cut to `max` characters. */
 json_t *summary_cut(json_t *take_whole, int64_t max);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * The state of a file, or of the files below a directory, on the backups, in the format of
+ * sync - the state of a file, or of the files below a directory, on the backups, in the format of
  * OpenViking until 0.5.0.
  */
 
@@ -96,7 +96,7 @@ add_target(void *context, const struct knarr_path_status *target)
     return true;
 }
 
-/* The path of the URI, for example "/default/resources". */
+/* Return the path of the URI, for example "/default/resources". */
 static json_t *
 path_json(const struct request *request, const char *uri)
 {
@@ -117,7 +117,7 @@ ignore_entry(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* False: the configuration has no backups, and the error is answered. */
+/* Return true if the configuration has backups.  Otherwise answer with an error. */
 static bool
 has_backups(struct request *request, const char *uri)
 {

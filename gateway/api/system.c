@@ -33,7 +33,7 @@ health(struct request *request)
     answer_json(request, 200, json);
 }
 
-/* The format is OpenViking's, including the parts that a storage server lacks. */
+/* Answer /ready.  The format is OpenViking's, including the parts that a storage server lacks. */
 static void
 answer_ready(struct request *request, bool is_ready, const char *files, const char *backups)
 {
@@ -78,7 +78,7 @@ debug_health(struct request *request)
         json_pack("{s:b, s:o}", "healthy", 1, "account_id", text_json(request->identity.account)));
 }
 
-/* The row's text is the result. */
+/* Answer with the JSON in the route's row. */
 void
 constant_result(struct request *request)
 {
@@ -103,7 +103,7 @@ system_queues(json_int_t processed)
     return json_pack("{s:O, s:o}", "Semantic", queue, "Embedding", queue);
 }
 
-/* Without an index, a client can only wait for the backups. */
+/* Wait until the backups have all changes.  This server has no index to wait for. */
 void
 system_wait(struct request *request)
 {

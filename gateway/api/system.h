@@ -4,10 +4,15 @@
 #include <jansson.h>
 #include <stdint.h>
 
-/* The two queues that OpenViking's clients print after a wait.  This server has no such queues. */
+/*
+ * Return the two queues that OpenViking's clients print after a wait.  This server has no such
+ * queues.
+ */
 json_t *system_queues(json_int_t processed);
 
-/* Names a change for /api/v1/tasks.  Without an index, the task is complete at once. */
+/*
+ * Return the name of a change for /api/v1/tasks.  Without an index, the task is complete at once.
+ */
 json_t *system_task_id(uint64_t seq);
 
 #endif

@@ -60,7 +60,7 @@ tag_at(const json_t *tags, size_t index)
     return json_string_value(json_array_get(tags, index));
 }
 
-/* True if a tag from the index `first` on begins with `length` bytes of `text`. */
+/* Return true if a tag from the index `first` on begins with `length` bytes of `text`. */
 static bool
 has_tag(const json_t *tags, size_t first, const char *text, size_t length)
 {
@@ -69,7 +69,10 @@ has_tag(const json_t *tags, size_t first, const char *text, size_t length)
     return tag_at(tags, first);
 }
 
-/* The last value of a key counts.  As in OpenViking, a text without '=' is no tag. */
+/*
+ * Turn tags into attributes.  The last value of a key counts.  As in OpenViking, a text without '='
+ * is no tag.
+ */
 static struct bytes
 attributes_of(const json_t *tags)
 {

@@ -7,16 +7,16 @@
 
 #include "gateway/request.h"
 
-/* Checks `tags` and `tag_mode` in an object of the body.  False: the error is answered. */
+/* Check `tags` and `tag_mode` in an object of the body.  False: the error is answered. */
 bool tags_are_valid(struct request *, const json_t *object);
 /* Like knarr_write().  The file keeps its tags, unless these two members say otherwise. */
 void tags_write(struct request *, const json_t *object, const char *uri, struct view content,
     struct knarr_write_options, struct knarr_result *);
 
 json_t *tags_of(struct request *, const char *uri); /* a new list */
-/* True if the request has `tags` or `include_tags`. */
+/* Return true if the request has `tags` or `include_tags`. */
 bool tags_are_wanted(struct request *);
-/* True if the file has all `tags` of the request. */
+/* Return true if the file has all `tags` of the request. */
 bool tags_match(struct request *, const char *uri);
 
 #endif

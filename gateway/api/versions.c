@@ -1,5 +1,6 @@
 /*
- * /api/v1/fs/versions, deleted and restore: the versions that one backup keeps (base/names/past.h).
+ * versions - /api/v1/fs/versions, deleted and restore: the versions that one backup keeps
+ * (base/names/past.h).
  *
  * A version is named by its time in nanoseconds: as a text, because JavaScript would round a number.
  */
@@ -30,7 +31,7 @@ struct past {
     size_t names;
 };
 
-/* False: the error is answered. */
+/* Read the parameters `uri` and `backup`.  False: the error is answered. */
 static bool
 past_init(struct past *self, struct request *request)
 {
@@ -68,7 +69,10 @@ list_at(struct past *self, uint64_t at_ns, bool is_itself, knarr_found *found)
     free(path);
 }
 
-/* A time before the oldest version is an invalid argument. */
+/*
+ * List the versions, the newest first.  The backup refuses a time before the oldest version as an
+ * invalid argument, which ends the list.
+ */
 void
 fs_versions(struct request *request)
 {
@@ -123,7 +127,10 @@ fs_deleted(struct request *request)
 
 /* ---- restore ----------------------------------------------------------------------------- */
 
-/* True if the backup has the content of the primary, and so will keep that content as a version. */
+/*
+ * Return true if the backup has the content of the primary, and so will keep that content as a
+ * version.
+ */
 static bool
 backup_has_current(struct past *self)
 {
@@ -145,7 +152,10 @@ backup_has_current(struct past *self)
     return is_same;
 }
 
-/* Replaces only the file in self->entry.  Reads and writes overlap, so each has a session. */
+/*
+ * Write a version to the primary.  Replace only the file in self->entry.  Reads and writes overlap,
+ * so each has a session.
+ */
 static void
 restore_version(struct past *self, uint64_t at_ns)
 {

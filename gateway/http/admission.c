@@ -16,7 +16,7 @@ enum {
     GRACE_MS = 500,       /* for the first request, even if the gateway is full */
     ANSWER_MS = 2000,     /* for the answer of a job that ends after the deadline */
     GROUPS = 1024,        /* of addresses, for counting */
-    EVICTED_DIVISOR = 16, /* a sweep of a full gateway frees this part of all connections */
+    EVICTED_DIVISOR = 16, /* a sweep of a full gateway frees connections_max / this */
     NETWORK_BYTES = 8,    /* of an IPv6 address */
 };
 
@@ -53,7 +53,7 @@ http_client_admit(struct http_client *self, bool has_key)
         self->state = HTTP_ADMITTED;
 }
 
-/* The requests of a stranger renew the deadline, but not the grace. */
+/* Record an answer.  A request without a key renews the deadline, but not the grace. */
 void
 http_client_end_request(struct http_client *self)
 {
@@ -118,7 +118,7 @@ admission_on_connection(void *admission, struct MHD_Connection *connection, void
 
 /* ---- the budget -------------------------------------------------------------------------- */
 
-/* The library sees the end of the connection, and closes the socket. */
+/* Shut the connection down.  The library sees the end of the connection, and closes the socket. */
 static void
 disconnect(struct http_client *client)
 {
@@ -126,7 +126,10 @@ disconnect(struct http_client *client)
     client->state = HTTP_CLOSING;
 }
 
-/* The library does not report the bytes of an unfinished request line. */
+/*
+ * Ask the kernel whether an idle client has sent bytes.  The library does not report the bytes of
+ * an unfinished request line.
+ */
 static bool
 has_sent_bytes(const struct http_client *client, uint64_t now_ms)
 {
@@ -152,7 +155,10 @@ check_deadline(struct http_client *client, uint64_t now_ms)
         client->deadline_ms = now_ms + LOGIN_TIMEOUT_MS;
 }
 
-/* Dismisses the oldest strangers of the addresses that have at least the average number. */
+/*
+ * Disconnect the oldest unauthenticated clients of the addresses that have at least the average
+ * number.
+ */
 static void
 evict_unauthenticated(struct admission *self, uint64_t now_ms)
 {

@@ -4,15 +4,16 @@
 /*
  * admission - the connections of a loop, and their budget before authentication.
  *
- *     accept ──▶ stranger ──authenticated──▶ guest ──answered──▶ resting
- *                 ▲ │  ▲                                           │
- *        answered └─┘  └──────────────── next request ─────────────┘
+ *     accept ──▶ unauthenticated ──admit──▶ admitted ──answered──▶ idle
+ *                 ▲ │  ▲                                            │
+ *        answered └─┘  └──────────────── next request ──────────────┘
  *
- * A former guest also rests after a request without a key, such as the health check of a proxy.
+ * A client that has authenticated once also becomes idle after a request without a key, such as the
+ * health check of a proxy.
  *
- * A stranger has STRANGER_MS for a request, however the bytes arrive.  If the gateway has no free
- * connection, the address with the most strangers loses the oldest of them.  So an address has no
- * fixed limit: a proxy may use all connections for its guests.
+ * An unauthenticated client has LOGIN_TIMEOUT_MS for a request, however the bytes arrive.  If the
+ * gateway has no free connection, the address with the most such clients loses the oldest.  So an
+ * address has no fixed limit: a proxy may use all connections for admitted clients.
  *
  * Only the thread of the loop may call these functions.
  */
@@ -36,8 +37,8 @@ struct http_client { /* a connection */
     enum http_client_state state;
     bool has_authenticated; /* in any request */
     bool was_answered;      /* at least once */
-    bool has_job;           /* by a job, so the connection cannot end now */
-    uint64_t since_ms;      /* the beginning of the standing */
+    bool has_job;           /* so the connection cannot end now */
+    uint64_t since_ms;      /* the beginning of the state */
     uint64_t deadline_ms;
 };
 
@@ -47,15 +48,15 @@ struct admission { /* begins with the gateway, and zeros */
     uint64_t swept_ms;
 };
 
-/* For MHD_OPTION_NOTIFY_CONNECTION. */
+/* Add or remove a client.  The callback for MHD_OPTION_NOTIFY_CONNECTION. */
 void admission_on_connection(void *admission, struct MHD_Connection *, void **client,
     enum MHD_ConnectionNotificationCode);
-/* Ends connections over their budget.  Returns the time until the next call. */
+/* End connections over their budget.  Return the time until the next call. */
 int admission_sweep(struct admission *);
 
 struct http_client *http_client_of(struct MHD_Connection *);
 void http_client_begin_request(struct http_client *); /* a request line has arrived */
-/* Without a key, the connection is a guest only until the answer is sent. */
+/* Lift the login timeout.  Without a key, the timeout returns after the answer. */
 void http_client_admit(struct http_client *, bool has_key);
 void http_client_end_request(struct http_client *);
 

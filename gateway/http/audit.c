@@ -1,5 +1,5 @@
 /*
- * The log's lines about requests: refusals, and the access log.
+ * audit - the log's lines about requests: refusals, and the access log.
  *
  * The address comes before the first quote, and the client's texts come after. So a filter of
  * fail2ban cannot be misled. A query stays out of the log, because a signed link is a secret.
@@ -19,7 +19,10 @@ enum key_state { NO_KEY, WRONG_KEY, UNKNOWN_KEY, RIGHT_KEY, KEY_STATES };
 
 static const char *const key_state_names[] = { "none", "wrong", "unknown", "right" };
 
-/* The POST of a form has its signature in the body. */
+/*
+ * Return true if the request has a key or a signature.  The POST of a form has its signature in the
+ * body.
+ */
 static bool
 has_key(const struct request *request)
 {
@@ -70,7 +73,9 @@ caller_of(const struct exchange *self)
     return self->request.gateway->s3 || who->role == ROLE_ANYONE ? self->access_key : who->user;
 }
 
-/* An upload with a wrong key counts, even if the client leaves before the answer. */
+/*
+ * Log the request.  An upload with a wrong key counts, even if the client leaves before the answer.
+ */
 void
 audit_request(const struct exchange *self)
 {

@@ -12,7 +12,7 @@ is_listed(const char *tags, const char *tag)
     return tag && (strcmp(tags, "*") == 0 || strstr(tags, tag));
 }
 
-/* An invalid date is no condition. */
+/* Return true if the file has changed after the date.  An invalid date is no condition. */
 static bool
 is_newer(uint64_t mtime_ns, const char *date)
 {
@@ -30,7 +30,7 @@ conditions_lists(const struct request *request)
     return lists && strstr(lists, "\"]") ? lists : NULL;
 }
 
-/* `term` is "<token" or "[etag". */
+/* Evaluate one term.  `term` is "<token" or "[etag". */
 static bool
 term_holds(struct view term, const char *tag)
 {
@@ -39,7 +39,7 @@ term_holds(struct view term, const char *tag)
     return tag && memmem(term.at, term.length, tag, strlen(tag));
 }
 
-/* (<token> ["etag"]) <address> (Not ["etag"]): all terms of one list must hold. */
+/* Evaluate (<token> ["etag"]) <address> (Not ["etag"]): all terms of one list must hold. */
 bool
 conditions_lists_hold(const struct request *request, const char *tag, conditions_finder *find,
     void *context)

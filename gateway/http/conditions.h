@@ -9,16 +9,19 @@
 #include "gateway/request.h"
 
 bool conditions_are_given(const struct request *);
-/* If-Match and If-Unmodified-Since.  False: the answer must be 412. */
+/* Check If-Match and If-Unmodified-Since.  False: the answer must be 412. */
 bool conditions_hold(const struct request *, const char *tag, uint64_t mtime_ns);
-/* If-None-Match names the file.  The answer must be 304 for a read, and 412 for a change. */
+/*
+ * Return true if If-None-Match names the file.  The answer must be 304 for a read, and 412 for a
+ * change.
+ */
 bool conditions_exclude(const struct request *, const char *tag);
 
-/* The header If, or NULL.  Every lock token is valid, so only a header with ETags counts. */
+/* Return the header If, or NULL.  Every lock token is valid, so only a header with ETags counts. */
 const char *conditions_lists(const struct request *);
-/* Finds the ETag, or NULL, for an address in that header.  False: no list of the address holds. */
+/* Find the ETag, or NULL, for an address in that header.  False: no list of the address holds. */
 typedef bool conditions_finder(void *context, struct view address, const char **tag);
-/* False: the answer must be 412. */
+/* Check the header If.  False: the answer must be 412. */
 bool conditions_lists_hold(const struct request *, const char *tag, conditions_finder *,
     void *context);
 

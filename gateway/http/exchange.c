@@ -11,10 +11,9 @@ enum {
     JSON_BYTES_MAX = 32 << 20,
     JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
     BUFFERED_MS_MAX = 10000,
-    KEY_IN_BODY_BYTES = 24 << 10, /* a stranger sends this much within STRANGER_MS */
+    KEY_IN_BODY_BYTES = 24 << 10, /* a client sends this much within LOGIN_TIMEOUT_MS */
     QUICK_BYTES_MAX = 16 << 10,   /* of a body that the HTTP thread handles */
-    WAITING_DIVISOR =
-        4, /* the strangers of an address that wait for a job, as a part of all connections */
+    WAITING_DIVISOR = 4,          /* connections_max / this: the waiting logins of an address */
 };
 
 /* ---- creation and end ---------------------------------------------------------------------- */
@@ -112,7 +111,8 @@ run_unless_late(struct job *job)
 }
 
 /*
- * Suspends the connection before the job starts, because a fast job resumes the connection at once.
+ * Hand the exchange to a job.  Suspend the connection first, because a fast job resumes the
+ * connection at once.
  */
 static void
 suspend_for_job(struct exchange *self, void (*run)(struct job *))
@@ -175,7 +175,10 @@ json_piece(void *into, size_t capacity, void *context)
     return body->weight.bytes > JSON_WEIGHT_MAX ? (size_t) -1 : (size_t) got;
 }
 
-/* An absent body becomes an empty object.  False: the JSON is wrong, and the error is answered. */
+/*
+ * Parse the body.  An absent body becomes an empty object.  False: the JSON is wrong, and the error
+ * is answered.
+ */
 static bool
 read_json(struct request *request)
 {
@@ -201,7 +204,7 @@ read_json(struct request *request)
     return false;
 }
 
-/* False: the error is answered. */
+/* Parse the JSON body once, if the route has such a body.  False: the error is answered. */
 static bool
 has_parameters(struct exchange *self)
 {
@@ -306,9 +309,9 @@ respond(struct exchange *self)
 }
 
 /*
- * The headers have arrived.  If a body follows, a refusal is usually answered at once, and the
- * connection is closed.  Otherwise the answer waits for the end of the request, and the client can use the
- * connection again.
+ * Check the headers, and admit or refuse the request.  If a body follows, a refusal is usually
+ * answered at once, and the connection is closed.  Otherwise the answer waits for the end of the
+ * request, and the client can use the connection again.
  */
 static enum MHD_Result
 begin(struct exchange *self, const char *method, const char *version)
@@ -335,7 +338,10 @@ begin(struct exchange *self, const char *method, const char *version)
     return MHD_YES;
 }
 
-/* A protocol may pass the body on to the server, which drops a silent upload. */
+/*
+ * Return true if bytes have waited too long in the buffer.  A protocol may pass the body on to the
+ * server, which drops a silent upload.
+ */
 static bool
 is_overdue(struct exchange *self)
 {
@@ -346,9 +352,9 @@ is_overdue(struct exchange *self)
 }
 
 /*
- * If the buffer is full, the connection is suspended until a job has moved the buffer to the file.
- * The library keeps the remaining bytes.  Otherwise it would continue with the next chunk in the
- * meantime.
+ * Add a piece of the body to the buffer.  If the buffer is full, the connection is suspended until
+ * a job has moved the buffer to the file.  The library keeps the remaining bytes.  Otherwise it
+ * would continue with the next chunk in the meantime.
  */
 static enum MHD_Result
 take_bytes(struct exchange *self, const char *bytes, size_t *length)
@@ -366,7 +372,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
         self->is_answered = true;
     }
-    /* The upload has failed, or is useless.  Only a form of a stranger has a body. */
+    /* The upload has failed, or is useless.  Before authentication, only a form has a body. */
     if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY))) {
         *length = 0;
         return MHD_YES;

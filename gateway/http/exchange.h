@@ -46,13 +46,13 @@ struct exchange {
     char *rest;
     const struct route *route;
     struct job job;
-    void (*run)(struct job *); /* the job of a stranger, if its turn comes in time */
+    void (*run)(struct job *); /* the job before authentication, if its turn comes in time */
     struct quick *quick;       /* a write under way, or NULL: loop.c */
     struct answer answer;
     size_t buffered;      /* bytes that count in the gateway's sum */
     uint64_t buffered_ms; /* arrival of the first of these bytes */
     bool drains;          /* after a refusal, read the body to its end before the answer */
-    bool needs_hash;      /* the next look checks a password hash */
+    bool needs_hash;      /* the next lookup checks a password hash */
     bool has_key_in_body; /* the protocol must look at the start of the body */
     bool is_anonymous;    /* admitted without a key */
     bool has_begun;       /* the headers are checked */
@@ -78,10 +78,10 @@ void exchange_end(void *gateway, struct MHD_Connection *, void **exchange,
     enum MHD_RequestTerminationCode);
 
 void exchange_drop(struct exchange *); /* one user less; the last user frees the exchange */
-/* After a quick write: sends the answer.  Without an answer, a job calls the handler. */
+/* Send the answer after a quick write.  Without an answer, let a job call the handler. */
 void exchange_resume(struct exchange *);
 /*
- * Calls `act` with a session in request->knarr, if the route needs a session.  False: no session is
+ * Call `act` with a session in request->knarr, if the route needs a session.  False: no session is
  * available, and the error is answered.
  */
 bool exchange_with_session(struct exchange *, void (*act)(void *context), void *context);
@@ -93,8 +93,8 @@ void audit_request(const struct exchange *); /* at the end of the request */
 /* ---- framing.c ---------------------------------------------------------------------------- */
 
 /*
- * The reason why the headers do not clearly tell the end of the request, or NULL.  `method` and
- * `version` must be the library's own pointers.
+ * Return the reason why the headers do not clearly tell the end of the request, or NULL.  `method`
+ * and `version` must be the library's own pointers.
  */
 const char *framing_problem(struct MHD_Connection *, const char *method, const char *version);
 /* The same for the line before a piece of the body.  `piece` must be the library's own pointer. */
@@ -107,12 +107,12 @@ uint64_t framing_length(struct MHD_Connection *); /* 0: no body, or unknown */
 
 void answer_init(struct answer *);
 void answer_fini(struct answer *);
-/* Moves the answer into a response of the library. */
+/* Move the answer into a response of the library. */
 struct MHD_Response *answer_response(struct answer *);
 
 /* ---- stream.c ------------------------------------------------------------------------------ */
 
-/* The job that made the answer also creates the first piece.  An error may replace the answer. */
+/* Create the first piece, in the job that made the answer.  An error may replace the answer. */
 void streamer_begin(struct exchange *);
 struct MHD_Response *streamer_response(struct streamer *take_streamer);
 void streamer_free(struct streamer *);

@@ -1,11 +1,11 @@
 /*
- * Finds the end of a request.  The gateway and a proxy in front of it must agree.  Otherwise a part
- * of one request can become the next request of another client.  So ambiguous requests are refused
- * (RFC 9112, sections 2.2, 5 and 6).
+ * framing - finds the end of a request.  The gateway and a proxy in front of it must agree.
+ * Otherwise a part of one request can become the next request of another client.  So ambiguous
+ * requests are refused (RFC 9112, sections 2.2, 5 and 6).
  *
  * Before version 1.0, libmicrohttpd hides some defects: the library appends a folded line to the
  * name of the header, and cuts a line at a NUL.  But the library parses in place, so the addresses
- * show the defects.  In a sound head, each name begins two bytes after the end of the previous
+ * show the defects.  In a valid head, each name begins two bytes after the end of the previous
  * value, and only an empty line follows the last value:
  *
  *     GET / HTTP/1.1..Host: a..Accept: b....
@@ -31,7 +31,7 @@ struct framing {
     const char *problem;
 };
 
-/* Letters, digits and some signs, so no space before the colon. */
+/* Return true for a valid name of a header: letters, digits and some signs, but no space. */
 static bool
 is_token(const char *name, size_t length)
 {
@@ -119,8 +119,8 @@ framing_is_chunked(struct MHD_Connection *connection)
 }
 
 /*
- * A piece follows the line with its chunk's size, or begins the library's buffer.  That buffer
- * follows the head, whose last two bytes have become NULs.
+ * Check the two bytes before the piece.  A piece follows the line with its chunk's size, or begins
+ * the library's buffer.  That buffer follows the head, whose last two bytes have become NULs.
  */
 const char *
 framing_chunk_problem(struct MHD_Connection *connection, const char *piece)

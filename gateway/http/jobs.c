@@ -100,7 +100,10 @@ jobs_add(struct jobs *self, struct job *job)
     pthread_cond_signal(&self->added);
 }
 
-/* The jobs wait in the order of their rounds.  A round has at most one job of each owner. */
+/*
+ * Put the job into its owner's next round.  The jobs wait in the order of their rounds.  A round
+ * has at most one job of each owner.
+ */
 bool
 jobs_add_fairly(struct jobs *self, struct job *job, uint64_t owner, size_t waiting_max)
 {

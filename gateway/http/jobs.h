@@ -22,8 +22,8 @@ struct job { /* part of a user's struct; may be added again as soon as `run` has
 struct jobs *jobs_new(size_t threads_max);
 void jobs_add(struct jobs *, struct job *);
 /*
- * The owners of the waiting jobs take turns.  False: `waiting_max` jobs of the owner wait already.
- * A pool gets all its jobs in the same way.
+ * Add a job.  The owners of the waiting jobs take turns.  False: `waiting_max` jobs of the owner
+ * wait already.  A pool gets all its jobs in the same way.
  */
 bool jobs_add_fairly(struct jobs *, struct job *, uint64_t owner, size_t waiting_max);
 

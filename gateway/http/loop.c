@@ -87,7 +87,10 @@ end_write(struct job *job)
     exchange_resume(exchange);
 }
 
-/* False: the loop continues to watch the write. */
+/*
+ * End an answered write, or hand a late write to a job.  False: the loop continues to watch the
+ * write.
+ */
 static bool
 poll_write(struct exchange *exchange, uint64_t now_ms)
 {
@@ -123,7 +126,7 @@ loop_current(void)
     return current_loop;
 }
 
-/* The library wakes only its own threads. */
+/* Resume the connection, and wake the loop.  The library wakes only its own threads. */
 void
 loop_resume(struct loop *self, struct MHD_Connection *connection)
 {
@@ -134,7 +137,10 @@ loop_resume(struct loop *self, struct MHD_Connection *connection)
         eventfd_write(self->wakeup, 1);
 }
 
-/* The limit also lets the library accept again after its connection limit, without an event. */
+/*
+ * Return the time that the loop may sleep.  The limit also lets the library accept again after its
+ * connection limit, without an event.
+ */
 static int
 sleep_ms(struct loop *self, int max_ms)
 {
@@ -180,7 +186,7 @@ run_thread(void *context)
         poll_writes(self);
         self->has_resumed = false;
         MHD_run(self->daemon);
-        poll_writes(self); /* the first look at new writes */
+        poll_writes(self); /* the first poll of new writes */
     }
     return NULL;
 }
@@ -196,7 +202,10 @@ log_library(void *context, const char *format, va_list args)
     LOG(DEBUG, "http_library", "text=%s", log_quote(text));
 }
 
-/* The library uses sendfile only if the program says that it ignores SIGPIPE. */
+/*
+ * Start the library and the thread.  The library uses sendfile only if the program says that it
+ * ignores SIGPIPE.
+ */
 struct loop *
 loop_start(struct gateway *gateway, int listener, unsigned connections_max)
 {

@@ -10,16 +10,16 @@ struct MHD_Connection;
 struct gateway;
 struct loop;
 
-/* NULL: errno has the reason.  The thread ends with the process. */
+/* Start a loop.  NULL: errno has the reason.  The thread ends with the process. */
 struct loop *loop_start(struct gateway *, int listener, unsigned connections_max);
 
-/* The loop of the calling HTTP thread. */
+/* Return the loop of the calling HTTP thread. */
 struct loop *loop_current(void);
 
-/* Resumes a suspended connection of the loop, from any thread. */
+/* Resume a suspended connection of the loop, from any thread. */
 void loop_resume(struct loop *, struct MHD_Connection *);
 
-/* Accepts no more connections.  The listener stays open. */
+/* Accept no more connections.  The listener stays open. */
 void loop_stop_accepting(struct loop *);
 
 #endif

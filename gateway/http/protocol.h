@@ -5,9 +5,9 @@
  * protocol - the steps of an exchange that differ between OpenViking's API and S3.
  *
  *     parse ─▶ admit ─▶ take* ─▶ the route's handler ─▶ finish ─▶ end
- *               ▲ └─ look
+ *               ▲ └─ lookup
  *
- * A gateway process speaks one protocol.  Only `look`, `take` and the handler run in jobs.
+ * A gateway process speaks one protocol.  Only `lookup`, `take` and the handler run in jobs.
  */
 
 #include "gateway/http/target.h"
@@ -16,19 +16,24 @@
 struct protocol {
     const char *(*parse)(struct target *, const char *raw); /* as target_parse() */
     /*
-     * The headers have arrived.  Sets the route and the identity, or answers.  False: call `look`,
-     * which may block, and then call `admit` again.
+     * Set the route and the identity from the headers, or answer.  False: call `lookup`, which may
+     * block, and then call `admit` again.
      */
     bool (*admit)(struct request *);
-    /* With has_key_in_body, `look` also gets the start of the body, before any byte is stored. */
+    /*
+     * Do the blocking part of `admit`.  With has_key_in_body, `lookup` also gets the start of the
+     * body, before any byte is stored.
+     */
     void (*lookup)(struct request *);
-    /* Gets a full buffer of the body, and may answer.  The remaining bytes go to the file.  Or NULL. */
+    /*
+     * Take a full buffer of the body, or answer.  The remaining bytes go to the file.  May be NULL.
+     */
     void (*take)(struct request *);
-    /* Answers with an error in the protocol's form.  NULL: OpenViking's JSON. */
+    /* Answer with an error in the protocol's form.  NULL: OpenViking's JSON. */
     void (*fail)(struct request *, enum cause, const char *message);
-    /* Adds the headers of every answer. */
+    /* Add the headers of every answer. */
     void (*finish)(struct request *);
-    /* Frees request->state, after the last job.  Or NULL. */
+    /* Free request->state, after the last job.  Or NULL. */
     void (*end)(struct request *);
     bool has_metrics; /* gateway/metrics/traffic.h counts the requests */
 };

@@ -4,8 +4,8 @@
 #include <string.h>
 
 /*
- * Reads the digits and moves *at behind them.  A number that is too large becomes UINT64_MAX.
- * False: no digits.
+ * Read the digits and move *at behind them.  A number that is too large becomes UINT64_MAX.  False:
+ * no digits.
  */
 static bool
 read_number(const char **at, uint64_t *number)

@@ -11,7 +11,10 @@
 
 enum range { RANGE_WHOLE, RANGE_PART, RANGE_OUTSIDE };
 
-/* `header` may be NULL.  RANGE_PART: bytes [*offset, *offset + *length) of `size`. */
+/*
+ * Parse the header.  `header` may be NULL.  RANGE_PART: bytes [*offset, *offset + *length) of
+ * `size`.
+ */
 enum range range_parse(const char *header, uint64_t size, uint64_t *offset, uint64_t *length);
 
 #endif

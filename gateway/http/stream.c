@@ -1,5 +1,5 @@
 /*
- * A feed sends content that is created piece by piece.
+ * stream - sends content that is created piece by piece.
  *
  *     job fills `next` ──▶ `ready` ──▶ the library copies, as fast as the client reads
  *
@@ -36,7 +36,7 @@ struct streamer {
     enum state state;  /* after the bytes in `next` */
     bool is_filling;   /* a job fills `next` */
     bool is_awaited;   /* the connection is suspended until the end of the job */
-    bool is_abandoned; /* not needed any more: the job frees the feed */
+    bool is_abandoned; /* not needed any more: the job frees the streamer */
 };
 
 #define STREAMER_OF(job_) ((struct streamer *) ((char *) (job_) -offsetof(struct streamer, job)))
@@ -149,7 +149,7 @@ streamer_begin(struct exchange *exchange)
 
 /* ---- taking, in an HTTP thread ----------------------------------------------------------- */
 
-/* The filled piece becomes ready, and a job fills the empty piece. */
+/* Make the filled piece ready, and let a job fill the empty piece. */
 static void
 swap_pieces(struct streamer *self)
 {
@@ -165,7 +165,7 @@ swap_pieces(struct streamer *self)
     jobs_add(self->exchange->request.gateway->jobs, &self->job);
 }
 
-/* 0: a job is needed. */
+/* Let a quick stream write into the library's buffer. 0: a job is needed. */
 static ssize_t
 take_quickly(struct streamer *self, char *into, size_t capacity)
 {

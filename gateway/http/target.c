@@ -19,7 +19,7 @@ digit_of(char c)
     return -1;
 }
 
-/* Decodes in place.  False: a broken escape, or a NUL. */
+/* Decode in place.  False: a broken escape, or a NUL. */
 static bool
 decode(char *text, bool plus_is_space)
 {
@@ -88,7 +88,9 @@ parse_query(struct target *self, char *query, bool plus_is_space)
     return NULL;
 }
 
-/* "http://host:port/path" is valid, too, and proxies use this form. */
+/*
+ * Skip the scheme and the host.  "http://host:port/path" is valid, too, and proxies use this form.
+ */
 static char *
 without_host(char *text)
 {
@@ -97,7 +99,7 @@ without_host(char *text)
     return host && strchr(host, '/') ? strchr(host, '/') : text;
 }
 
-/* The text has the target twice: decoded, and then as sent. */
+/* Split and decode the target.  The text has the target twice: decoded, and then as sent. */
 static const char *
 parse(struct target *self, const char *raw, bool is_literal)
 {

@@ -28,11 +28,11 @@ struct target {
     size_t count;
 };
 
-/* The problem with the target, or NULL.  Call target_fini() in either case. */
+/* Parse the target, and return its problem or NULL.  Call target_fini() in either case. */
 const char *target_parse(struct target *, const char *raw);
 /* The same for S3: the path may have any bytes except NUL, and `+` is always a plus. */
 const char *target_parse_literal(struct target *, const char *raw);
-/* Decodes %HH in place.  False: a broken escape, or a NUL. */
+/* Decode %HH in place.  False: a broken escape, or a NUL. */
 bool target_decode(char *text);
 void target_fini(struct target *);
 

@@ -23,7 +23,7 @@ exposition_metric(struct bytes *out, const char *name, const char *type, const c
         add(out, parts[i]);
 }
 
-/* Names may contain any bytes, but the format is UTF-8. */
+/* Add a label's value in quotes.  Names may contain any bytes, but the format is UTF-8. */
 static void
 add_quoted(struct bytes *out, const char *value)
 {

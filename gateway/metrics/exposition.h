@@ -10,9 +10,11 @@
 
 #include "base/bytes.h"
 
-/* The description of a metric, before its samples. */
+/* Add the description of a metric, before its samples. */
 void exposition_metric(struct bytes *, const char *name, const char *type, const char *help);
-/* Pairs of a label and a value, then NULL.  Values may contain any bytes. */
+/*
+ * Add a sample.  Pairs of a label and its value follow, then NULL.  Values may contain any bytes.
+ */
 void exposition_sample(struct bytes *, const char *name, double value, ...)
     __attribute__((sentinel));
 

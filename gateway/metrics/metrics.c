@@ -1,5 +1,5 @@
 /*
- * GET /metrics, for Prometheus: the state of the backups, and of the gateway.
+ * metrics - GET /metrics, for Prometheus: the state of the backups, and of the gateway.
  *
  * While the server does not answer, its metrics are left out, and openviking_service_readiness is
  * 0.
@@ -38,7 +38,7 @@ static const struct {
     { "knarr_backup_versions_bytes", "gauge", OF(versions_bytes), 1, "backup",
         "Size of the versions that keep_days keeps." },
     { "knarr_backup_quarantined_paths", "gauge", OF(quarantined), 1, "backup",
-        "Paths that rest after too many failures." },
+        "Paths in quarantine after too many failures." },
     { "knarr_backup_dead_paths", "gauge", OF(dead), 1, "backup", "Paths that the backup refuses." },
     { "knarr_backup_held_files", "gauge", OF(held), 1, "backup",
         "Files that the primary never had: knarr prune lists them." },
@@ -172,7 +172,7 @@ print_states(struct bytes *out, const struct monitor_view *view)
         }
 }
 
-/* Prints the problems or the notes. A sentence has changing numbers, and so is no label. */
+/* Print the problems or the notes.  A sentence has changing numbers, and so is no label. */
 static void
 print_items(struct bytes *out, const struct health *health, bool of_problems)
 {
@@ -203,7 +203,7 @@ static void
 print_findings(struct bytes *out, const struct monitor_view *view)
 {
     static const char *const metrics[][2] = {
-        { "knarr_place_well", "0: a problem has this location as its subject." },
+        { "knarr_place_well", "0: a problem has this place as its subject." },
         { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
         { "knarr_place_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
@@ -236,7 +236,7 @@ print_reads(struct bytes *out, const struct monitor_view *view)
         for (size_t r = 0; r < sizeof reads / sizeof *reads; r++)
             exposition_sample(out, by_backup, number_at(&view->backups[b]->status, reads[r].at),
                 "backup", view->backups[b]->status.backup, "result", reads[r].result, NULL);
-    exposition_metric(out, by_source, "counter", "Reads, by the location that has answered.");
+    exposition_metric(out, by_source, "counter", "Reads, by the place that has answered.");
     exposition_sample(out, by_source, (double) primary_status->cache, "source", "cache", NULL);
     exposition_sample(out, by_source, (double) primary_status->backup, "source", "backup", NULL);
     exposition_sample(out, by_source, (double) primary_status->primary, "source", "primary", NULL);

@@ -12,7 +12,10 @@
 
 enum { START_FIELD = 22, RESIDENT_FIELD = 24 }; /* proc(5), stat */
 
-/* The rest of the line, from field `wanted` on.  Field 2 is the name, which may contain spaces. */
+/*
+ * Return the rest of the line, from field `wanted` on.  Field 2 is the name, which may contain
+ * spaces.
+ */
 static const char *
 field(const char *stat, int wanted)
 {

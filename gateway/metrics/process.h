@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 
-/* The usual metrics of a process, for the gateway. */
+/* Print the usual metrics of a process, for the gateway. */
 void process_print(struct bytes *);
 
 #endif

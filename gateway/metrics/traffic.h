@@ -11,12 +11,12 @@
 #include "base/bytes.h"
 #include "gateway/routes.h"
 
-/* Call after the headers have arrived.  The route may be NULL. */
+/* Count the start of a request.  Call after the headers have arrived.  The route may be NULL. */
 void traffic_begin(const struct route *);
-/* status 0: the client left before the answer. */
+/* Count the end of a request.  Status 0: the client left before the answer. */
 void traffic_end(const struct route *, int status, uint64_t took_ns);
 
-/* As metrics for Prometheus. */
+/* Print the counts as metrics for Prometheus. */
 void traffic_print(struct bytes *);
 
 #endif

@@ -139,7 +139,10 @@ find_or_add_backup(struct monitor *self, const char *backup)
     return self->backups[self->view.count++];
 }
 
-/* A new backup lacks only old files, which counts as no lag. */
+/*
+ * Store a backup's status, and add a sample.  A new backup lacks only old files, which counts as no
+ * lag.
+ */
 static void
 record_status(struct monitor *self, struct knarr_backup_status *take_status)
 {
@@ -157,7 +160,7 @@ record_status(struct monitor *self, struct knarr_backup_status *take_status)
     samples_add(&backup->samples, &sample);
 }
 
-/* Asks the server for all parts of the answer. The result tells of the first failure. */
+/* Ask the server for all parts of the answer.  The result tells of the first failure. */
 static void
 ask_server(const struct monitor *self, struct knarr *knarr, struct server_state *answer,
     struct knarr_result *result)

@@ -4,7 +4,7 @@
 /*
  * monitor - the state of the backups, now and during the last hour.
  *
- *     knarrd ◀──STATUS── watch ──▶ /metrics, /ready, /api/v1/observer and the page
+ *     knarrd ◀──STATUS── monitor ──▶ /metrics, /ready, /api/v1/observer and the page
  *
  * One thread asks the server every two seconds, and requests read the last answer.  So no request
  * waits for a server that hangs, and a hundred open pages cost the server as much as one page.
@@ -35,23 +35,25 @@ struct monitor_view {
     struct health health;   /* the verdict, also if the server is not up */
     struct health redacted; /* the same, without the names of files */
     struct knarr_primary_status primary_status;
-    struct counters counters; /* empty if the server has not told them */
+    struct counters counters; /* empty if the server has sent none */
     const struct space *primary;
     struct monitored_backup *const *backups; /* from the last answer, if the server is not up */
     size_t count;
 };
 
-/* The thread ends with the process. */
+/* Start the monitor.  The thread ends with the process. */
 struct monitor *monitor_start(const struct conf *, const struct knarr_identity *, struct jobs *);
 
-/* Locks the last answer until watch_close(): do not block before that call. */
+/* Lock the last answer until monitor_unlock(): do not block before that call. */
 const struct monitor_view *monitor_lock(struct monitor *);
 void monitor_unlock(struct monitor *);
 
-/* The verdict for a user. Only the operator sees the names of all accounts. */
+/* Return the verdict for a user.  Only the operator sees the names of all accounts. */
 const struct health *monitor_health(const struct monitor_view *, bool is_operator);
 
-/* True if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup. */
+/*
+ * Return true if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup.
+ */
 bool monitor_is_late(struct monitor *, char reason[REPORT_TEXT_BYTES]);
 
 #endif

@@ -22,7 +22,7 @@ add_place(void *report, const char *place, bool is_running, uint64_t files, cons
             "unseen", text_json(unseen)));
 }
 
-/* A refused scan leaves no report. */
+/* Begin or poll the scan, and store its report.  A refused scan leaves no report. */
 static void
 send_step(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
 {

@@ -4,7 +4,7 @@
 /*
  * page_scan - POST /api/v1/system/backend/scan: `knarr verify` for the page.
  *
- * The server ends a scan whose client stops asking.  So the thread of the watch asks, and the scan
+ * The server ends a scan whose client stops asking.  So the monitor's thread asks, and the scan
  * goes on when the page is closed.
  */
 
@@ -14,7 +14,10 @@
 
 void page_scan_poll(struct knarr *);
 
-/* The progress or the result of this gateway's last scan; or null.  Never waits for the server. */
+/*
+ * Return the progress or the result of this gateway's last scan; or null.  Never waits for the
+ * server.
+ */
 json_t *page_scan_json(void);
 
 #endif

@@ -24,7 +24,8 @@ has_larger_backlog(const struct sample *one, const struct sample *other)
 }
 
 /*
- * The remaining time, at the speed since the largest backlog.  Bytes are more exact than changes.
+ * Return the remaining time, at the speed since the largest backlog.  Bytes are more exact than
+ * changes.
  */
 static double
 remaining_seconds(const struct sample *peak, const struct sample *now, double seconds)

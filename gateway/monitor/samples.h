@@ -11,7 +11,7 @@
 enum {
     SAMPLE_MS = 2000,
     SAMPLE_COUNT = 3600 * 1000 / SAMPLE_MS,
-    RATE_SAMPLES = 60 * 1000 / SAMPLE_MS, /* for the pace: the last minute */
+    RATE_SAMPLES = 60 * 1000 / SAMPLE_MS, /* for the rate: the last minute */
 };
 
 struct sample {
@@ -22,7 +22,7 @@ struct sample {
 
 struct samples { /* a ring */
     struct sample at[SAMPLE_COUNT];
-    size_t count; /* number of all points so far */
+    size_t count; /* number of all samples so far */
 };
 
 struct rate {
@@ -32,7 +32,7 @@ struct rate {
 };
 
 void samples_add(struct samples *, const struct sample *);
-/* 0 is the newest point.  NULL: no such old point. */
+/* Return an earlier sample, or NULL.  Step 0 is the newest sample. */
 const struct sample *samples_back(const struct samples *, size_t steps);
 
 struct rate samples_rate(const struct samples *);

@@ -5,7 +5,10 @@
 
 #include <fcntl.h>
 
-/* Asks at the marker: at an empty mount point, the numbers would come from another disk. */
+/*
+ * Measure the file system of the marker.  At an empty mount point, the numbers would come from
+ * another disk.
+ */
 static void
 measure(struct job *job)
 {

@@ -20,7 +20,7 @@ struct space {
 };
 
 void space_init(struct space *, const struct conf_backend *);
-/* Starts a job that updates the numbers.  While a disk hangs, total_bytes is 0. */
+/* Start a job that updates the numbers.  While a disk hangs, total_bytes is 0. */
 void space_refresh(struct space *, struct jobs *);
 
 #endif

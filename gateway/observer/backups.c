@@ -1,6 +1,6 @@
 /*
- * /api/v1/observer/backups, history, failures and findings: the state of the backups, for programs
- * and for the web page.
+ * backups - /api/v1/observer/backups, history, failures and findings: the state of the backups, for
+ * programs and for the web page.
  */
 
 #include "gateway/answer.h"
@@ -13,7 +13,7 @@
 #include <string.h>
 
 enum {
-    HISTORY_STEP = 5, /* points in one step: 10 s */
+    HISTORY_STEP = 5, /* samples in one step: 10 s */
     FAILURES_MAX = 100,
     FINDINGS_MAX = 10000,  /* with the findings of other users */
     EXAMINED_MAX = 200000, /* the server also lists files without a failure */
@@ -48,7 +48,10 @@ counts_json(const struct knarr_backup_status *status)
         (json_int_t) status->left_out);
 }
 
-/* The address of a bucket may have a password before an '@'. */
+/*
+ * Return the address of a place, without credentials.  The address of a bucket may have a password
+ * before an '@'.
+ */
 static json_t *
 address_json(const struct conf_backend *backend)
 {
@@ -57,7 +60,10 @@ address_json(const struct conf_backend *backend)
     return text_json(at && strstr(place, "://") ? at + 1 : strchr(place, '/') ? place : "");
 }
 
-/* The oldest change may belong to any account, so only the role root sees URI and reason. */
+/*
+ * Describe a backup.  The oldest change may belong to any account, so only the role root sees URI
+ * and reason.
+ */
 static json_t *
 backup_json(const struct monitored_backup *backup, const struct health *health, enum role role)
 {
@@ -84,7 +90,7 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
     return json;
 }
 
-/* The verdict, as in `knarr status --check --json`. */
+/* Return the verdict, as in `knarr status --check --json`. */
 static json_t *
 health_json(const struct health *health)
 {
@@ -102,14 +108,14 @@ health_json(const struct health *health)
         (json_int_t) health->backups, "pending", (json_int_t) health->pending, "items", items);
 }
 
-/* True if a backup may be complete without some files. */
+/* Return true if a backup may be complete without some files. */
 static bool
 has_rules(const struct conf *conf)
 {
     return conf->has_redirects || conf->has_excludes;
 }
 
-/* Facts about the machine and about all accounts. */
+/* Return facts about the machine and about all accounts. */
 static json_t *
 admin_json(const struct conf *conf, const struct monitor_view *view)
 {
@@ -154,7 +160,10 @@ observer_backups(struct request *request)
 
 /* ---- the last hour ----------------------------------------------------------------------- */
 
-/* Steps begin at fixed points, so the chart does not flicker between two answers. */
+/*
+ * Return the lag and the copied changes of each step.  Steps begin at fixed samples, so the chart
+ * does not flicker between two answers.
+ */
 static json_t *
 history_of(const struct samples *samples)
 {
@@ -221,7 +230,10 @@ observer_failures(struct request *request)
     answer_outcome(request, &result, "viking://", self.list);
 }
 
-/* The server lists the findings of all accounts.  Only the path tells the account. */
+/*
+ * Add a finding if the user may see the file.  The server lists the findings of all accounts.  Only
+ * the path tells the account.
+ */
 static bool
 add_finding(void *context, const struct knarr_finding *finding)
 {

@@ -1,5 +1,5 @@
 /*
- * /api/v1/observer/buckets: the address of the S3 API and the buckets of the account.
+ * buckets - /api/v1/observer/buckets: the address of the S3 API and the buckets of the account.
  *
  *     {"endpoint": "http://127.0.0.1:9000", "buckets": [{"name": ..., "uri": ...}, ...]}
  *

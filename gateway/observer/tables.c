@@ -1,5 +1,5 @@
 /*
- * /api/v1/observer/system, queue, filesystem and lock: the data for `ov status`.
+ * tables - /api/v1/observer/system, queue, filesystem and lock: the data for `ov status`.
  *
  * `ov` reads numbers from the text of the component "queue": from the row TOTAL of a table, below
  * three headings.

@@ -1,5 +1,5 @@
 /*
- * /api/v1/pack/export and backup: a package is created while it is sent.
+ * export - /api/v1/pack/export and backup: a package is created while it is sent.
  *
  *     list of files ─▶ bytes of each file ─▶ ZIP archive ─▶ client
  *                              └──hashes──▶ manifest: the archive's last member
@@ -94,7 +94,10 @@ add_child(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* Mode, time and URI: "0644 1577934245000000000 viking://resources/a.md" and a NUL. */
+/*
+ * Add a record to the list, with mode, time and URI: "0644 1577934245000000000
+ * viking://resources/a.md" and a NUL.
+ */
 static bool
 add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_ns)
 {
@@ -113,7 +116,10 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
     return store(self, &self->list);
 }
 
-/* An import refuses the whole package for one name that the server cannot put back. */
+/*
+ * Check that an import would accept the name.  An import refuses the whole package for one name
+ * that the server cannot put back.
+ */
 static bool
 is_importable(struct export *self, const struct request *request, const char *uri)
 {
@@ -149,7 +155,7 @@ list_children(struct export *self, struct request *request, const struct childre
     return true;
 }
 
-/* The length of a path limits the depth of the recursion. */
+/* Add the records of a tree.  The length of a path limits the depth of the recursion. */
 static bool
 list_tree(struct export *self, struct request *request, const char *directory)
 {
@@ -219,7 +225,7 @@ end_file(struct export *self)
     self->has_files = true;
 }
 
-/* Reads the next piece of a file.  With the first piece, the file's member begins. */
+/* Read the next piece of a file.  With the first piece, the file's member begins. */
 static bool
 read_file(struct export *self, struct request *request)
 {
@@ -256,7 +262,7 @@ read_file(struct export *self, struct request *request)
     return got;
 }
 
-/* False: the spool has failed.  At the end of the list, the next stage begins. */
+/* Begin the next entry of the list, or the next phase.  False: the spool has failed. */
 static bool
 next_record(struct export *self)
 {
@@ -340,7 +346,7 @@ begin_manifest(struct export *self)
     bytes_free(&text);
 }
 
-/* False: the spool has failed.  At the end of the manifest, the next stage begins. */
+/* Add the next piece of the manifest, or begin the next phase.  False: the spool has failed. */
 static bool
 add_manifest(struct export *self)
 {
@@ -417,7 +423,7 @@ export_free(void *context)
     free(self);
 }
 
-/* `base` ends with a slash. */
+/* Begin a package with its root.  `base` ends with a slash. */
 static struct export *
 export_new(const struct request *request, char *take_base, char *take_name)
 {
@@ -457,7 +463,7 @@ answer_export(struct request *request, struct export *take_export, bool is_liste
 
 /* ---- the two routes ---------------------------------------------------------------------- */
 
-/* False: the error is answered. */
+/* Refuse `include_vectors`.  False: the error is answered. */
 static bool
 wants_no_vectors(struct request *request)
 {

@@ -1,5 +1,5 @@
 /*
- * /api/v1/resources/temp_upload, then /api/v1/pack/import or restore.
+ * import - /api/v1/resources/temp_upload, then /api/v1/pack/import or restore.
  *
  * Both routes check the whole package before the first write.  An import creates a new tree beside
  * the target, and renames the tree when it is complete (gateway/server/staging.h).  A restore adds
@@ -81,7 +81,7 @@ is_scope(const char *uri)
     return uri[scope_length(uri)] == '\0';
 }
 
-/* The problem with the target, or NULL. */
+/* Return the problem with the target, or NULL. */
 static const char *
 target_problem(const struct import *self)
 {
@@ -99,7 +99,7 @@ target_problem(const struct import *self)
     return NULL;
 }
 
-/* The URI of a path of the package. The caller frees the result. */
+/* Return the URI of a path of the package.  The caller frees the result. */
 static char *
 uri_below(const char *root, const char *path)
 {
@@ -110,7 +110,7 @@ uri_below(const char *root, const char *path)
     return uri;
 }
 
-/* Checks all names before the first write, because the server refuses some names. */
+/* Check all names before the first write, because the server refuses some names. */
 static enum outcome
 check_names(const struct import *self, struct report *report)
 {
@@ -157,7 +157,7 @@ put_file(struct import *self, size_t i, const char *uri, const struct knarr_writ
     return self->result.outcome;
 }
 
-/* Creates an entry at a free name. */
+/* Create an entry at a free name. */
 static enum knarr_outcome
 make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
 {
@@ -174,7 +174,7 @@ make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
     return put_file(self, i, uri, &options);
 }
 
-/* The root is the first entry. */
+/* Create all entries below `root`.  The root is the first entry. */
 static enum knarr_outcome
 make_tree(struct import *self, const char *root)
 {
@@ -209,7 +209,7 @@ import_tree(struct import *self)
 
 /* ---- an existing tree -------------------------------------------------------------------- */
 
-/* Replaces a file by a directory, or a directory by a file. */
+/* Replace a file by a directory, or a directory by a file. */
 static enum knarr_outcome
 replace_other_kind(struct import *self, size_t i, const char *uri)
 {
@@ -280,7 +280,7 @@ free_bytes_of(const struct conf *conf)
 
 #define MEMBERS "temp_file_id on_conflict vector_mode"
 
-/* False: the error is answered. */
+/* Read the parameters that both routes share.  False: the error is answered. */
 static bool
 read_parameters(struct import *self)
 {
@@ -298,7 +298,7 @@ read_parameters(struct import *self)
     return false;
 }
 
-/* False: the error is answered. */
+/* Find and check the uploaded package.  False: the error is answered. */
 static bool
 open_package(struct import *self, bool is_restore)
 {
@@ -326,8 +326,8 @@ open_package(struct import *self, bool is_restore)
 }
 
 /*
- * False: the request is answered.  An existing target is an error, or stays with on_conflict
- * `skip`.
+ * Check the names and the target.  False: the request is answered.  An existing target is an error,
+ * or stays with on_conflict `skip`.
  */
 static bool
 may_begin(struct import *self)

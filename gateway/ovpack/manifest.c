@@ -90,7 +90,10 @@ ovpack_content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_
 
 /* ---- one entry --------------------------------------------------------------------------- */
 
-/* Also refuses names that are valid here, but not on the next system that may read the package. */
+/*
+ * Return the problem with a path, or NULL.  A name may be valid here, but not on the next system
+ * that reads the package.
+ */
 static const char *
 path_problem(const char *path)
 {
@@ -165,7 +168,10 @@ has_directory(const struct ovpack_manifest *self, const char *path, size_t lengt
     return found && found->is_directory;
 }
 
-/* A backup does not include the files of agents. */
+/*
+ * Return true if a backup package may have the path.  A backup does not include the files of
+ * agents.
+ */
 static bool
 is_of_backup(const char *path)
 {
@@ -216,7 +222,7 @@ parse_entries(struct ovpack_manifest *self, const json_t *json, struct report *r
     for (self->count = 0; self->count < count; self->count++)
         if (parse_entry(&self->entries[self->count], json_array_get(entries, self->count),
                 report) != DONE) {
-            self->count++; /* manifest_fini() frees its path */
+            self->count++; /* ovpack_manifest_fini() frees its path */
             return REFUSED;
         }
     qsort(self->entries, count, sizeof *self->entries, compare);

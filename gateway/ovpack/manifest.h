@@ -54,20 +54,23 @@ struct ovpack_manifest {
     char records_sha256[SHA256_TEXT], vectors_sha256[SHA256_TEXT]; /* "": no such member */
 };
 
-/* REFUSED: the manifest is wrong.  Call manifest_fini() in any case. */
+/*
+ * Parse and check a manifest.  REFUSED: the manifest is wrong.  Call ovpack_manifest_fini() in any
+ * case.
+ */
 enum outcome ovpack_manifest_parse(struct ovpack_manifest *, struct view text, struct report *);
 void ovpack_manifest_fini(struct ovpack_manifest *);
 
 /* ---- hashes and text, also for writing -------------------------------------------------- */
 
-/* A JSON string with as few escapes as possible. */
+/* Add a JSON string with as few escapes as possible. */
 void ovpack_add_text(struct bytes *, const char *text);
 
 EVP_MD_CTX *sha256_new(void);
 void sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT]);
 bool sha256_is_text(const char *); /* as sha256_finish() writes a hash */
 
-/* content_sha256: begin with sha256_new(), end with content_finish(). */
+/* Compute content_sha256: begin with sha256_new(), end with ovpack_content_finish(). */
 void ovpack_content_add(EVP_MD_CTX *, const struct ovpack_entry *file, bool is_first);
 void ovpack_content_finish(EVP_MD_CTX *take_context, bool is_empty, char text[SHA256_TEXT]);
 

@@ -25,7 +25,7 @@ form_delimiter(const char *type, char delimiter[DELIMITER_BYTES])
     return true;
 }
 
-/* Finds the text at or after `from`.  False: the text is missing. */
+/* Find the text at or after `from`.  False: the text is missing. */
 static bool
 search(const struct upload *upload, uint64_t from, const char *text, uint64_t *found)
 {

@@ -176,7 +176,7 @@ read_names(const struct package *self, uint64_t length, struct names *names, str
 }
 
 /*
- * Returns the index of the member "proj/TEXT", and marks the member as used.  UINT64_MAX: no such
+ * Return the index of the member "proj/TEXT", and mark the member as used.  UINT64_MAX: no such
  * member.
  */
 static uint64_t

@@ -25,8 +25,9 @@ struct package {
 };
 
 /*
- * `room`: the largest size of all files together.  `max_ratio`: the limit of the unpacked size, as a
- * multiple of `length`.  The upload must stay unchanged until package_close().
+ * Open and check a package.  `free_bytes`: the largest size of all files together.  `max_ratio`:
+ * the limit of the unpacked size, as a multiple of `length`.  The upload must stay unchanged until
+ * package_close().
  */
 enum outcome package_open(struct package *, const struct upload *, uint64_t offset, uint64_t length,
     uint64_t free_bytes, uint64_t max_ratio, struct report *);

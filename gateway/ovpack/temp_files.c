@@ -58,7 +58,9 @@ belongs_to(const struct file *file, const char *account, const char *user)
     return strcmp(file->account, account) == 0 && strcmp(file->user, user) == 0;
 }
 
-/* The number of files of the same user, including a new file of `who`.  No slot may be free. */
+/*
+ * Return the number of files of the same user, including a new file of `who`.  No slot may be free.
+ */
 static size_t
 share_of(const struct temp_files *self, const struct file *file, const struct identity *who)
 {
@@ -69,7 +71,7 @@ share_of(const struct temp_files *self, const struct file *file, const struct id
     return count;
 }
 
-/* A free slot, or else the slot of the oldest file of the user with the most files. */
+/* Return a free slot.  If necessary, drop the oldest file of the user with the most files. */
 static struct file *
 take_slot(struct temp_files *self, const struct identity *who)
 {

@@ -17,12 +17,15 @@ struct temp_files;
 struct temp_files *temp_files_new(void);
 
 /*
- * Keeps a part of an upload, and takes over its file.  upload_store() must have moved the whole
- * upload to the file.
+ * Keep a part of an upload, and take over its file. upload_store() must have moved the whole upload
+ * to the file.
  */
 void temp_files_add(struct temp_files *, struct upload *take_upload, uint64_t offset,
     uint64_t length, const struct identity *who, char id[TEMP_FILE_ID_BYTES]);
-/* False: no such file, or not any more.  The caller must upload_fini() the upload. */
+/*
+ * Open a file of the account.  False: no such file, or not any more.  The caller must upload_fini()
+ * the upload.
+ */
 bool temp_files_find(struct temp_files *, const char *id, const char *account, struct upload *,
     uint64_t *offset, uint64_t *length);
 void temp_files_drop(struct temp_files *, const char *id);

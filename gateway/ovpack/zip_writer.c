@@ -59,7 +59,7 @@ add64(struct bytes *into, uint64_t number)
     add_number(into, number, 8);
 }
 
-/* A number above the limit is in an extra field. */
+/* Cap a number.  A number above the limit is in an extra field. */
 static uint64_t
 capped(uint64_t number, uint64_t limit)
 {
@@ -89,7 +89,7 @@ zip_writer_fini(struct zip_writer *self)
 
 /* ---- members ----------------------------------------------------------------------------- */
 
-/* Both headers share these fields, from the version to the length of the name. */
+/* Add the fields that both headers share, from the version to the length of the name. */
 static void
 add_common(const struct zip_writer *self, struct bytes *into, bool is_directory, uint64_t size,
     uint64_t packed)

@@ -39,11 +39,11 @@ void zip_writer_init(struct zip_writer *, const char *spools);
 void zip_writer_fini(struct zip_writer *);
 
 void zip_add_directory(struct zip_writer *, const char *name, uint32_t mode);
-/* `size` is an estimate: below 3 GiB, the real size must not reach 4 GiB. */
+/* Begin a member.  `size` is an estimate: below 3 GiB, the real size must not reach 4 GiB. */
 void zip_begin_file(struct zip_writer *, const char *name, uint32_t mode, uint64_t size);
 void zip_add_bytes(struct zip_writer *, const void *bytes, size_t length);
 void zip_end_file(struct zip_writer *);
-/* Writes the next part of the archive's directory.  False: the archive is complete. */
+/* Write the next part of the archive's directory.  False: the archive is complete. */
 bool zip_finish(struct zip_writer *);
 
 #endif

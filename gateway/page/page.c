@@ -1,5 +1,5 @@
 /*
- * GET / and /page/...: the web page.
+ * page - GET / and /page/...: the web page.
  *
  * The files of the page are part of the program.  CMakeLists.txt lists the files, so any change
  * builds page.c again.

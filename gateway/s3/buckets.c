@@ -1,5 +1,5 @@
 /*
- * The operations on buckets, and the features that have only one state.
+ * buckets - the operations on buckets, and the features that have only one state.
  */
 
 #include "base/names/object.h"
@@ -35,7 +35,10 @@ add_bucket(struct bucket_list *all, const char *name, uint64_t time_ns)
     all->at[all->count++] = (struct listed_bucket){ view_dup(view_of(name)), time_ns };
 }
 
-/* A directory has no time of its creation, so the time of its last change stands for it. */
+/*
+ * Add a bucket.  A directory has no time of creation, so the list shows the time of the last
+ * change.
+ */
 static bool
 on_bucket(void *context, const struct knarr_entry *entry)
 {
@@ -96,7 +99,10 @@ list_buckets(struct call *call)
 
 /* ---- a bucket --------------------------------------------------------------------------------- */
 
-/* The body may name a region, which has no effect.  rclone creates its bucket before every copy. */
+/*
+ * Create the bucket, or accept an existing bucket.  The body may name a region, which has no
+ * effect. rclone creates its bucket before every copy.
+ */
 bool
 create_bucket(struct call *call)
 {
@@ -135,7 +141,7 @@ on_first(void *context, const struct knarr_entry *entry)
 }
 
 /*
- * Removes the bucket and the directories in it, from the bottom.  The server removes only empty
+ * Remove the bucket and the directories in it, from the bottom.  The server removes only empty
  * directories, so an object that arrives meanwhile stays.
  */
 static bool
@@ -214,7 +220,7 @@ get_constant(struct call *call)
     return reply_constant(call, rows[i][1], rows[i][2]);
 }
 
-/* Every policy that knarr accepts is public. */
+/* Reply whether the bucket is public.  Every policy that knarr accepts is public. */
 bool
 get_policy_status(struct call *call)
 {

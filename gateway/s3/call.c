@@ -100,7 +100,10 @@ replace_controls(char *text)
         *text = (unsigned char) *text < ' ' ? ' ' : *text;
 }
 
-/* libmicrohttpd drops a header with an empty value or a tab.  Clients ignore a blank at the end. */
+/*
+ * Add a header, with blanks for control characters. libmicrohttpd drops a header with an empty
+ * value or a tab.  Clients ignore a blank at the end.
+ */
 void
 reply_header(struct call *self, const char *name, struct view value)
 {
@@ -132,7 +135,10 @@ reply_etag(struct call *self, const char *etag)
     reply_header(self, "ETag", view_of(quoted));
 }
 
-/* True if the change has the worst receipt so far.  The caller then fills `copies`. */
+/*
+ * Record a change.  Return true if the change has the worst receipt so far: the caller then fills
+ * `copies`.
+ */
 static bool
 note_change(struct reply *self, uint64_t seq, uint64_t acked)
 {

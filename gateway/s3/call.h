@@ -94,7 +94,7 @@ struct destination {
     struct knarr_write_options options;
 };
 
-/* The checks of put_object() or upload_part() that need no body. */
+/* Run the checks of put_object() or upload_part() that need no body. */
 bool object_destination(struct call *, struct destination *);
 bool part_destination(struct call *, struct destination *);
 
@@ -112,7 +112,10 @@ call_header(const struct call *call, const char *name)
     return head_header(&call->head, name);
 }
 
-/* An add-only key has the condition that the object does not exist. */
+/*
+ * Return true if the change is conditional.  An add-only key has the condition that the object does
+ * not exist.
+ */
 static inline bool
 call_has_condition(const struct call *call)
 {
@@ -122,15 +125,17 @@ call_has_condition(const struct call *call)
 
 bool call_refuse_add_only(struct call *); /* returns false */
 
-/* "" without the parameter. */
+/* Return a parameter of the query, or "". */
 const char *call_query(const struct call *, const char *name);
-/* Keeps *number without the parameter, and lowers the value to `most`. */
+/* Read a number from the query, and cap it at `max`.  Without the parameter, *number stays. */
 bool call_number(struct call *, const char *name, uint64_t max, uint64_t *number);
-/* Calls `element` as xml_read() does, for the body. */
+/* Call `element` as xml_read() does, for the body. */
 bool call_read_xml(struct call *, void (*element)(void *context, const char *path, char *text),
     void *context);
 
-/* Checks the name and the right of the key, but not the existence.  Call root_fini() in any case. */
+/*
+ * Check the name and the right of the key, but not the existence.  Call bucket_root_fini() in any case.
+ */
 bool bucket_root_init(struct call *, struct bucket_root *, struct view name);
 void bucket_root_fini(struct bucket_root *);
 bool bucket_exists(struct call *, const struct bucket_root *); /* false: a refusal */
@@ -150,20 +155,23 @@ result_is(const struct knarr_result *result, enum cause cause)
     return strcmp(result->cause, cause_name(cause)) == 0;
 }
 
-/* A client with only a link or a form, or with no signature, learns nothing about the backups. */
+/*
+ * Return true if the answer must not name backups.  A client with only a link or a form, or with no
+ * signature, learns nothing about the backups.
+ */
 bool call_hides_backups(const struct call *);
-/* A refusal with a sentence of the server, which may name backups. */
+/* Refuse the call with the server's message, or only with the cause if the call hides backups. */
 void call_fail(struct call *, enum cause, const char *message);
-/* True after KNARR_DONE, else a refusal.  Clears the result. */
+/* Return true after KNARR_DONE, else set a refusal.  Clear the result. */
 bool call_succeeded(struct call *, struct knarr_result *);
 /* The same for the change that the client asked for.  The reply gets the receipt. */
 bool call_changed(struct call *, struct knarr_result *);
 
 /* ---- reply.c ------------------------------------------------------------------------------- */
 
-/* Turns the reply or the refusal into the answer of the request. */
+/* Turn the reply or the refusal into the answer of the request. */
 void call_answer(struct call *);
-/* Runs an operation with TAKES_LONG in another job, and answers. */
+/* Run an operation with TAKES_LONG in another job, and answer. */
 void call_run_long(struct call *);
 
 #endif

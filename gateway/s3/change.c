@@ -1,5 +1,5 @@
 /*
- * PutObject, PostObject, DeleteObject and DeleteObjects.
+ * change - PutObject, PostObject, DeleteObject and DeleteObjects.
  */
 
 #include "base/names/percent.h"
@@ -16,12 +16,15 @@
 
 enum {
     REMOVALS_MAX = 1000,
-    KEYS_PER_REMOVER = 8, /* that are worth another lane */
+    KEYS_PER_REMOVER = 8, /* that are worth another thread */
     REMOVERS_MAX = 16,    /* of a call */
-    HELPERS_MAX = 48,     /* lanes with a thread and a session of their own, in all calls */
+    HELPERS_MAX = 48,     /* removers with their own thread and session, in all calls */
 };
 
-/* Without an answer, a job deals with the names that are in the way. */
+/*
+ * Answer a quick PutObject.  After a conflict between a file and a directory, leave the call to a
+ * job.
+ */
 static void
 end_quick_put(struct request *request, const char *uri, struct knarr_result *result)
 {
@@ -37,7 +40,7 @@ end_quick_put(struct request *request, const char *uri, struct knarr_result *res
     call_answer(call);
 }
 
-/* In the HTTP thread. */
+/* Begin a simple PutObject in the HTTP thread, if possible. */
 static void
 put_quickly(struct call *call)
 {
@@ -184,8 +187,8 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
 }
 
 /*
- * A lane removes a stretch of the keys, as a client of its own would.  The journal makes the removals
- * of all lanes durable with one sync.
+ * A remover removes a stretch of the keys, as a client of its own would.  The journal makes the
+ * removals of all removers durable with one sync.
  */
 struct remover {
     struct call call; /* a copy, with its own session, reply and refusal */
@@ -203,7 +206,7 @@ remover_run(void *context)
         remove_one(&self->call, self->removals->at[i], self->removals->is_quiet);
 }
 
-/* False: the gateway or the server has no room for another helper. */
+/* Prepare a remover.  False: the gateway or the server has no capacity for another helper. */
 static bool
 remover_init(struct remover *self, struct call *call, bool is_helper)
 {
@@ -244,7 +247,10 @@ remover_finish(struct remover *self, struct call *call)
     bytes_free(&self->call.refusal.details);
 }
 
-/* In a mapped bucket, the order matters: "dir/" goes only after the keys below. */
+/*
+ * Divide the keys among removers.  In a mapped bucket, the order matters: "dir/" goes only after
+ * the keys below.
+ */
 static void
 remove_in_parallel(struct call *call, const struct removals *removals)
 {
@@ -280,7 +286,10 @@ remove_all(struct call *call, const struct removals *removals)
     return true;
 }
 
-/* A damaged key would remove another object.  So the body needs a sum, or a signed hash. */
+/*
+ * Remove the listed objects.  A damaged key would remove another object.  So the body needs a sum,
+ * or a signed hash.
+ */
 bool
 delete_objects(struct call *call)
 {

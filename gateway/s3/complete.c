@@ -1,5 +1,6 @@
 /*
- * CompleteMultipartUpload: the listed parts become one file, with one change in the journal.
+ * complete - CompleteMultipartUpload: the listed parts become one file, with one change in the
+ * journal.
  */
 
 #include "base/attributes.h"
@@ -88,7 +89,10 @@ is_listed_part(const struct completion *self, struct part *part, const struct kn
         (checksum_parse(kind, sum, part->stored_sum) && (!*part->sum || view_is(sum, part->sum)));
 }
 
-/* The stored parts and the listed parts have the same order. */
+/*
+ * Match a stored part with the client's list.  The stored parts and the listed parts have the same
+ * order.
+ */
 static bool
 on_stored(void *context, const struct knarr_entry *entry)
 {
@@ -129,7 +133,7 @@ find_parts(struct completion *self)
 
 /* ---- the attributes of the object ------------------------------------------------------------- */
 
-/* The MD5 of the MD5s of the parts, and their number. */
+/* Compute the ETag: the MD5 of the MD5s of the parts, and their number. */
 static void
 make_etag(const struct completion *self, char etag[CHECKSUM_TEXT_BYTES])
 {
@@ -148,7 +152,10 @@ make_etag(const struct completion *self, char etag[CHECKSUM_TEXT_BYTES])
     sprintf(etag + 2 * MD5_BYTES, "-%zu", self->count);
 }
 
-/* The client may leave out the number of parts at the end of its value. */
+/*
+ * Compute, store and check the object's checksum.  The client may leave out the number of parts at
+ * the end of its value.
+ */
 static bool
 add_checksum(struct completion *self)
 {
@@ -176,7 +183,10 @@ add_checksum(struct completion *self)
             kind->header);
 }
 
-/* Many different sizes do not fit.  The object then counts as one part. */
+/*
+ * Store the sizes of the parts.  Many different sizes do not fit.  The object then counts as one
+ * part.
+ */
 static void
 add_sizes(struct completion *self)
 {
@@ -197,7 +207,7 @@ add_sizes(struct completion *self)
 
 /* ---- the operation ---------------------------------------------------------------------------- */
 
-/* The headers about the whole object, except for the checksum of the upload's own kind. */
+/* Check the headers about the whole object, except for the checksum of the upload's own kind. */
 static bool
 meets_headers(const struct completion *self)
 {
@@ -240,7 +250,10 @@ join_parts(struct completion *self, const char *etag)
     return is_done;
 }
 
-/* True if an earlier request with the same list has made the object.  Otherwise keeps the refusal. */
+/*
+ * Return true if an earlier request with the same list has made the object.  Otherwise the refusal
+ * stays.
+ */
 static bool
 was_completed(struct completion *self, const char *etag)
 {

@@ -1,5 +1,6 @@
 /*
- * CopyObject and UploadPartCopy.  The content passes through the gateway, which computes the MD5.
+ * copy - CopyObject and UploadPartCopy.  The content passes through the gateway, which computes the
+ * MD5.
  */
 
 #include "base/attributes.h"
@@ -27,7 +28,10 @@ original_fini(struct original *self)
     object_fini(&self->object);
 }
 
-/* "BUCKET/KEY" or "/BUCKET/KEY", perhaps with "?versionId=null".  OpenViking does not encode. */
+/*
+ * Parse x-amz-copy-source: "BUCKET/KEY" or "/BUCKET/KEY", perhaps with "?versionId=null".
+ * OpenViking does not encode.
+ */
 static bool
 parse_original(struct call *call, struct original *self)
 {
@@ -91,7 +95,7 @@ add_headers(struct call *call, const struct original *original, char *attributes
             "x-amz-metadata-directive must be COPY or REPLACE.");
 }
 
-/* A copy has the ACL of the request, never the ACL of the original. */
+/* Add the tags and the ACL.  A copy has the ACL of the request, never the ACL of the original. */
 static bool
 add_tags_and_acl(struct call *call, const struct original *original, char *attributes)
 {
@@ -104,7 +108,10 @@ add_tags_and_acl(struct call *call, const struct original *original, char *attri
         acl_add(call, attributes);
 }
 
-/* rclone and s3fs set times in this way, so the content must stay where it is. */
+/*
+ * Replace only the attributes. rclone and s3fs set times in this way, so the content must stay
+ * where it is.
+ */
 static bool
 copy_onto_itself(struct call *call, const struct object *object, char *attributes)
 {
@@ -174,7 +181,10 @@ copy_object(struct call *call)
 
 /* ---- parts ------------------------------------------------------------------------------------ */
 
-/* Unlike Range, this header must name both ends, and both must be inside the object. */
+/*
+ * Read x-amz-copy-source-range.  Unlike Range, this header must name both ends, and both must be
+ * inside the object.
+ */
 static bool
 choose_range(struct call *call, const struct object *object, struct piece *piece)
 {

@@ -1,5 +1,5 @@
 /*
- * GetObject and HeadObject.
+ * get - GetObject and HeadObject.
  *
  * An open file of a local primary has its content and its attributes, whatever happens to its name.
  * For other files, the server reads only the described version.
@@ -27,7 +27,10 @@ is_get(const struct call *call)
     return strcmp(call->head.method, "GET") == 0;
 }
 
-/* Sets either *content or the fd of the reply.  False: only the server can answer. */
+/*
+ * Open the primary's file, and set either *content or the fd of the reply.  False: only the server
+ * can answer.
+ */
 static bool
 open_direct(struct call *call, struct object *self, const char **content)
 {
@@ -126,7 +129,7 @@ choose_range(struct call *call, const struct object *object)
             "The range is outside of the object, which has %" PRIu64 " bytes.", object->size);
 }
 
-/* Sets the status and the headers. */
+/* Set the status and the headers. */
 static bool
 describe(struct call *call, const struct object *object)
 {
@@ -154,7 +157,7 @@ describe(struct call *call, const struct object *object)
 }
 
 /*
- * Reads a small part completely.  Of a large part, only a byte is read, to learn the source.  False
+ * Read a small part completely.  Of a large part, only a byte is read, to learn the source.  False
  * without a refusal: the object was replaced.
  */
 static bool
@@ -180,7 +183,7 @@ read_first(struct call *call, const struct object *object)
     return true;
 }
 
-/* False without a refusal: try again. */
+/* Make one attempt at the reply.  False without a refusal: try again. */
 static bool
 try_get(struct call *call, struct object *object)
 {

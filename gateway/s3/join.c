@@ -5,7 +5,10 @@
 #include "gateway/s3/metadata.h"
 #include "gateway/server/direct.h"
 
-/* False: the content is not the content that its client wrote. */
+/*
+ * Add the ETag and the checksum to the attributes.  False: the content is not the content that its
+ * client wrote.
+ */
 static bool
 add_sums(struct object_source *source)
 {

@@ -24,16 +24,15 @@ struct join {
 
     struct call *call;
     struct reader reader;
-    struct request
-        own_request; /* for plain.h, because another job may use the request of the call */
-    int fd;          /* of the present piece, or -1 */
+    struct request own_request; /* for direct.h: another job may use the request of the call */
+    int fd;                     /* of the present piece, or -1 */
     size_t next;
     uint64_t left; /* bytes of all pieces */
     size_t given;  /* length of the attributes without the sums */
     struct checksum md5, sum;
 };
 
-/* Makes `source` deliver the pieces, and keeps its attributes.  Call join_end() in any case. */
+/* Make `source` deliver the pieces, and keep its attributes.  Call join_end() in any case. */
 bool join_begin(struct join *, struct call *, struct object_source *);
 void join_end(struct join *);
 

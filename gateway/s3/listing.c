@@ -9,7 +9,7 @@ enum { KEYS_MAX = 1000 };
 
 /* ---- a page ----------------------------------------------------------------------------------- */
 
-/* Makes the key, or its common prefix, the last entry. */
+/* Make the key, or its common prefix, the last entry. */
 static void
 advance_to(struct listing *self, const char *key)
 {
@@ -136,7 +136,7 @@ echo_key(const struct listing *self, const char *element, const char *parameter)
         listing_add_key(self, &self->call->reply.body, element, value);
 }
 
-/* The token is the last key, percent-encoded. */
+/* Add the elements of ListObjectsV2.  The token is the last key, percent-encoded. */
 static void
 add_version_2(const struct listing *self, struct bytes *document)
 {
@@ -193,7 +193,10 @@ list_objects(struct call *call)
     return is_done;
 }
 
-/* Tools that empty a bucket use this listing.  Every object has one version, "null". */
+/*
+ * List the objects as versions.  Tools that empty a bucket use this listing.  Every object has one
+ * version, "null".
+ */
 bool
 list_object_versions(struct call *call)
 {

@@ -23,19 +23,22 @@ struct listing {
     struct bytes commons;
 };
 
-/* Reads the parameters.  Call listing_fini() in any case. */
+/* Read the parameters.  Call listing_fini() in any case. */
 bool listing_init(struct listing *, struct call *, const char *limit_name, const char *marker);
 void listing_fini(struct listing *);
 
-/* True if the key itself belongs on the page.  Adds a common prefix, if the key has a new one. */
+/*
+ * Return true if the key itself belongs on the page.  Add a common prefix, if the key has a new
+ * one.
+ */
 bool listing_takes(struct listing *, const char *key);
 
-/* An element with a key, in the encoding that the client asked for. */
+/* Add an element with a key, in the encoding that the client asked for. */
 void listing_add_key(const struct listing *, struct bytes *, const char *name, const char *key);
-/* The elements that all listings share, then the keys and the common prefixes. */
+/* Add the elements that all listings share, then the keys and the common prefixes. */
 void listing_add_page(const struct listing *, struct bytes *, const char *limit_element);
 
-/* walk.c: offers the objects of the call's bucket, and calls `found` for those on the page. */
+/* Offer the objects of the call's bucket, and call `found` for each object on the page (walk.c). */
 typedef void listing_found(struct listing *, const char *key, const struct object *);
 bool listing_walk(struct listing *, listing_found *);
 

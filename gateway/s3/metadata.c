@@ -41,7 +41,7 @@ is_from_client(struct view name)
     return is_header(name) || view_is(name, TAGS_ATTRIBUTE) || view_is(name, ACL_ATTRIBUTE);
 }
 
-/* A line without room is left out. */
+/* Add an attribute, unless the line does not fit. */
 static void
 add_line(char *attributes, struct view name, struct view value)
 {
@@ -84,7 +84,7 @@ metadata_set(struct call *call, char *attributes, const char *name, struct view 
         refuse_size(call);
 }
 
-/* "aws-chunked" describes the request, not the object. */
+/* Add the encodings except "aws-chunked", which describes the request and not the object. */
 static void
 add_encodings(struct bytes *into, const char *list)
 {
@@ -99,7 +99,7 @@ add_encodings(struct bytes *into, const char *list)
     }
 }
 
-/* The values of all headers with the name of `header`, from this header on. */
+/* Join the values of all headers with the name of `header`, from this header on. */
 static void
 join_values(struct bytes *into, const struct head *head, struct parameter header)
 {

@@ -10,8 +10,8 @@
  *     x-amz-checksum-crc32, ...                          in base64; "-N" follows for N parts
  *     parts, upload                                      see gateway/s3/uploads.h
  *
- * `attributes` is always a text with room for KNARR_ATTRIBUTES_BYTES.  The client's headers leave
- * enough room for the other lines.
+ * `attributes` is always a text with space for KNARR_ATTRIBUTES_BYTES.  The client's headers leave
+ * enough space for the other lines.
  */
 
 #include "gateway/s3/call.h"
@@ -20,23 +20,23 @@
 #define ACL_ATTRIBUTE "s3-acl"
 
 void metadata_add(char *attributes, const char *name, struct view value);
-/* Replaces a header; an empty value removes the header.  False: the headers are too large. */
+/* Replace a header; an empty value removes the header.  False: the headers are too large. */
 bool metadata_set(struct call *, char *attributes, const char *name, struct view value);
-/* Adds the headers of the call.  False: the headers are too large. */
+/* Add the headers of the call.  False: the headers are too large. */
 bool metadata_add_headers(struct call *, char *attributes);
-/* Adds the client's headers from other attributes. */
+/* Add the client's headers from other attributes. */
 void metadata_copy_headers(char *attributes, const char *from);
-/* Adds the ETag, and the checksum if `sum` has a kind.  Both must have ended. */
+/* Add the ETag, and the checksum if `sum` has a kind.  Both must have ended. */
 void metadata_add_sums(char *attributes, const struct checksum *md5, const struct checksum *sum);
-/* Adds the lines that describe the content from other attributes. */
+/* Add the lines that describe the content from other attributes. */
 void metadata_copy_sums(char *attributes, const char *from);
 
-/* The kind of the checksum in the attributes, or NULL. */
+/* Return the kind of the checksum in the attributes, or NULL. */
 const struct checksum_kind *metadata_checksum(const char *attributes, struct view *value);
 
-/* Sets the type and the client's headers of the reply, with the parameters response-... */
+/* Set the type and the client's headers of the reply, with the parameters response-... */
 void metadata_reply(struct call *, const char *attributes);
-/* Adds the checksum and its type, if there is one: as headers, or as elements. */
+/* Add the checksum and its type, if there is one: as headers, or as elements. */
 void metadata_reply_checksum(struct call *, const char *attributes);
 void metadata_document_checksum(struct bytes *, const char *attributes, bool with_type);
 

@@ -100,7 +100,10 @@ lock(struct call *call, struct key_lock *held, struct view key)
 
 /* ---- finding -------------------------------------------------------------------------------- */
 
-/* A file from another client has no MD5.  The "-" tells S3 clients that the ETag is opaque. */
+/*
+ * Copy the facts, and make up a missing ETag.  A file from another client has no MD5.  The "-"
+ * tells S3 clients that the ETag is opaque.
+ */
 void
 object_from_entry(struct object *self, const struct knarr_entry *entry)
 {
@@ -150,7 +153,10 @@ object_lookup(struct call *call, char *take_uri, struct object *self)
     return call_succeeded(call, &result);
 }
 
-/* The first name has no file.  A new file goes aside only if a directory has the first name. */
+/*
+ * Look up the alternate name, after the first name had no file.  A new file gets the alternate name
+ * only if a directory has the first name.
+ */
 static bool
 lookup_alternate(struct call *call, const struct bucket_root *bucket, const char *key,
     struct object *self)
@@ -226,7 +232,7 @@ refuse_condition(struct call *call, const char *name)
     return false;
 }
 
-/* As in HTTP, If-Match overrules the date. */
+/* Check If-None-Match and If-Unmodified-Since.  As in HTTP, If-Match overrules the date. */
 static bool
 meets_negative_conditions(struct call *call, const struct object *self)
 {
@@ -335,7 +341,7 @@ source_put(struct call *call, struct object_source *self, const char *uri,
     knarr_put(call->knarr, uri, self->size, self->more, self, &options, result);
 }
 
-/* Renames the file of a shorter key, if that file has the name of a needed directory. */
+/* Rename the file of a shorter key, if that file has the name of a needed directory. */
 static bool
 move_to_alternate(struct call *call, struct view key)
 {
@@ -405,7 +411,9 @@ conditional_options(const struct call *call, const struct object *old)
     return options;
 }
 
-/* Leaves a refusal in the call, or the outcome in the result. */
+/*
+ * Make one attempt to store the object.  Leave a refusal in the call, or the outcome in the result.
+ */
 static void
 try_store(struct call *call, struct object_source *source, struct knarr_result *result)
 {
@@ -421,7 +429,10 @@ try_store(struct call *call, struct object_source *source, struct knarr_result *
     object_fini(&old);
 }
 
-/* A relay has only one attempt, so the files in its way step aside first. */
+/*
+ * Find the file for PutObject.  A relay has only one attempt, so first rename the files that have
+ * the names of needed directories.
+ */
 bool
 object_destination(struct call *call, struct destination *to)
 {
@@ -462,7 +473,10 @@ object_store(struct call *call, struct object_source *source)
     return false;
 }
 
-/* The ETag of a file from another client depends on the file's time, which changes here. */
+/*
+ * Change one attribute, and store the ETag.  The ETag of a file from another client depends on the
+ * file's time, which changes here.
+ */
 static bool
 set_attribute(struct call *call, const struct object *old, const char *name, struct view value)
 {
@@ -510,7 +524,10 @@ object_key_fits(struct call *call)
 
 /* ---- removing ------------------------------------------------------------------------------- */
 
-/* A failure leaves an empty directory, and listings pass over such a directory. */
+/*
+ * Remove the empty directories above `uri`.  A failure leaves an empty directory, and listings pass
+ * over such a directory.
+ */
 static void
 remove_parents(struct call *call, char *uri)
 {
@@ -525,7 +542,10 @@ remove_parents(struct call *call, char *uri)
     }
 }
 
-/* A quick PUT or another client may hide a file that is aside.  That file must not come back. */
+/*
+ * Remove the file with the alternate name.  A quick PUT or another client may have hidden that
+ * file, which must not come back.
+ */
 static void
 remove_hidden(struct call *call, const char *key, const struct object *visible)
 {
@@ -556,7 +576,10 @@ meets_removal_conditions(struct call *call, const struct object *old, const stru
     return meets_negative_conditions(call, old);
 }
 
-/* Leaves a refusal in the call, or the outcome in the result. */
+/*
+ * Make one attempt to remove the object.  Leave a refusal in the call, or the outcome in the
+ * result.
+ */
 static void
 try_remove(struct call *call, const struct removal *removal, struct knarr_result *result)
 {

@@ -5,7 +5,9 @@
  * objects - finds, stores and removes the file of a key.
  *
  * base/names/object.h has the names.  The objects "a" and "a/b" can both exist, but a file and a
- * directory cannot share a name.  So the file steps aside to "%=a", and a search looks there second.
+ * directory cannot share a name.  So the file moves to its alternate name "%=a", which a lookup
+ * tries second.
+ *
  * In a bucket that stands for a directory of OpenViking, a key is a path, and "dir/" is a directory.
  *
  * The functions return false after a refusal.
@@ -27,32 +29,38 @@ struct object {
     char etag[ETAG_BYTES]; /* without quotes */
 };
 
-/* Fills the object from an entry, without the URI. */
+/* Fill the object from an entry, without the URI. */
 void object_from_entry(struct object *, const struct knarr_entry *);
 void object_fini(struct object *);
 
-/* The URI for a key, on the heap.  NULL with a refusal: the key is impossible in this bucket. */
+/*
+ * Return the URI for a key, on the heap.  NULL with a refusal: the key is impossible in this
+ * bucket.
+ */
 char *object_uri(const struct bucket_root *, struct view key, bool is_alternate, struct refusal *);
 
-/* Checks only the key of the call. */
+/* Check only the key of the call. */
 bool object_key_fits(struct call *);
 
-/* Describes the file or the directory at a URI, if there is one.  Call object_fini() in any case. */
+/* Describe the file or the directory at a URI, if there is one.  Call object_fini() in any case. */
 bool object_lookup(struct call *, char *take_uri, struct object *);
-/* A missing object is no failure, but a missing bucket is.  Call object_fini() in any case. */
+/*
+ * Find the file of a key.  A missing object is no failure, but a missing bucket is.  Call
+ * object_fini() in any case.
+ */
 bool object_find(struct call *, const struct bucket_root *, const char *key, struct object *);
 /* The same, but a missing object is refused. */
 bool object_require(struct call *, const struct bucket_root *, const char *key, struct object *);
 
-/* True if a list such as `"a", W/"b"` or `*` names the ETag. */
+/* Return true if a list such as `"a", W/"b"` or `*` names the ETag. */
 bool etag_matches(const char *list, const char *etag);
 
-/* If-Match and If-None-Match of a change. */
+/* Check If-Match and If-None-Match of a change. */
 bool object_may_change(struct call *, const struct object *);
 
 /*
- * The conditions of a read, in the headers that begin with `prefix`.  Returns 200, 304 or 412, and
- * refuses nothing.
+ * Evaluate the conditions of a read, in the headers that begin with `prefix`.  Return 200, 304 or
+ * 412, and refuse nothing.
  */
 int object_read_status(const struct call *, const char *prefix, const struct object *);
 
@@ -65,19 +73,25 @@ struct object_source {
     void *context;
 };
 
-/* The outcome is in the result, unless the source has failed with a refusal. */
+/*
+ * Write the content to `uri`.  The outcome is in the result, unless the source has failed with a
+ * refusal.
+ */
 void source_put(struct call *, struct object_source *, const char *uri, struct knarr_write_options,
     struct knarr_result *);
-/* The body of the call, with its ETag and its checksum.  Add more attributes afterwards. */
+/*
+ * Make a source of the body of the call, with its ETag and its checksum.  Add more attributes
+ * afterwards.
+ */
 void source_of_body(struct object_source *, struct call *);
 
-/* The ETag and the checksum, as headers of the reply. */
+/* Add the ETag and the checksum, as headers of the reply. */
 void source_reply(struct call *, const struct object_source *);
 
-/* Stores the key of the call, if the conditions of the call hold. */
+/* Store the key of the call, if the conditions of the call hold. */
 bool object_store(struct call *, struct object_source *);
 
-/* Changes one attribute of the key of the call, as metadata_set() does. */
+/* Change one attribute of the key of the call, as metadata_set() does. */
 bool object_set_attribute(struct call *, const char *name, struct view value);
 
 struct removal {
@@ -85,7 +99,7 @@ struct removal {
     const char *etag, *size, *time; /* conditions as the client wrote them, or NULL */
 };
 
-/* A missing object is no failure. */
+/* Remove an object, if the conditions hold.  A missing object is no failure. */
 bool object_remove(struct call *, const struct removal *);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * The steps of an exchange for S3.  The order of the checks is: form, key, clock, signature,
- * right, and only then bucket and object.  So a client without a key learns no names.
+ * protocol - the steps of an exchange for S3.  The order of the checks is: form, key, clock,
+ * signature, right, and only then bucket and object.  So a client without a key learns no names.
  */
 
 #include "base/clock.h"
@@ -17,7 +17,7 @@
 
 enum {
     DRAINED_BYTES_MAX = 16 << 20,
-    WAIT_MS = 30000, /* for backups; less than the patience of clients */
+    WAIT_MS = 30000, /* for backups; less than the timeout of clients */
     WAIT_MS_MAX = 3600000,
 };
 
@@ -73,7 +73,7 @@ add_header(void *head, enum MHD_ValueKind kind, const char *name, const char *va
 
 /* ---- the address and the key ---------------------------------------------------------------- */
 
-/* BUCKET of "BUCKET.DOMAIN:PORT", with the longest domain; or an empty view. */
+/* Return BUCKET of "BUCKET.DOMAIN:PORT", with the longest domain; or an empty view. */
 static struct view
 bucket_in_host(const struct call *self)
 {
@@ -91,7 +91,7 @@ bucket_in_host(const struct call *self)
     return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
 }
 
-/* A key of ov.conf, or else a key of the list. */
+/* Verify the signature with a key of ov.conf, or else a key of the list. */
 static bool
 verify_key(struct call *self)
 {
@@ -116,7 +116,10 @@ verify_key(struct call *self)
     return true;
 }
 
-/* The rights of a key are its buckets, so the limits of users do not apply. */
+/*
+ * Act as root in the key's account.  The rights of a key are its buckets, so the limits of users do
+ * not apply.
+ */
 static void
 take_identity(struct call *self)
 {
@@ -124,7 +127,7 @@ take_identity(struct call *self)
         view_dup(view_of(self->service->gateway->conf->default_user)), ROLE_ROOT };
 }
 
-/* Sets the key, and returns the name of the bucket.  .at is NULL for the service. */
+/* Set the key, and return the name of the bucket. .at is NULL for the service. */
 static struct view
 split_address(struct call *self)
 {
@@ -197,7 +200,10 @@ take(struct request *request)
     call_answer(self);
 }
 
-/* With IS_QUICK, the first call has no session and may give no answer. */
+/*
+ * Check the end of the body, and run the operation.  With IS_QUICK, the first call has no session
+ * and may give no answer.
+ */
 static void
 handle(struct request *request)
 {
@@ -218,7 +224,10 @@ handle(struct request *request)
         call_answer(self);
 }
 
-/* A load balancer has no key. A signed request for this path means the bucket "ready". */
+/*
+ * Return true for the health check of a cluster.  A load balancer has no key.  A signed request for
+ * this path means the bucket "ready".
+ */
 static bool
 is_probe(const struct call *self)
 {
@@ -239,7 +248,10 @@ read_head(struct call *self)
     self->head.host_bucket = bucket_in_host(self);
 }
 
-/* Only browsers and readers without a key need the settings.  False: a job must load them. */
+/*
+ * Load the bucket's settings, which only browsers and readers without a key need.  False: a job
+ * must load the settings.
+ */
 static bool
 find_settings(struct call *self)
 {
@@ -251,7 +263,7 @@ find_settings(struct call *self)
         settings_load_quickly(self, bucket);
 }
 
-/* Returns false, because the answer needs no operation. */
+/* Accept or refuse a CORS preflight.  Return false, because the answer needs no operation. */
 static bool
 answer_preflight(struct call *self)
 {
@@ -278,7 +290,7 @@ authorize(struct call *self, struct view bucket)
     return self->access == &self->anyone || has_right(self, bucket);
 }
 
-/* In a job, which can wait for a newer list of keys. */
+/* Verify the key of a form, if necessary with a newer list of keys.  May block. */
 static bool
 verify_form_key(struct call *self)
 {
@@ -353,8 +365,9 @@ route_call(struct call *self)
 }
 
 /*
- * A client that does not wait for "100 Continue" sends its body before it reads the answer.  An
- * early end of the connection would hide a refusal from that client.
+ * Route and authorize the call, and choose when to answer a refusal.  A client that does not wait
+ * for "100 Continue" sends its body before it reads the answer.  An early end of the connection
+ * would hide a refusal from that client.
  */
 static bool
 admit(struct request *request)

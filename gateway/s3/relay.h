@@ -13,17 +13,17 @@
 
 #include "gateway/s3/call.h"
 
-/* Empties the body's buffer, unless the body must go into a file.  False: a refusal. */
+/* Empty the body's buffer, unless the body must go into a file.  False: a refusal. */
 bool relay_take(struct call *);
 
 /*
- * Sends the rest of the body.  If the file or the condition has changed since the start, or the
+ * Send the rest of the body.  If the file or the condition has changed since the start, or the
  * relay was finished before, the call gets a refusal, and the client must send the body again.
  */
 void relay_finish(struct call *, const char *uri, const struct knarr_write_options *,
     struct knarr_result *);
 
-/* Cancels an unfinished write.  Never blocks. */
+/* Cancel an unfinished write.  Never blocks. */
 void relay_free(struct call *);
 
 #endif

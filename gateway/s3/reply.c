@@ -1,5 +1,5 @@
 /*
- * The answer to a call.
+ * reply - the answer to a call.
  *
  * Clients give up after a minute of silence, but a copy of many gigabytes takes longer.  Such an
  * operation runs in a job of its own.  If the job is not done soon, the answer begins with 200, and
@@ -18,7 +18,10 @@ enum { KEEPALIVE_SECONDS = 5 };
 
 static const char type_xml[] = "application/xml";
 
-/* A client could not parse an error with a control character. */
+/*
+ * Add an element, with blanks for control characters.  A client could not parse an error with a
+ * control character.
+ */
 static void
 add_printable(struct bytes *into, const char *name, const char *text)
 {

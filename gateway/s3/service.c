@@ -25,7 +25,7 @@ sweep_account(struct gateway *gateway, const char *account)
     session_return(gateway->sessions, &knarr, account, user);
 }
 
-/* Runs as long as the process. */
+/* Remove expired uploads every hour, as long as the process runs. */
 static void
 sweep(struct job *job)
 {
@@ -96,7 +96,7 @@ key_unlock(struct s3_service *self, struct key_lock *lock)
 
 enum { DELAY_MS = 25 };
 
-/* The directory that the call makes or looks up; or NULL. */
+/* Return the directory that the call makes or looks up; or NULL. */
 static const char *
 directory_of(const struct call *call)
 {

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_SERVICE_H
 
 /*
- * service - the S3 API: the state that its requests share.  docs/reference/s3.md describes the behaviour.
+ * service - the S3 API: the state that its requests share. docs/reference/s3.md describes the
+ * behaviour.
  *
  *     protocol.c     address, signature, rights, the answer
  *     dispatch/      the table of operations, and the row for a request
@@ -35,13 +36,13 @@ struct s3_service {
     struct key_lock *locks;
 };
 
-/* Makes the gateway speak S3. */
+/* Make the gateway speak S3. */
 void s3_start(struct gateway *);
 
 /*
- * One change of a key at a time, because the file of a key has two possible names.  The holder of a
- * lock may only take the lock of a shorter key.  Conditions do not depend on these locks: the server
- * compares versions.
+ * Lock a key.  Allow one change of a key at a time, because the file of a key has two possible
+ * names.  The holder of a lock may only take the lock of a shorter key.  Conditions do not depend
+ * on these locks: the server compares versions.
  */
 void key_lock(struct s3_service *, struct key_lock *, char *take_name);
 void key_unlock(struct s3_service *, struct key_lock *);

@@ -31,7 +31,7 @@ time_of_id(const char *id)
     return strtoull(digits, NULL, 16);
 }
 
-/* The ID in the name of an upload's directory, or NULL.  `bucket` NULL: any bucket. */
+/* Return the ID in the name of an upload's directory, or NULL.  `bucket` NULL: any bucket. */
 static const char *
 id_in(const char *name, const char *bucket)
 {
@@ -52,7 +52,10 @@ add_content(void *bytes, const void *content, size_t length, uint64_t size)
     return true;
 }
 
-/* The key of an upload, on the heap.  NULL: the upload does not exist, or the call has a refusal. */
+/*
+ * Return the key of an upload, on the heap.  NULL: the upload does not exist, or the call has a
+ * refusal.
+ */
 static char *
 read_key(struct call *call, const char *directory)
 {
@@ -206,7 +209,10 @@ part_uri(const struct multipart *upload, uint64_t number)
     return memory_print("%s/%05" PRIu64, upload->uri, number);
 }
 
-/* A client repeats a slow request.  The old request must not replace the part afterwards. */
+/*
+ * Store a part, unless a later request has stored the part.  A client repeats a slow request.  The
+ * old request must not replace the part afterwards.
+ */
 static bool
 store_unless_newer(struct call *call, char *take_uri, struct object_source *source)
 {
@@ -230,7 +236,10 @@ store_unless_newer(struct call *call, char *take_uri, struct object_source *sour
     return false;
 }
 
-/* A part that arrives after the end of its upload creates the directory again. */
+/*
+ * Store a part, then check that its upload still exists.  A part that arrives after the end of its
+ * upload creates the directory again.
+ */
 bool
 part_store(struct call *call, const struct multipart *upload, struct object_source *source)
 {
@@ -403,7 +412,7 @@ struct open_uploads {
     size_t count;
 };
 
-/* The names of a bucket's uploads follow each other. */
+/* Collect an upload.  The names of a bucket's uploads follow each other. */
 static bool
 on_upload(void *context, const struct knarr_entry *entry)
 {
@@ -446,7 +455,7 @@ find_open_uploads(struct call *call, struct open_uploads *all)
     return call_succeeded(call, &result) && !call->refusal.error;
 }
 
-/* Returns the ID of the last upload on the page. */
+/* Add the uploads after the markers.  Return the ID of the last upload on the page. */
 static const char *
 fill_page(struct listing *page, const struct open_uploads *all)
 {

@@ -26,20 +26,25 @@ struct multipart {
     bool is_composite; /* the object's checksum is a checksum of the checksums of the parts */
 };
 
-/* The upload of the call.  Call multipart_fini() in any case. */
+/* Find the upload of the call.  Call multipart_fini() in any case. */
 bool multipart_find(struct call *, struct multipart *);
 void multipart_fini(struct multipart *);
-/* Removes the upload with its parts. */
+/* Remove the upload with its parts. */
 void multipart_remove(struct knarr *, const char *uri, struct knarr_result *);
 
 bool part_number(struct call *, uint64_t *number);                 /* the parameter partNumber */
 void part_note_start(const struct call *, struct object_source *); /* adds the attribute `began` */
 bool part_store(struct call *, const struct multipart *, struct object_source *);
 
-/* The number of parts of an object; 0: unknown.  Sets the range if the part `number` exists. */
+/*
+ * Return the number of parts of an object; 0: unknown.  Set the range if the part `number` exists.
+ */
 uint64_t parts_find(const char *attributes, uint64_t number, uint64_t *offset, uint64_t *length);
 
-/* Failures are ignored, because uploads_remove_old() comes again. */
+/*
+ * Remove expired uploads, or all uploads of a bucket.  Failures are ignored, because
+ * uploads_remove_old() comes again.
+ */
 void uploads_remove_old(struct knarr *);
 void uploads_remove_of_bucket(struct knarr *, const char *bucket);
 

@@ -1,12 +1,12 @@
 /*
- * Walks the directories of a bucket in the order of the keys.
+ * walk - walks the directories of a bucket in the order of the keys.
  *
  * The server lists names in the order of their bytes.  Keys have another order in two cases:
  *
  *     a directory         "a" comes before "a-b", but the key "a/x" comes after "a-b"
  *     an escaped name     "%=b" comes before "a", but its key "b" comes after "a"
  *
- * So these entries are held back, sorted by their keys, until a name with a greater key arrives.
+ * So these entries are deferred, sorted by their keys, until a name with a greater key arrives.
  * The walk needs memory for the escaped names and for a page of each level, not for the bucket.
  *
  * Without a delimiter, a page from the server also has the trees of its directories. So a small
@@ -51,7 +51,7 @@ struct directory {
     uint64_t page_size, listed;     /* `listed`: names in the last page */
     uint64_t ahead;                 /* files that have arrived below the name `after` */
     unsigned early_levels;          /* names in the path that come early */
-    bool has_escapes;               /* all escaped names are in `held` */
+    bool has_escapes;               /* all escaped names are in `deferred` */
     bool wants_trees, gets_trees;   /* `gets_trees`: in the current request */
     bool is_empty, is_at_end;
 };
@@ -127,7 +127,7 @@ defer(struct directory *self, struct item item)
     items_insert(&self->deferred, low, item);
 }
 
-/* False: no key leads to the entry. */
+/* Make an item of an entry.  False: no key leads to the entry. */
 static bool
 item_init(struct item *item, const struct directory *self, const struct knarr_entry *entry)
 {
@@ -172,7 +172,10 @@ end_filling(struct directory *self, bool is_complete)
     }
 }
 
-/* Any number of early names may be held, so these directories keep no trees. */
+/*
+ * Add a listed name to the page of its directory.  Any number of early names may be deferred, so
+ * these directories keep no trees.
+ */
 static bool
 on_name(void *context, const struct knarr_entry *entry)
 {
@@ -199,7 +202,7 @@ on_name(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* A directory that has just gone is empty. */
+/* Return true if the request has succeeded.  A directory that has just gone is empty. */
 static bool
 is_answered(struct directory *self, struct knarr_result *result)
 {
@@ -218,7 +221,7 @@ begin_names(struct directory *self, struct view after)
     self->is_at_end = false;
 }
 
-/* The next name, which stays in the page.  NULL at the end, and after a refusal. */
+/* Return the next name, which stays in the page.  NULL at the end, and after a refusal. */
 static struct item *
 peek(struct directory *self)
 {
@@ -274,8 +277,8 @@ on_described(void *context, const struct knarr_entry *entry)
 }
 
 /*
- * The listing will begin after the name `first`.  That name counts, too, and so does a directory
- * whose key is greater: "a/" for the name "a-b".
+ * Defer the entries that the server will not list.  The listing will begin after the name `first`.
+ * That name counts, too, and so does a directory whose key is greater: "a/" for the name "a-b".
  */
 static void
 defer_earlier(struct directory *self, struct view first)
@@ -300,7 +303,10 @@ defer_earlier(struct directory *self, struct view first)
     }
 }
 
-/* The part of this directory in the marker or in the prefix; empty: begin with the first name. */
+/*
+ * Return the part of this directory in the marker or in the prefix; empty: begin with the first
+ * name.
+ */
 static struct view
 first_name(const struct directory *self)
 {
@@ -318,7 +324,7 @@ first_name(const struct directory *self)
 
 /* ---- the walk ------------------------------------------------------------------------------- */
 
-/* False if no more keys below the directory can belong on the page. */
+/* Return false if no more keys below the directory can belong on the page. */
 static bool
 may_add_keys(const struct listing *listing, const char *key)
 {
@@ -331,7 +337,7 @@ may_add_keys(const struct listing *listing, const char *key)
     return strcmp(key, last) > 0 || view_begins(view_of(last), key);
 }
 
-/* True if no later name can have a smaller key than the held item. */
+/* Return true if no later name can have a smaller key than the deferred item. */
 static bool
 is_due(const struct directory *self, const struct item *deferred, const struct item *next)
 {
@@ -352,7 +358,7 @@ is_beyond_prefix(const struct directory *self, const struct item *item)
         strncmp(item->key, prefix, length < strlen(prefix) ? length : strlen(prefix)) > 0;
 }
 
-/* The next item in the order of the keys.  False at the end. */
+/* Take the next item in the order of the keys.  Return false at the end. */
 static bool
 next_item(struct directory *self, struct item *item)
 {
@@ -413,7 +419,10 @@ enter(struct directory *self, struct directory *parent)
     return self;
 }
 
-/* Returns the parent.  In a mapped bucket, an empty directory is the object "dir/". */
+/*
+ * Free a finished directory, and return the parent.  In a mapped bucket, an empty directory is the
+ * object "dir/".
+ */
 static struct directory *
 leave(struct directory *self, listing_found *found)
 {
@@ -431,7 +440,7 @@ leave(struct directory *self, listing_found *found)
     return parent;
 }
 
-/* The deepest directory of the prefix.  NULL: no key has this prefix. */
+/* Enter the deepest directory of the prefix.  NULL: no key has this prefix. */
 static struct directory *
 enter_prefix(struct listing *self)
 {
@@ -470,7 +479,7 @@ listing_walk(struct listing *self, listing_found *found)
             item_fini(&item);
         }
     }
-    /* A key proves that the bucket exists. */
+    /* A key shows that the bucket exists. */
     return !self->call->refusal.error &&
         (self->count > 0 || bucket_exists(self->call, &self->call->bucket));
 }

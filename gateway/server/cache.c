@@ -40,7 +40,10 @@ fill(struct slot *slot, uint64_t key, struct request *request, const struct open
     return true;
 }
 
-/* Two accounts have different files for one URI, and the inode tells the files apart. */
+/*
+ * Look the URI up, and fill its slot after a miss.  Two accounts have different files for one URI,
+ * and the inode tells the files apart.
+ */
 bool
 cache_open(struct request *request, const char *uri, struct opened_file *file)
 {

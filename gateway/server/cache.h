@@ -15,11 +15,11 @@
 
 struct opened_file {
     struct stat stat;
-    int fd;                           /* of plain_open(); -1 if the file is in the cache */
+    int fd;                           /* of direct_open(); -1 if the file is in the cache */
     const char *attributes, *content; /* from the cache, valid until the next call; or NULL */
 };
 
-/* Like plain_open(). Only a GET without a session uses the cache. False: ask the server. */
+/* Like direct_open(). Only a GET without a session uses the cache. False: ask the server. */
 bool cache_open(struct request *, const char *uri, struct opened_file *);
 
 #endif

@@ -26,7 +26,7 @@ direct_root(const struct conf *conf)
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
-/* Without a session, fails if a name in the path is not cached. */
+/* Open a path of the primary.  Without a session, fail if a name in the path is not cached. */
 static int
 open_path(const struct request *request, const char *path, int flags)
 {
@@ -41,7 +41,7 @@ open_path(const struct request *request, const char *path, int flags)
     return (int) syscall(SYS_openat2, root, path + 1, &how, sizeof how);
 }
 
-/* False: only the server can answer. */
+/* Turn the URI into a path of the primary.  False: only the server can answer. */
 static bool
 find_path(const struct request *request, const char *uri, char path[PATH_BYTES_MAX + 1])
 {
@@ -60,7 +60,10 @@ is_same(const struct stat *then, const struct stat *now)
         memcmp(&then->st_mtim, &now->st_mtim, sizeof now->st_mtim) == 0;
 }
 
-/* During an append, the size may include a part of the new bytes. Only the server knows. */
+/*
+ * Return true if no append is under way.  During an append, the size may include a part of the new
+ * bytes.
+ */
 static bool
 is_size_final(int fd, const struct stat *stat)
 {
@@ -69,7 +72,7 @@ is_size_final(int fd, const struct stat *stat)
     return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && is_same(stat, &again);
 }
 
-/* Only the server can check a file without checksums. */
+/* Open the file, and load its checksums.  Only the server can check a file without checksums. */
 int
 direct_open(struct request *request, const char *uri, struct stat *stat)
 {
@@ -116,7 +119,10 @@ direct_lacks_attributes(struct request *request, const char *uri)
     return has_none;
 }
 
-/* A link in the path does no harm: the caller has opened the same inode beneath the root. */
+/*
+ * Compare inode, size and times.  A link in the path does no harm: the caller has opened the same
+ * inode beneath the root.
+ */
 bool
 direct_is_unchanged(const struct request *request, const char *uri, const struct stat *then)
 {

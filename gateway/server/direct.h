@@ -15,34 +15,34 @@
 
 #include <sys/stat.h>
 
-/* The directory of the primary, or -1: all files come from the server. */
+/* Return the directory of the primary, or -1: all files come from the server. */
 int direct_root(const struct conf *);
 
 /*
- * An open regular file.  -1: ask the server, which also knows the reason.  Without a session in the
- * request, the function never blocks and finds only cached files.  Fills request->plain.  A file
+ * Open a regular file. -1: ask the server, which also knows the reason.  Without a session in the
+ * request, the function never blocks and finds only cached files.  Fill request->plain.  A file
  * that has lost its end gets the size that was written.
  */
 int direct_open(struct request *, const char *uri, struct stat *);
 
-/* The attributes of an open file, on the heap.  NULL: ask the server. */
+/* Return the attributes of an open file, on the heap.  NULL: ask the server. */
 char *direct_attributes(int fd);
-/* True if the file is known to have no attributes. */
+/* Return true if the file is known to have no attributes. */
 bool direct_lacks_attributes(struct request *, const char *uri);
 
 /*
- * True if the URI still names the file of an earlier plain_open(), without a change.  Waits for the
- * disk if the system has forgotten the name since then.
+ * Return true if the URI still names the file of an earlier direct_open(), without a change.  Wait
+ * for the disk if the system has forgotten the name since then.
  */
 bool direct_is_unchanged(const struct request *, const char *uri, const struct stat *then);
 
 /*
- * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a session,
- * the function finds only cached names.
+ * Return the kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a
+ * session, the function finds only cached names.
  */
 enum presence direct_lookup(const struct request *, const char *uri);
 
-/* Reads and checks bytes of the last file of plain_open().  The number of bytes, or -1. */
+/* Read and check bytes of the last file of direct_open().  Return the number of bytes, or -1. */
 ssize_t direct_read(const struct request *, int fd, void *into, size_t bytes, uint64_t offset);
 
 #endif

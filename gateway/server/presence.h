@@ -9,7 +9,7 @@
 
 enum presence { IS_ABSENT, IS_FILE, IS_DIRECTORY, IS_UNKNOWN };
 
-/* IS_UNKNOWN: the result has the reason.  Otherwise the result is clear. */
+/* Ask the server.  IS_UNKNOWN: the result has the reason.  Otherwise the result is clear. */
 enum presence presence_of(struct knarr *, const char *uri, struct knarr_result *);
 
 #endif

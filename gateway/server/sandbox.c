@@ -60,7 +60,7 @@ landlock_version(void)
     return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
 }
 
-/* Handles all rights that this version of Landlock knows. */
+/* Create a ruleset for all rights that this version of Landlock knows. */
 static bool
 ruleset_open(struct ruleset *self, bool needs_abstract_socket)
 {
@@ -76,7 +76,7 @@ ruleset_open(struct ruleset *self, bool needs_abstract_socket)
     return self->fd >= 0;
 }
 
-/* A missing path needs no rule. */
+/* Grant rights below a path.  A missing path needs no rule. */
 static void
 allow_path(const struct ruleset *self, const char *path, uint64_t rights)
 {
@@ -89,7 +89,10 @@ allow_path(const struct ruleset *self, const char *path, uint64_t rights)
     close(rule.parent_fd);
 }
 
-/* The next server makes a new socket file, so the rule names the directory. */
+/*
+ * Allow connections to the server.  The next server makes a new socket file, so the rule names the
+ * directory.
+ */
 static void
 allow_server(const struct ruleset *self, const struct sandbox *sandbox)
 {
@@ -105,7 +108,7 @@ allow_server(const struct ruleset *self, const struct sandbox *sandbox)
     free(address);
 }
 
-/* Returns 0 or an errno. */
+/* Apply the Landlock rules.  Return 0 or an errno. */
 static int
 restrict_files(const struct sandbox *self)
 {
@@ -173,7 +176,10 @@ allow_socket(scmp_filter_ctx filter, unsigned family, unsigned type, unsigned pr
         SCMP_A1(SCMP_CMP_MASKED_EQ, without_flags, type), SCMP_A2(SCMP_CMP_EQ, protocol, 0));
 }
 
-/* F_SETOWN would send signals to the server, and F_SETLEASE would keep the server from a file. */
+/*
+ * Allow the harmless commands of fcntl().  F_SETOWN would send signals to the server, and
+ * F_SETLEASE would keep the server from a file.
+ */
 static void
 allow_fcntl(scmp_filter_ctx filter)
 {
@@ -186,7 +192,10 @@ allow_fcntl(scmp_filter_ctx filter)
     }
 }
 
-/* Landlock 1 and 2 let O_TRUNC empty any file, and seccomp cannot see the flags of openat2(). */
+/*
+ * Allow opening without O_TRUNC.  Landlock 1 and 2 let O_TRUNC empty any file, and seccomp cannot
+ * see the flags of openat2().
+ */
 static void
 allow_opening(scmp_filter_ctx filter)
 {
@@ -198,7 +207,10 @@ allow_opening(scmp_filter_ctx filter)
         seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(openat2), 0);
 }
 
-/* Returns 0 or an errno.  After ENOSYS, a library tries an older call: clone() for clone3(). */
+/*
+ * Load the seccomp filter.  Return 0 or an errno.  After ENOSYS, a library tries an older call:
+ * clone() for clone3().
+ */
 static int
 restrict_calls(const struct sandbox *self)
 {

@@ -20,7 +20,7 @@ struct sandbox {
     bool looks_up_users;  /* the owners of connections, and their groups */
 };
 
-/* False: Landlock or seccomp is missing. */
+/* Confine this process.  False: Landlock or seccomp is missing. */
 bool sandbox_enter(const struct sandbox *);
 
 #endif

@@ -51,7 +51,7 @@ idle_fini(struct idle *idle)
     free(idle->user);
 }
 
-/* The session with the latest use, because the server may have closed older sessions. */
+/* Take the session with the latest use, because the server may have closed older sessions. */
 struct knarr *
 session_take_idle(struct sessions *self, const char *account, const char *user)
 {

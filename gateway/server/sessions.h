@@ -12,13 +12,16 @@
 
 struct sessions;
 
-/* `identity`: the keys for the endpoint, if any.  Account and user come with each session. */
+/*
+ * Create an empty pool.  `identity`: the keys for the endpoint, if any.  Account and user come with
+ * each session.
+ */
 struct sessions *sessions_new(const char *endpoint, const struct knarr_identity *identity);
 
-/* NULL: the result has the reason. */
+/* Take an idle session, or open a new session.  NULL: the result has the reason. */
 struct knarr *session_take(struct sessions *, const char *account, const char *user,
     struct knarr_result *);
-/* Never blocks.  NULL: no such session is idle. */
+/* Take an idle session.  Never blocks.  NULL: no such session is idle. */
 struct knarr *session_take_idle(struct sessions *, const char *account, const char *user);
 void session_return(struct sessions *, struct knarr **, const char *account, const char *user);
 

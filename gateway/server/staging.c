@@ -1,6 +1,6 @@
 /*
- * A note has six texts, each with a final NUL: account, user, target, source, the temporary name of
- * the old target, and "partial" or "".  Names may contain any bytes, so the note is not JSON.
+ * An intent has six texts, each with a final NUL: account, user, target, source, the temporary name
+ * of the old target, and "partial" or "".  Names may contain any bytes, so the intent is not JSON.
  */
 
 #include "gateway/server/staging.h"
@@ -24,7 +24,10 @@
 #include <sys/random.h>
 
 #define INTENT_PREFIX "staging-"
-/* Of a cluster's notes. No user can forge a note in this account, and no backup gets this directory. */
+/*
+ * The account of a cluster's intents.  No user can forge an intent there, and no backup gets this
+ * directory.
+ */
 #define OWNER GATEWAY_ACCOUNT
 #define SHARED_INTENTS URI_S3 UPLOADS_BUCKET
 
@@ -43,7 +46,7 @@ lookup(struct knarr *knarr, const char *uri)
     return presence;
 }
 
-/* True if the tree does not exist any more. */
+/* Remove a tree.  Return true if the tree does not exist any more. */
 static bool
 remove_tree(struct knarr *knarr, const char *uri)
 {
@@ -65,11 +68,7 @@ rename_tree(struct knarr *knarr, const char *from, const char *to)
     return is_done;
 }
 
-/*
- * False: try again later.  The source is missing if and only if it has become the target.  If the
- * source and the target exist, a client has created the target in the meantime.  Then the replaced
- * tree may be the only copy, and stays.
- */
+/* Clean up after a complete or an interrupted replacement.  False: try again later. */
 static bool
 finish(struct knarr *knarr, const struct staging *self)
 {
@@ -97,7 +96,7 @@ finish(struct knarr *knarr, const struct staging *self)
     return is_finished;
 }
 
-/* ---- notes ------------------------------------------------------------------------------- */
+/* ---- intents ----------------------------------------------------------------------------- */
 
 static int
 open_uploads(const struct gateway *gateway)
@@ -111,7 +110,7 @@ add_text(struct bytes *intent, const char *text)
     bytes_add(intent, (struct view){ text, strlen(text) + 1 });
 }
 
-/* Writes a cluster's note; without bytes, removes the note. `result` needs no clearing. */
+/* Write a cluster's intent; without bytes, remove the intent.  `result` needs no clearing. */
 static void
 share_intent(const struct gateway *gateway, const char *name, struct view intent,
     struct knarr_result *result)
@@ -256,7 +255,7 @@ struct recovery {
     struct job job;
     struct gateway *gateway;
     int directory;
-    struct knarr *knarr; /* for a cluster's notes; or NULL */
+    struct knarr *knarr; /* for a cluster's intents; or NULL */
     bool is_done;
 };
 
@@ -297,7 +296,10 @@ finish_intent(struct gateway *gateway, const char *const texts[INTENT_TEXTS])
     return is_finished;
 }
 
-/* A lock means that another gateway still works on the tree. `uri`: of a cluster's note, or NULL. */
+/*
+ * Finish the work of an intent, unless another gateway holds its lock.  `uri`: of a cluster's
+ * intent, or NULL.
+ */
 static void
 recover_intent(struct recovery *self, const char *name, const char *uri)
 {
@@ -336,7 +338,7 @@ on_shared_intent(void *self, const struct knarr_entry *entry)
     return true;
 }
 
-/* Waits until this node leads, and takes changes. */
+/* Finish a cluster's intents.  Repeat until this node leads and takes changes. */
 static void
 recover_shared(struct recovery *self)
 {

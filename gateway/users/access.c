@@ -33,7 +33,7 @@ access_shows(const struct request *request, const char *canonical)
     return view_is((struct view){ owner, strcspn(owner, "/") }, request->identity.user);
 }
 
-/* An invalid URI passes, and the server reports the reason. */
+/* Check the canonical form.  An invalid URI passes, and the server reports the reason. */
 bool
 access_allows(struct request *request, const char *uri)
 {

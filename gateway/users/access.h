@@ -16,18 +16,18 @@
 
 #include "gateway/request.h"
 
-/* False: the user may access every file of the account. */
+/* Return false if the user may access every file of the account. */
 bool access_is_limited(const struct request *);
 
-/* For a URI from the server. */
+/* Return true if the user may see a URI from the server. */
 bool access_shows(const struct request *, const char *canonical);
-/* For a URI from the client, in any spelling.  False: 403 is the answer. */
+/* Check a URI from the client, in any spelling.  False: 403 is the answer. */
 bool access_allows(struct request *, const char *uri);
 
-/* Checks the parameters that are URIs, and the path of WebDAV.  False: 403 is the answer. */
+/* Check the parameters that are URIs, and the path of WebDAV.  False: 403 is the answer. */
 bool access_admits(struct request *);
 
-/* knarr_list() without the entries of other users. */
+/* Call knarr_list() without the entries of other users. */
 enum knarr_outcome access_list(const struct request *, struct knarr *, const char *uri,
     uint64_t depth, bool with_hidden, knarr_found *, void *context, struct knarr_result *);
 /* The same for knarr_glob() and knarr_grep(), until the session is returned. */

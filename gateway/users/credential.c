@@ -48,7 +48,10 @@ on_entry(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* Strangers may see the report, so the report has only the cause of a failure. */
+/*
+ * Fetch the list if it has changed.  Unauthenticated clients may see the report, so the report has
+ * only the cause of a failure.
+ */
 static enum outcome
 fetch_list(struct sessions *sessions, struct report *report)
 {
@@ -75,7 +78,10 @@ fetch_list(struct sessions *sessions, struct report *report)
     return outcome;
 }
 
-/* The lease begins with the question.  The jobs that have waited for a failure share that failure. */
+/*
+ * Renew an expired lease, which counts from the start of the request.  The jobs that have waited
+ * for a failure share that failure.
+ */
 static enum outcome
 renew_lease(struct sessions *sessions, struct report *report)
 {
@@ -97,7 +103,7 @@ renew_lease(struct sessions *sessions, struct report *report)
     return needed_ms < trusted_until_ms ? DONE : RETRY;
 }
 
-/* ---- passes -------------------------------------------------------------------------------- */
+/* ---- credentials --------------------------------------------------------------------------- */
 
 static bool
 matches_list(const struct credential *self)

@@ -4,9 +4,10 @@
 /*
  * credential - the entry in the list of keys (conf/gateway/key_list.h) on which a request depends.
  *
- * A request takes its pass from the gateway's copy of the list, however old.  Every later step checks
- * the pass against a copy within its lease: a piece of the body, the handler, a piece of the answer.
- * So a request that was held open does not outlive its key.  The keys of ov.conf need no pass.
+ * A request takes its credential from the gateway's copy of the list, however old.  Every later
+ * step checks the credential against a copy within its lease: a piece of the body, the handler, a
+ * piece of the answer.  So an open request does not outlive its key.  The keys of ov.conf are in no
+ * list, and need no such check.
  */
 
 #include "conf/gateway/key_list.h"
@@ -14,25 +15,34 @@
 struct request;
 
 struct credential {
-    char *name;            /* of the entry; NULL: the request needs no pass */
+    char *name;            /* of the entry; NULL: the request needs no entry */
     struct listed_key key; /* key.record NULL: the list must lack the entry */
     bool wants_list, has_asked;
 };
 
-/* NULL: the copy has no such key, or the key has ended. */
+/*
+ * Make the request depend on a listed key, and return the key.  NULL: the copy has no such key, or
+ * the key has ended.
+ */
 const struct listed_key *credential_take(struct request *, struct view name);
-/* For a key that is in no list.  False: the user is revoked. */
+/* The same for a key that is in no list.  False: the user is revoked. */
 bool credential_take_for_user(struct request *, const char *account, const char *user);
 /*
- * Call before a key is refused.  True: a newer list may know the key.  Then return false from the
- * protocol's `admit`, which is called again.
+ * Ask once for a newer list, before a key is refused.  True: a newer list may know the key.  Then
+ * return false from the protocol's `admit`, which is called again.
  */
 bool credential_asks_for_list(struct request *);
 void credential_drop(struct credential *);
 
-/* Never blocks.  False: a job must call pass_check(). */
+/*
+ * Return true if the credential is valid within the present lease.  Never blocks.  False: a job
+ * must call credential_check().
+ */
 bool credential_is_current(const struct request *);
-/* REFUSED: the key is revoked, or has ended.  RETRY: the list cannot be read. */
+/*
+ * Check the credential, if necessary against a new copy of the list.  REFUSED: the key is revoked,
+ * or has ended.  RETRY: the list cannot be read.
+ */
 enum outcome credential_check(const struct request *, struct report *);
 /* The same.  False: the error is answered. */
 bool credential_admits(struct request *);

@@ -18,7 +18,7 @@ enum { KEY_BYTES_MAX = 2048 };
 
 /* ---- the key in the request -------------------------------------------------------------- */
 
-/* "Basic " and USER:PASSWORD in base64: the password. */
+/* Read the password from USER:PASSWORD in base64. */
 static bool
 read_basic(const char *encoded, char key[KEY_BYTES_MAX])
 {
@@ -40,7 +40,10 @@ read_basic(const char *encoded, char key[KEY_BYTES_MAX])
     return colon && *key;
 }
 
-/* A browser adds a password from WebDAV by itself, also to the form of a foreign page. */
+/*
+ * Return true if a web form may have sent the request.  A browser adds a password from WebDAV by
+ * itself, also to the form of a foreign page.
+ */
 static bool
 may_be_form(const struct request *request)
 {
@@ -106,7 +109,10 @@ differs(const char *value, const char *first)
     return strcmp(value, first) != 0;
 }
 
-/* A proxy may add its header behind the client's. So two different values are no value. */
+/*
+ * Return a header that the proxy has set, or NULL.  A proxy may add its header behind the client's.
+ * So two different values are no value.
+ */
 static const char *
 proxy_header(const struct request *request, const char *name)
 {
@@ -172,7 +178,10 @@ find_user(struct request *request, const char *key, const struct user_key *parse
     return true;
 }
 
-/* False: the answer depends on files of the primary. */
+/*
+ * Set the identity from the key, or refuse the key.  False: the answer depends on files of the
+ * primary.
+ */
 static bool
 find_by_key(struct request *request)
 {
@@ -218,7 +227,9 @@ identity_lookup(struct request *request)
 
 /* ---- roles ------------------------------------------------------------------------------- */
 
-/* The root key administers the server, which includes backup and restore.  Files belong to users. */
+/*
+ * The root key administers the server, which includes backup and restore.  Files belong to users.
+ */
 static const char *const root_paths[] = { "/api/v1/admin", "/api/v1/observer", "/api/v1/console",
     "/api/v1/tasks", "/api/v1/system/backend", "/api/v1/system/sync", "/api/v1/system/status",
     "/api/v1/system/wait", "/api/v1/pack/backup", "/api/v1/pack/restore",
@@ -250,7 +261,7 @@ check_role(struct request *request, enum role min_role)
             "'knarr access add USER' or 'knarr-gateway key USER' prints");
 }
 
-/* A route without a role finds the user if possible, and refuses no request. */
+/* Find the user for a public route, if possible.  Refuse no request. */
 static bool
 find_anyone(struct request *request)
 {
@@ -284,7 +295,7 @@ find_by_link(struct request *request)
     return true;
 }
 
-/* False: call again after identity_look(). */
+/* Authenticate as auth_mode says.  False: call again after identity_lookup(). */
 static bool
 find_by_mode(struct request *request)
 {

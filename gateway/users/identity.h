@@ -16,8 +16,8 @@
 #include "gateway/request.h"
 
 /*
- * Sets request->identity, or answers with an error.  False: neither yet, because the answer depends
- * on files.  Then call identity_look(), which may block, and try again.
+ * Set request->identity, or answer with an error.  False: neither yet, because the answer depends
+ * on files.  Then call identity_lookup(), which may block, and try again.
  */
 bool identity_find(struct request *, enum role min_role);
 void identity_lookup(struct request *);

@@ -56,7 +56,7 @@ link_is_valid(struct request *request)
         clock_wall_ns() / 1000000000 < strtoull(values[END_S], NULL, 10);
 }
 
-/* Without server.public_base_url, the URL is relative to the page. */
+/* Answer with a signed link.  Without server.public_base_url, the URL is relative to the page. */
 static void
 answer_link(struct request *request, const char *uri, unsigned long long end_s)
 {

@@ -5,13 +5,16 @@
  * link - GET /share?...: one file for anybody, in the name of the user who has made the link.
  *
  * The signature is an HMAC under the root key, of the other parameters and of the maker's entry in
- * the list of keys.  A request takes the maker's pass.  So a link ends with the maker's key, also in
- * the middle of a download, and a later key of the same name does not bring the link back.
+ * the list of keys.  A request takes the maker's credential.  So a link ends with the maker's key,
+ * also in the middle of a download, and a later key of the same name does not bring the link back.
  */
 
 #include "gateway/request.h"
 
-/* Takes the pass.  After true, the parameters `account` and `user` are the identity. */
+/*
+ * Take the maker's credential, and verify the link.  After true, the parameters `account` and
+ * `user` are the identity.
+ */
 bool link_is_valid(struct request *);
 
 #endif

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* The name without the port: "name:80", "[::1]:80", or without a port. */
+/* Return the name without the port: "name:80", "[::1]:80", or without a port. */
 static struct view
 without_port(const char *host)
 {
@@ -34,7 +34,7 @@ is_address(struct view name)
     return inet_pton(AF_INET, text, address) == 1 || inet_pton(AF_INET6, text, address) == 1;
 }
 
-/* True for a name that a foreign server cannot redirect to this machine. */
+/* Return true for a name that a foreign server cannot redirect to this machine. */
 static bool
 is_ours(const struct conf_http *conf, const char *host)
 {
@@ -45,7 +45,10 @@ is_ours(const struct conf_http *conf, const char *host)
         is_same(name, view_of(conf->host)) || (url && is_same(name, without_port(url + 3)));
 }
 
-/* "*" counts only if a page needs a key. So does "null", the origin that any page can take. */
+/*
+ * Return true if cors_origins has the origin.  "*" counts only if a page needs a key.  So does
+ * "null", the origin that any page can take.
+ */
 static bool
 is_listed(const struct conf_http *conf, const char *origin)
 {
@@ -56,7 +59,7 @@ is_listed(const struct conf_http *conf, const char *origin)
     return false;
 }
 
-/* True if the page comes from this server. */
+/* Return true if the page comes from this server. */
 static bool
 is_own_page(const char *origin, const char *host)
 {

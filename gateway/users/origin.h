@@ -10,15 +10,15 @@
  *     Origin: https://elsewhere.example     the page comes from another server
  *     Host: elsewhere.example:1933          the page's name leads to this machine (DNS rebinding)
  *
- * A server with keys needs no guard, because a foreign page has no key.
+ * A server with keys needs no such check, because a foreign page has no key.
  */
 
 #include "gateway/request.h"
 
-/* False: the request is refused, and the error is answered. */
+/* Check Host and Origin.  False: the request is refused, and the error is answered. */
 bool origin_is_allowed(struct request *);
 
-/* The value for Access-Control-Allow-Origin: "*", the origin, or NULL. */
+/* Return the value for Access-Control-Allow-Origin: "*", the origin, or NULL. */
 const char *origin_for_cors(const struct request *);
 
 #endif

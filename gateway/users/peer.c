@@ -27,7 +27,7 @@ static bool has_sock_diag = true; /* set before the first connection */
 /* ---- the owner of a connection ----------------------------------------------------------- */
 
 /*
- * Asks for the socket at the other end, which is on this machine, too: source and destination are
+ * Ask for the socket at the other end, which is on this machine, too: source and destination are
  * swapped.  The index of the interface also finds a socket that is bound to the interface.
  */
 static bool
@@ -68,7 +68,7 @@ name_socket(int fd, bool is_listener, struct inet_diag_req_v2 *request)
     return false;
 }
 
-/* Finds the peer of a connection, or the listener itself. */
+/* Find the peer of a connection, or the listener itself. */
 static bool
 ask_kernel(int fd, bool is_listener, struct inet_diag_msg *found)
 {
@@ -113,8 +113,8 @@ peer_start(const struct conf *conf, int listener)
 }
 
 /*
- * A socket that the client has already closed has no inode, and the kernel reports user 0.  If the
- * socket is gone, the kernel may find a listener at the same port.
+ * Ask the kernel for the owner.  A socket that the client has already closed has no inode, and the
+ * kernel reports user 0.  If the socket is gone, the kernel may find a listener at the same port.
  */
 uid_t
 peer_owner(const struct conf *conf, int fd)
@@ -130,8 +130,9 @@ peer_owner(const struct conf *conf, int fd)
 /* ---- the permission ---------------------------------------------------------------------- */
 
 /*
- * False: every local user may use the server's own socket.  A socket that needs a key, and a socket
- * file that is gone, count as closed to all other users.
+ * Find the group and the mode of the server's socket.  False: every local user may use the server's
+ * own socket.  A socket that needs a key, and a socket file that is gone, count as closed to all
+ * other users.
  */
 static bool
 find_socket(const struct conf *conf, struct stat *socket)

@@ -16,21 +16,24 @@
 #include <sys/types.h>
 
 /*
- * Call before the first connection.  Some sandboxes have no sock_diag at all.  Then every local user
- * is allowed, and the log has a warning.
+ * Probe sock_diag, before the first connection.  Some sandboxes have no sock_diag at all.  Then
+ * every local user is allowed, and the log has a warning.
  */
 void peer_start(const struct conf *, int listener);
 
-/* The user at the other end of a new connection.  With keys, the kernel is not asked. */
+/* Return the user at the other end of a new connection.  With keys, the kernel is not asked. */
 uid_t peer_owner(const struct conf *, int fd);
 
 enum peer { PEER_ALLOWED, PEER_REFUSED, PEER_UNKNOWN };
 
-/* PEER_UNKNOWN: ask again after peer_look(), which looks up the user's groups and may block. */
+/*
+ * Decide whether the local user may use HTTP.  PEER_UNKNOWN: ask again after peer_lookup(), which
+ * looks up the user's groups and may block.
+ */
 enum peer peer_find(const struct request *);
 void peer_lookup(const struct request *);
 
-/* Answers with the error, and with the command that helps. */
+/* Answer with the error, and with the command that helps. */
 void peer_refuse(struct request *);
 
 #endif

@@ -36,7 +36,7 @@ decode(struct view part, char into[256])
 
 /* ---- keys -------------------------------------------------------------------------------- */
 
-/* The name becomes a part of paths. */
+/* Return true if the name is safe as a part of a path. */
 static bool
 is_name(const char *name)
 {

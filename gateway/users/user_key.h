@@ -19,19 +19,22 @@ struct user_key {
     char account[256], user[256];
 };
 
-/* False: the key has another format. */
+/* Read the account and the user.  False: the key has another format. */
 bool user_key_parse(const char *key, struct user_key *);
 
-/* The name in a parsed key of `knarr access add` (conf/gateway/key_list.h).  False for other keys. */
+/*
+ * Read the name in a parsed key of `knarr access add` (conf/gateway/key_list.h).  Return false for
+ * other keys.
+ */
 bool user_key_name(const char *key, char name[256]);
 
-/* `role`: ROLE_USER or ROLE_ADMIN.  free() the key. */
+/* Derive a key from the root key.  `role`: ROLE_USER or ROLE_ADMIN. free() the key. */
 char *user_key_make(const char *root_key, enum role, const char *account, const char *user);
 
-/* ROLE_ANYONE: the key does not follow from the root key. */
+/* Return the role of a key.  ROLE_ANYONE: the key does not follow from the root key. */
 enum role user_key_role(const char *root_key, const char *key, const struct user_key *);
 
-/* Takes the same time wherever the keys differ. */
+/* Compare two keys, in the same time wherever the keys differ. */
 bool keys_are_equal(const char *a, const char *b);
 
 #endif

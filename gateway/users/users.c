@@ -13,7 +13,7 @@
 
 enum { FILE_BYTES_MAX = 64 << 20 };
 
-/* Empty if the file cannot be read. */
+/* Return the content of the file, or no bytes if the file cannot be read. */
 static struct bytes
 read_file(const struct conf *conf, const char *path)
 {
@@ -42,7 +42,7 @@ collect(void *text, const void *bytes, size_t length, uint64_t size)
     return size <= FILE_BYTES_MAX;
 }
 
-/* Only the server can decrypt a file. */
+/* Read a file through the server, because only the server can decrypt. */
 static void
 read_from_server(const struct gateway *gateway, const char *path, struct bytes *text)
 {

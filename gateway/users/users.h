@@ -14,8 +14,8 @@
 #include "gateway/users/user_key.h"
 
 /*
- * May block.  ROLE_ANYONE: unknown user, or wrong key.  False: the answer needs a hash, which takes
- * some 50 ms of processor time, so call again with `may_hash`.
+ * Find the role of a registered user.  May block.  ROLE_ANYONE: unknown user, or wrong key.  False:
+ * the answer needs a hash, which takes some 50 ms of processor time, so call again with `may_hash`.
  */
 bool users_find(const struct gateway *, const char *key, const struct user_key *, bool may_hash,
     enum role *);

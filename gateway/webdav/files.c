@@ -1,5 +1,5 @@
 /*
- * GET, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
+ * files - GET, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
  */
 
 #include "gateway/copy.h"
@@ -66,7 +66,7 @@ refuse_condition(struct request *request)
         "%s does not meet the condition of the request", request->path);
 }
 
-/* Another client has changed the file since the check of the conditions. */
+/* Return true if another client has changed the file since the check of the conditions. */
 static bool
 has_lost_race(const struct request *request, const struct knarr_result *result)
 {
@@ -114,7 +114,10 @@ struct files {
     struct file_state own, other;
 };
 
-/* A file of another user stays unknown, so that its ETag cannot be guessed. */
+/*
+ * Find the ETag of a second file in the header If.  A file of another user stays unknown, so that
+ * its ETag cannot be guessed.
+ */
 static bool
 describe_other(struct files *self, const char *uri)
 {
@@ -146,7 +149,7 @@ find_tag(void *context, struct view address, const char **tag)
     return is_known;
 }
 
-/* Checks the header If, and learns the request's file.  False: the error is answered. */
+/* Check the header If, and describe the request's file.  False: the error is answered. */
 static bool
 lists_permit(struct files *self, enum presence presence)
 {
@@ -227,7 +230,10 @@ webdav_delete(struct request *request)
     free(uri);
 }
 
-/* Another request may create the directory at the same time; rclone sends such requests. */
+/*
+ * Create a directory, and answer.  Another request may create the directory at the same time;
+ * rclone sends such requests.
+ */
 static void
 make_directory(struct request *request, const char *uri)
 {
@@ -265,7 +271,10 @@ webdav_mkcol(struct request *request)
 
 /* ---- COPY, MOVE -------------------------------------------------------------------------- */
 
-/* A file can replace a file directly.  Otherwise the old target gets another name first. */
+/*
+ * Copy or move.  A file can replace a file directly.  Otherwise the old target gets another name
+ * first.
+ */
 static enum knarr_outcome
 transfer(struct request *request, const char *from, enum presence source, const char *to,
     enum presence target, struct knarr_result *result)
@@ -285,7 +294,7 @@ transfer(struct request *request, const char *from, enum presence source, const 
     return result->outcome;
 }
 
-/* Both URIs are from webdav_uri(). */
+/* Check and do a COPY or a MOVE.  Both URIs are from webdav_uri(). */
 static void
 copy_or_move(struct request *request, const char *from, const char *to)
 {
@@ -332,7 +341,7 @@ webdav_copy_move(struct request *request)
 
 #define TOKEN "opaquelocktoken:"
 
-/* A renewed lock keeps its token, which is in the header If. */
+/* Choose the token of a lock.  A renewed lock keeps its token, which is in the header If. */
 static void
 choose_token(struct request *request, char token[64])
 {
@@ -372,7 +381,7 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
     answer_header(request, "Lock-Token", "<%s>", token);
 }
 
-/* A lock for a new name creates an empty file, to reserve the name. */
+/* Grant a lock.  A lock for a new name creates an empty file, to reserve the name. */
 void
 webdav_lock(struct request *request)
 {

@@ -1,5 +1,6 @@
 /*
- * PROPFIND and PROPPATCH.  The server computes all properties; clients can set only the time.
+ * propfind - PROPFIND and PROPPATCH.  The server computes all properties; clients can set only the
+ * time.
  *
  * A listing is as long as the directory.  So the answer goes into a spool (struct upload), which
  * keeps only the end in memory.
@@ -147,7 +148,7 @@ add_wanted(struct bytes *into, const struct webdav_body *body, const struct knar
             add_property(into, &properties[i], entry, body->wants_names);
 }
 
-/* The requested properties that do not exist. */
+/* Add the requested properties that do not exist. */
 static void
 add_missing(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
 {
@@ -228,7 +229,7 @@ answer_listing(struct request *request, struct upload *take_spool)
     free_spool(take_spool);
 }
 
-/* The root lists every scope, even before the first write to the scope. */
+/* List every scope, even before the first write to the scope. */
 static enum knarr_outcome
 list_root(struct listing *self, struct knarr_result *result)
 {
@@ -243,7 +244,7 @@ list_root(struct listing *self, struct knarr_result *result)
     return outcome;
 }
 
-/* The entry itself and, at depth 1, its members. */
+/* Add the entry itself and, at depth 1, its members. */
 static bool
 fill(struct listing *self, const char *uri, bool with_members)
 {
@@ -269,7 +270,10 @@ fill(struct listing *self, const char *uri, bool with_members)
     return outcome == KNARR_DONE;
 }
 
-/* Depth `infinity`, the default, counts as 1, because a tree may be very large. */
+/*
+ * Answer with the properties.  Depth `infinity`, the default, counts as 1, because a tree may be
+ * very large.
+ */
 void
 webdav_propfind(struct request *request)
 {
@@ -310,7 +314,10 @@ on_entry(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* An impossible date changes nothing, as in a PUT. False: the error is answered. */
+/*
+ * Set the time of a file or a directory.  An impossible date changes nothing, as in a PUT.  False:
+ * the error is answered.
+ */
 static bool
 set_time(struct request *request, const char *uri, const char *date,
     struct knarr_write_options *options)
@@ -349,7 +356,10 @@ answer_patch(struct request *request, const char *uri, const struct webdav_body 
     answer_bytes(request, MULTISTATUS, XML_TYPE, &text);
 }
 
-/* A patch is all or nothing. Windows sends more properties with the time, so these pass, too. */
+/*
+ * Set the time, and refuse other properties.  A patch is all or nothing.  Windows sends more
+ * properties with the time, so these pass, too.
+ */
 void
 webdav_proppatch(struct request *request)
 {

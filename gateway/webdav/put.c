@@ -1,5 +1,5 @@
 /*
- * PUT, with the checksums and times of ownCloud's clients.
+ * put - PUT, with the checksums and times of ownCloud's clients.
  */
 
 #include "gateway/http/conditions.h"
@@ -35,7 +35,7 @@ hash_upload(const struct upload *upload, EVP_MD_CTX *context)
     free(part);
 }
 
-/* "SHA1:3f78...", as ownCloud's clients send it.  Checks only SHA1 and MD5. */
+/* Verify a checksum of ownCloud's clients, "SHA1:3f78...".  Kinds other than SHA1 and MD5 pass. */
 static bool
 has_checksum(const struct upload *upload, const char *expected)
 {
@@ -68,7 +68,7 @@ webdav_time(long long seconds)
     return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
 }
 
-/* The file's time on the client's disk; 0: unknown. */
+/* Return the file's time on the client's disk; 0: unknown. */
 static uint64_t
 time_of(const struct request *request)
 {
@@ -77,7 +77,7 @@ time_of(const struct request *request)
     return text ? webdav_time(strtoll(text, NULL, 10)) : 0;
 }
 
-/* False: the checksum is wrong, and the error is answered. */
+/* Verify OC-Checksum.  False: the checksum is wrong, and the error is answered. */
 static bool
 is_intact(struct request *request)
 {
@@ -124,7 +124,7 @@ put(struct request *request, const char *uri, const struct knarr_write_options *
         options, result);
 }
 
-/* If the file exists, there is no answer yet. */
+/* Answer after an attempt to create the file.  If the file exists, give no answer yet. */
 static void
 end_creation(struct request *request, const char *uri, struct knarr_result *result)
 {
@@ -150,7 +150,7 @@ has_cached_parent(const struct request *request, const char *uri)
     return presence == IS_DIRECTORY;
 }
 
-/* In the HTTP thread.  A job does the other cases. */
+/* Begin a simple PUT in the HTTP thread.  A job does the other cases. */
 static void
 put_quickly(struct request *request, const char *uri)
 {
@@ -166,8 +166,8 @@ put_quickly(struct request *request, const char *uri)
 }
 
 /*
- * Most files are new.  If the gateway does not see the file, it sends the new file without a
- * question to the server.  If the file exists after all, the server refuses.
+ * Try to create a file that the gateway does not see, without a lookup at the server: most files
+ * are new.  Return true if the request is answered.
  */
 static bool
 put_new(struct request *request, const char *uri)

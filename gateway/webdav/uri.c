@@ -1,3 +1,7 @@
+/*
+ * uri - converts between WebDAV's paths and URIs, and looks URIs up.
+ */
+
 #include "gateway/http/target.h"
 #include "gateway/server/direct.h"
 #include "gateway/webdav/webdav.h"
@@ -26,7 +30,7 @@ webdav_uri(const struct request *request, const char *path)
     return writable;
 }
 
-/* The path of "https://host/path", or the text itself. */
+/* Return the path of "https://host/path", or the text itself. */
 static const char *
 path_of(const char *address)
 {

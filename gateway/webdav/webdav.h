@@ -18,39 +18,43 @@
 
 /* ---- webdav/uri.c ------------------------------------------------------------------------- */
 
-/* The one URI of a decoded path below /webdav, with the escapes for a write; free() the URI. */
+/*
+ * Return the one URI of a decoded path below /webdav, with the escapes for a write; free() the URI.
+ */
 char *webdav_uri(const struct request *, const char *path);
 /* The same for a URL or an encoded path.  NULL: the address is not below /webdav/. */
 char *webdav_uri_at(const struct request *, const char *address);
-/* The URI in the header Destination.  NULL: the error is answered. */
+/* Return the URI in the header Destination.  NULL: the error is answered. */
 char *webdav_destination(struct request *);
-/* The percent-encoded path of a URI of the server. */
+/* Add the percent-encoded path of a URI of the server. */
 void webdav_add_href(struct bytes *, const char *uri, bool is_directory);
 
-/* IS_UNKNOWN: the error is answered. */
+/* Find out whether a file or a directory has the URI.  IS_UNKNOWN: the error is answered. */
 enum presence webdav_lookup(struct request *, const char *uri);
-/* True if the parent directory of a new file exists.  False: 409 is the answer. */
+/* Return true if the parent directory of a new file exists.  False: 409 is the answer. */
 bool webdav_has_parent(struct request *, const char *uri);
 
 /* ---- webdav/files.c ----------------------------------------------------------------------- */
 
 void webdav_not_allowed(struct request *, const char *reason); /* answers 405 */
-/* The URI of the request; free() the URI.  NULL: the root or a scope, and 405 is the answer. */
+/*
+ * Return the URI of the request; free() the URI.  NULL: the root or a scope, and 405 is the answer.
+ */
 char *webdav_changeable(struct request *);
-/* True: the call has succeeded, and the result is cleared.  False: the error is answered. */
+/* Return true if the call has succeeded; otherwise answer with the error.  Clear the result. */
 bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result *, const char *uri);
 
 /*
- * Checks the client's conditions for the present file.  False: the error is answered.  A change with
- * the wish then succeeds only while the file stays the same.  The wish may be NULL.
+ * Check the client's conditions for the present file.  False: the error is answered.  A change with
+ * the options then succeeds only while the file stays the same.  The options may be NULL.
  */
 bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_write_options *);
 
 /* ---- webdav/put.c ------------------------------------------------------------------------- */
 
 /*
- * A file's time for the whole seconds of a client; 0: out of range.  The fraction comes from the
- * clock: backups are compared by size and time, so two versions must not have the same time.
+ * Return a file's time for the whole seconds of a client; 0: out of range.  The fraction comes from
+ * the clock: backups are compared by size and time, so two versions must not have the same time.
  */
 uint64_t webdav_time(long long seconds);
 
@@ -70,10 +74,13 @@ struct webdav_body {
     struct bytes time;  /* text of WINDOWS_TIME */
 };
 
-/* An absent body counts as empty.  False: the XML is wrong, and 400 is the answer. */
+/*
+ * Read and parse the body.  An absent body counts as empty.  False: the XML is wrong, and 400 is
+ * the answer.
+ */
 bool webdav_body_read(struct request *, struct webdav_body *);
 void webdav_body_fini(struct webdav_body *);
-/* The problem with the document, which may come from a hostile client, or NULL. */
+/* Parse a document, which may come from a hostile client.  Return its problem, or NULL. */
 const char *webdav_body_parse(struct webdav_body *, struct view document);
 
 void xml_add_text(struct bytes *, const char *text); /* escaped; any bytes */

@@ -1,3 +1,7 @@
+/*
+ * xml - parses the bodies of WebDAV's requests, and escapes the text of answers.
+ */
+
 #include "gateway/text.h"
 #include "gateway/webdav/webdav.h"
 
@@ -74,7 +78,7 @@ on_text(void *context, const char *bytes, int length)
         bytes_add(owner, (struct view){ bytes, (size_t) length });
 }
 
-/* Refuses all entities, because only a document type can define entities. */
+/* Refuse all entities, because only a document type can define entities. */
 static void
 on_doctype(void *context, const char *name, const char *system, const char *public, int internal)
 {

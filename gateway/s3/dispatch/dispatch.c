@@ -87,14 +87,17 @@ is_listed(const char *name, const char *words)
 
 /* ---- parameters ------------------------------------------------------------------------------ */
 
-/* S3 leaves the prefix "x-" to its users, for access logs. check_header() decides about AMZ. */
+/*
+ * Return true if every operation may have the parameter.  S3 leaves the prefix "x-" to its users,
+ * for access logs. check_header() decides about AMZ.
+ */
 static bool
 is_common(const char *parameter)
 {
     return has_prefix(parameter, "x-") || is_listed(parameter, common_parameters);
 }
 
-/* True if the parameter may select an operation, known or not. */
+/* Return true if the parameter may select an operation, known or not. */
 static bool
 is_resource(const struct head *head, const struct parameter *parameter)
 {
@@ -114,7 +117,7 @@ is_resource(const struct head *head, const struct parameter *parameter)
         !is_listed(name, read_parameters);
 }
 
-/* The request's first sub-resource, except `known`; or NULL. */
+/* Return the request's first sub-resource, except `known`; or NULL. */
 static const char *
 find_resource(const struct head *head, const char *known)
 {
@@ -189,7 +192,7 @@ check_header(struct call *call, const struct parameter *header)
         refuse_unknown(call, "header", header->name);
 }
 
-/* Checks the parameters, too: a link has its headers in the query. */
+/* Check the headers and the parameters: a link has its headers in the query. */
 static bool
 check_headers(struct call *call)
 {

@@ -11,10 +11,10 @@
 
 #include "gateway/s3/call.h"
 
-/* Sets the call's operation. False: a refusal. */
+/* Set the call's operation.  False: a refusal. */
 bool dispatch(struct call *, bool has_bucket);
 
-/* True if a request to a bucket is PostObject. The signature is then in the body. */
+/* Return true if a request to a bucket is PostObject.  The signature is then in the body. */
 bool dispatch_is_form(const struct call *);
 
 #endif

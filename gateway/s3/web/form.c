@@ -12,7 +12,7 @@
 
 /* ---- the fields ------------------------------------------------------------------------------- */
 
-/* Ends the text at the separator, and moves *rest behind the separator.  NULL: no separator. */
+/* End the text at the separator, and move *rest behind the separator.  NULL: no separator. */
 static char *
 cut(char **rest, const char *separator)
 {
@@ -24,7 +24,7 @@ cut(char **rest, const char *separator)
     return end ? text : NULL;
 }
 
-/* Changes the name of a field to lower case, and returns the name of the equivalent header. */
+/* Change the name of a field to lower case, and return the name of the equivalent header. */
 static const char *
 header_name(char *field)
 {
@@ -33,7 +33,10 @@ header_name(char *field)
     return strcmp(field, "acl") == 0 ? "x-amz-acl" : field;
 }
 
-/* A field may become a line of the attributes, so a line break could forge an attribute. */
+/*
+ * Add a field, if it is valid and new.  A field may become a line of the attributes, so a line
+ * break could forge an attribute.
+ */
 static bool
 add_field(struct head *fields, const char *name, const char *value)
 {
@@ -44,7 +47,10 @@ add_field(struct head *fields, const char *name, const char *value)
     return true;
 }
 
-/* Some browsers send the whole path of the file. */
+/*
+ * Make the key, with the file's name for ${filename}.  Some browsers send the whole path of the
+ * file.
+ */
 static void
 make_key(struct form *self, char *key, struct view file)
 {
@@ -61,7 +67,7 @@ make_key(struct form *self, char *key, struct view file)
     bytes_text(&self->key);
 }
 
-/* Returns the first byte of the file, or NULL. */
+/* Read the fields before the file.  Return the first byte of the file, or NULL. */
 static char *
 read_fields(struct form *self, struct head *fields, char *rest)
 {
@@ -130,7 +136,7 @@ struct policy_check {
     struct refusal *refusal;
 };
 
-/* A browser takes the last type of "image/png,text/html". */
+/* Check a field against a condition.  A browser takes the last type of "image/png,text/html". */
 static bool
 compare(struct policy_check *self, const char *field, const char *wanted, bool is_prefix)
 {
@@ -154,7 +160,10 @@ read_size(const json_t *value, uint64_t *size)
     return json_is_integer(value) ? *size <= INT64_MAX : text_to_number(text_in(value), size);
 }
 
-/* {"NAME": VALUE}, ["eq" or "starts-with", "$NAME", VALUE], or ["content-length-range", FROM, TO] */
+/*
+ * Check one condition: {"NAME": VALUE}, ["eq" or "starts-with", "$NAME", VALUE], or
+ * ["content-length-range", FROM, TO]
+ */
 static bool
 holds(struct policy_check *self, json_t *condition)
 {

@@ -28,11 +28,11 @@ struct form { /* begins zeroed */
     bool has_ended;
 };
 
-/* `buffer` is the start of the body, and must have all fields.  Moves the fields into the head. */
+/* Move the fields into the head.  `buffer` is the start of the body, and must have all fields. */
 bool form_read(struct form *, struct head *, struct bytes *buffer, struct refusal *);
-/* Every condition must hold, and every field needs a condition. */
+/* Check the policy.  Every condition must hold, and every field needs a condition. */
 bool form_obeys(struct form *, const struct head *, const char *bucket, struct refusal *);
-/* Takes the next bytes of the body, and leaves only bytes of the file in the buffer. */
+/* Take the next bytes of the body, and leave only bytes of the file in the buffer. */
 void form_take(struct form *, struct bytes *buffer);
 bool form_end(const struct form *, uint64_t size, struct refusal *);
 void form_free(struct form **);

@@ -1,6 +1,6 @@
 /*
- * Clients without a key, and the two ACLs.  As at Amazon, "public-read" opens the listing of a
- * bucket, or the content of an object.  The ACL of an object is an attribute of its file.
+ * public - clients without a key, and the two ACLs.  As at Amazon, "public-read" opens the listing
+ * of a bucket, or the content of an object.  The ACL of an object is an attribute of its file.
  */
 
 #include "base/attributes.h"
@@ -16,7 +16,9 @@
 #define GRANT "AccessControlPolicy/AccessControlList/Grant"
 #define GRANTEE "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
-/* One text for all reasons, so that a stranger learns no names. */
+/*
+ * Refuse a call without a key.  All reasons have the same text, so that the client learns no names.
+ */
 static bool
 refuse_anonymous(struct call *call)
 {
@@ -24,7 +26,10 @@ refuse_anonymous(struct call *call)
         "The request has no signature, and is not a plain read of public data. Use an access key.");
 }
 
-/* With response-content-type, a stranger's link could turn a picture into a page. */
+/*
+ * Return true for a read without options or a body.  With response-content-type, a foreign link
+ * could turn a picture into a page.
+ */
 static bool
 is_simple_read(const struct call *call)
 {
@@ -95,7 +100,10 @@ acl_is_public(const struct call *call)
     return acl && strcasecmp(acl, PUBLIC) == 0;
 }
 
-/* A stranger finds a public object only if the settings name the account. */
+/*
+ * Record the account as the owner of the bucket's name.  Only then can a client without a key find
+ * a public object.
+ */
 static bool
 claim_bucket_name(struct call *call)
 {
@@ -178,7 +186,7 @@ on_grant(void *context, const char *path, char *text)
     self->parts = 0;
 }
 
-/* protocol.c has checked the value of x-amz-acl. */
+/* Set the ACL of a bucket or an object. dispatch.c has checked the value of x-amz-acl. */
 bool
 put_acl(struct call *call)
 {

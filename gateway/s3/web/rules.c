@@ -30,7 +30,7 @@ matches(const char *pattern, struct view text, int (*compare)(const char *, cons
 
 /* ---- policies --------------------------------------------------------------------------------- */
 
-/* A single value counts as a list. */
+/* Return an item, or NULL.  A single value counts as a list. */
 static json_t *
 item_of(json_t *list, size_t index)
 {
@@ -46,7 +46,10 @@ is_anyone(json_t *principal)
     return strcmp(text_in(item_of(names, 0)), "*") == 0 && !item_of(names, 1);
 }
 
-/* Negative: an action is unknown.  Every object has one version, which s3:GetObject covers. */
+/*
+ * Return the rights that the actions grant.  Negative: an action is unknown.  Every object has one
+ * version, which s3:GetObject covers.
+ */
 static int
 rights_of(json_t *actions)
 {
@@ -64,7 +67,7 @@ rights_of(json_t *actions)
     return rights;
 }
 
-/* Returns the part that knarr cannot enforce, or NULL. */
+/* Apply a statement.  Return the part that knarr cannot enforce, or NULL. */
 static const char *
 read_statement(struct policy *self, json_t *statement, const char *arn)
 {
@@ -128,7 +131,10 @@ struct cors {
     } rule;
 };
 
-/* A bit for each matching name of a list.  All bits are set for NULL and a list that is too long. */
+/*
+ * Return a bit for each matching name of a list.  All bits are set for NULL and a list that is too
+ * long.
+ */
 static uint64_t
 matching_names(const char *pattern, const char *list)
 {
@@ -181,7 +187,7 @@ add_item(struct bytes *list, const char *item)
     bytes_add_text(list, item);
 }
 
-/* False: the element is wrong. */
+/* Apply one element of a rule.  False: the element is wrong. */
 static bool
 read_element(struct cors *self, struct view name, const char *text)
 {

@@ -21,7 +21,10 @@ struct policy {
 
 bool policy_read(struct policy *, const char *text, struct refusal *);
 
-/* With a request, fills `headers` ("Name\0value\0...") from the first rule that allows the request. */
+/*
+ * Check the CORS rules.  With a request, also fill `headers` ("Name\0value\0...") from the first
+ * rule that allows the request.
+ */
 bool cors_read(const char *text, const struct head *request, struct bytes *headers,
     struct refusal *);
 

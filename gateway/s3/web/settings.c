@@ -1,5 +1,5 @@
 /*
- * The file with the settings of a bucket, and the operations on a setting.
+ * settings - the file with the settings of a bucket, and the operations on a setting.
  */
 
 #include "base/disk.h"
@@ -69,7 +69,10 @@ settings_load(struct call *call, struct view bucket)
     return call_succeeded(call, &result);
 }
 
-/* In ov.conf, the name of a bucket may get another directory.  That directory is private. */
+/*
+ * Forget the settings of another account or directory.  In ov.conf, the name of a bucket may get
+ * another directory.  That directory is private.
+ */
 static void
 drop_foreign(struct call *call)
 {
@@ -87,7 +90,10 @@ settings_load_own(struct call *call)
     return true;
 }
 
-/* Another gateway may have changed the file.  The client then gets 503, and repeats its request. */
+/*
+ * Write or remove the file, if it is unchanged.  Another gateway may have changed the file.  The
+ * client then gets 503, and repeats its request.
+ */
 static bool
 save(struct call *call, bool removes)
 {

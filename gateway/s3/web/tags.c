@@ -1,5 +1,5 @@
 /*
- * The tags of an object.  One attribute has all tags, as a JSON object with sorted names.
+ * tags - the tags of an object.  One attribute has all tags, as a JSON object with sorted names.
  */
 
 #include "base/attributes.h"
@@ -29,7 +29,7 @@ fits(const char *text, size_t characters_max)
     return !*text && characters <= characters_max;
 }
 
-/* jansson refuses texts that are not UTF-8. */
+/* Add a tag, or mark the tags as wrong. jansson refuses texts that are not UTF-8. */
 static void
 add_tag(struct tags *self, const char *key, const char *value)
 {
@@ -69,7 +69,7 @@ read_query(struct tags *self, const char *query)
     free(text);
 }
 
-/* Puts the tags into `attributes`, or with NULL into the stored object.  Frees the tags. */
+/* Put the tags into `attributes`, or with NULL into the stored object.  Free the tags. */
 static bool
 store(struct call *call, struct tags *self, char *attributes)
 {

@@ -18,22 +18,24 @@
 
 /* ---- settings.c ---- */
 
-/* Sets call->settings, whichever account owns them.  Never blocks.  False: use settings_load(). */
+/* Set call->settings, whichever account owns them.  Never blocks.  False: use settings_load(). */
 bool settings_load_quickly(struct call *, struct view bucket);
 bool settings_load(struct call *, struct view bucket);
 const char *settings_get(const struct call *, const char *name); /* "" without the setting */
-/* For the bucket of the call.  The settings of another account count as empty. */
+/* Load the settings for the bucket of the call.  The settings of another account count as empty. */
 bool settings_load_own(struct call *);
-/* Without a value, removes the setting.  Without a name, removes all settings. */
+/* Change a setting.  Without a value, remove the setting.  Without a name, remove all settings. */
 bool settings_change(struct call *, const char *name, const char *value);
 
 /* ---- public.c ---- */
 
-/* Gives a call without a signature a read-only key of the owner, if the settings allow the call. */
+/* Give a call without a signature a read-only key of the owner, if the settings allow the call. */
 bool public_admit(struct call *, struct view bucket);
-/* Must pass before an answer tells anything about an object. */
+/*
+ * Check that the call may read the object.  Call before an answer tells anything about the object.
+ */
 bool public_may_read(struct call *, const struct object *);
-/* Returns the error of the call.  For a stranger, a missing object looks like a private object. */
+/* Return the error of the call.  Without a key, a missing object looks like a private object. */
 enum s3_error public_hide(struct call *);
 
 bool acl_is_public(const struct call *); /* by the header x-amz-acl */

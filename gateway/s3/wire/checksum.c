@@ -107,7 +107,10 @@ checksum_add(struct checksum *self, struct view bytes)
         self->crc = self->kind->update(self->crc, bytes);
 }
 
-/* The product of two polynomials modulo the CRC's polynomial.  The highest bit stands for x^0. */
+/*
+ * Return the product of two polynomials modulo the CRC's polynomial.  The highest bit stands for
+ * x^0.
+ */
 static uint64_t
 multiply(const struct checksum_kind *kind, uint64_t a, uint64_t b)
 {
@@ -120,7 +123,7 @@ multiply(const struct checksum_kind *kind, uint64_t a, uint64_t b)
     return product;
 }
 
-/* crc(A B) = crc(A) * x^(8 * length of B) + crc(B) */
+/* Combine two CRCs: crc(A B) = crc(A) * x^(8 * length of B) + crc(B) */
 void
 checksum_add_value(struct checksum *self, const uint8_t *value, uint64_t length)
 {

@@ -30,7 +30,7 @@ extern const struct checksum_kind checksum_kinds[];
 extern const struct checksum_kind *const checksum_sha256;
 extern const struct checksum_kind checksum_md5;
 
-/* By name or by header, in any case; or NULL. */
+/* Find a kind by name or by header, in any case; or NULL. */
 const struct checksum_kind *checksum_find(const char *name);
 
 struct checksum { /* zeroed: unused, and checksum_add() does nothing */
@@ -42,14 +42,14 @@ struct checksum { /* zeroed: unused, and checksum_add() does nothing */
 
 void checksum_begin(struct checksum *, const struct checksum_kind *); /* also to begin again */
 void checksum_add(struct checksum *, struct view);
-/* For a CRC: continue as if `length` bytes with this value were added. */
+/* Continue a CRC as if `length` bytes with this value were added. */
 void checksum_add_value(struct checksum *, const uint8_t *value, uint64_t length);
 void checksum_end(struct checksum *);
 void checksum_fini(struct checksum *);
 
 void checksum_hex(const struct checksum *, char text[CHECKSUM_TEXT_BYTES]);
 void checksum_base64(const struct checksum *, char text[CHECKSUM_TEXT_BYTES]);
-/* False: the text is not a value of this kind. */
+/* Decode a value.  False: the text is not a value of this kind. */
 bool checksum_parse(const struct checksum_kind *, struct view base64,
     uint8_t value[CHECKSUM_BYTES_MAX]);
 

@@ -32,7 +32,10 @@ document_close(struct bytes *into, const char *name)
     bytes_add_text(into, ">");
 }
 
-/* XML 1.0 has no control characters, but S3 writes them as numbers, and clients expect that. */
+/*
+ * Add a text with escapes.  XML 1.0 has no control characters, but S3 writes them as numbers, and
+ * clients expect that.
+ */
 static void
 add_escaped(struct bytes *into, const char *text)
 {
@@ -77,7 +80,7 @@ document_flag(struct bytes *into, const char *name, bool flag)
     document_text(into, name, flag ? "true" : "false");
 }
 
-/* Whole seconds, because clients compare the time with the header Last-Modified. */
+/* Add a time in whole seconds, because clients compare the time with the header Last-Modified. */
 void
 document_time(struct bytes *into, const char *name, uint64_t time_ns)
 {

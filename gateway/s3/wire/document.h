@@ -16,7 +16,7 @@ void document_begin(struct bytes *, const char *root); /* opens the root, with S
 void document_open(struct bytes *, const char *name);
 void document_close(struct bytes *, const char *name);
 
-/* Whole elements.  Bytes that are not UTF-8 become '?'. */
+/* Add whole elements.  Bytes that are not UTF-8 become '?'. */
 void document_text(struct bytes *, const char *name, const char *text);
 void document_number(struct bytes *, const char *name, uint64_t);
 void document_flag(struct bytes *, const char *name, bool);
@@ -38,7 +38,7 @@ struct refusal {
     struct bytes details; /* more elements for the document */
 };
 
-/* Sets the error and returns false, so that a failure needs only one statement. */
+/* Set the error and return false, so that a failure needs only one statement. */
 bool refuse(struct refusal *, enum s3_error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

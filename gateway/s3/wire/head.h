@@ -23,22 +23,22 @@ struct head {
 void head_init(struct head *, const char *method, const struct target *);
 void head_add(struct head *, const char *name, const char *value);
 /*
- * SDKs move headers such as x-amz-meta-... into the query of a link.  Makes them headers again,
- * except for checksums: some SDKs put the sum of an empty body there.  Call after head_add().
+ * Add the x-amz- parameters of a link as headers, because SDKs move such headers into the query.
+ * Skip checksums: some SDKs put the sum of an empty body there.  Call after head_add().
  */
 void head_add_linked(struct head *);
 void head_fini(struct head *);
 
-/* Moves to the next header; begin with name == NULL.  False at the end. */
+/* Move to the next header; begin with name == NULL.  Return false at the end. */
 bool head_next(const struct head *, struct parameter *header);
-/* The first header with this name in lower case, or NULL. */
+/* Return the first header with this name in lower case, or NULL. */
 const char *head_header(const struct head *, const char *name);
-/* The first parameter of the query with this name, or NULL. */
+/* Return the first parameter of the query with this name, or NULL. */
 const char *head_query(const struct head *, const char *name);
 
-/* A decimal number without a sign, of at most 18 digits. */
+/* Read a decimal number without a sign, of at most 18 digits. */
 bool text_to_number(const char *text, uint64_t *number);
-/* A time in the form of HTTP, of ISO 8601 or of signatures, in seconds since the epoch. */
+/* Read a time in the form of HTTP, of ISO 8601 or of signatures, in seconds since the epoch. */
 bool text_to_time(const char *text, int64_t *time_s);
 
 #endif

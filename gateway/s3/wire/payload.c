@@ -129,7 +129,7 @@ refuse_chunks(struct refusal *refusal, const char *problem)
     return refuse(refusal, S3_INCOMPLETE_BODY, "The chunks of the body are broken: %s.", problem);
 }
 
-/* Verifies the bytes since the last signature. */
+/* Verify the bytes since the last signature. */
 static bool
 is_signed_by(struct payload *self, bool is_trailer, const char *given, struct refusal *refusal)
 {
@@ -164,7 +164,10 @@ on_size(struct payload *self, struct refusal *refusal)
     return self->left > 0 || is_signed_by(self, false, self->chunk_signature, refusal);
 }
 
-/* Some clients put an empty line between the checksum and its signature. */
+/*
+ * Handle a line after the last chunk.  Some clients put an empty line between the checksum and its
+ * signature.
+ */
 static bool
 on_trailer(struct payload *self, struct refusal *refusal)
 {

@@ -54,12 +54,15 @@ enum payload_use {
 
 enum { DOCUMENT_BYTES_MAX = 8 << 20 };
 
-/* The signature must be verified.  The functions return false with a refusal. */
+/*
+ * Read the headers that describe the body.  The signature must be verified.  The functions return
+ * false with a refusal.
+ */
 bool payload_init(struct payload *, const struct head *, struct signature *, enum payload_use,
     struct refusal *);
-/* Takes the next bytes of the body, and leaves only the content in the buffer. */
+/* Take the next bytes of the body, and leave only the content in the buffer. */
 bool payload_take(struct payload *, struct bytes *buffer, struct refusal *);
-/* Afterwards `md5` and `sum` have their values. */
+/* Verify the whole body.  Afterwards `md5` and `sum` have their values. */
 bool payload_end(struct payload *, struct refusal *);
 void payload_fini(struct payload *); /* also for a zeroed payload */
 

@@ -11,7 +11,7 @@ enum { SKEW_SECONDS = 15 * 60, SCOPE_PARTS = 4, REGION_BYTES_MAX = 64, SHA1_BYTE
 
 /* ---- the form ---------------------------------------------------------------------------- */
 
-/* KEY/DATE/REGION/s3/aws4_request.  The key may have slashes. */
+/* Parse KEY/DATE/REGION/s3/aws4_request.  The key may have slashes. */
 static const char *
 parse_credential(struct signature *self, struct view rest)
 {
@@ -36,7 +36,10 @@ parse_credential(struct signature *self, struct view rest)
     return NULL;
 }
 
-/* The requests of one second usually have the same text. */
+/*
+ * Parse the time of the request, with a cache.  The requests of one second usually have the same
+ * text.
+ */
 static bool
 parse_time(struct signature *self, const char *text)
 {
@@ -59,7 +62,9 @@ parse_time(struct signature *self, const char *text)
     return *self->time;
 }
 
-/* The value of "Name=value" in a list with commas or spaces; .at is NULL without the name. */
+/*
+ * Return the value of "Name=value" in a list with commas or spaces; .at is NULL without the name.
+ */
 static struct view
 member_of(const char *list, const char *name)
 {
@@ -214,7 +219,7 @@ by_name_and_value(const void *left, const void *right)
     return order != 0 ? order : strcmp(a->value, b->value);
 }
 
-/* The order is that of the encoded texts. */
+/* Add the canonical query, sorted by the encoded texts. */
 static void
 add_query(struct bytes *into, const struct target *target)
 {
@@ -247,7 +252,7 @@ add_query(struct bytes *into, const struct target *target)
     bytes_free(&encoded);
 }
 
-/* "name:value,value\n", with a single space for every run of blanks. */
+/* Add "name:value,value\n", with a single space for every run of blanks. */
 static void
 add_header(struct bytes *into, const struct head *head, struct view name)
 {
@@ -272,7 +277,7 @@ add_header(struct bytes *into, const struct head *head, struct view name)
     bytes_add_text(into, "\n");
 }
 
-/* Takes the next name from "a;b;c". */
+/* Take the next name from "a;b;c". */
 static bool
 next_name(struct view *rest, struct view *name)
 {
@@ -283,7 +288,10 @@ next_name(struct view *rest, struct view *name)
     return end || name->length > 0;
 }
 
-/* False if a name comes twice: the canonical request could otherwise grow without a limit. */
+/*
+ * Add the canonical request.  Return false if a name comes twice: the canonical request could
+ * otherwise grow without a limit.
+ */
 static bool
 add_canonical(struct bytes *into, const struct signature *self, const struct head *head)
 {
@@ -318,7 +326,9 @@ is_signed(const struct signature *self, const char *wanted)
     return false;
 }
 
-/* As the hash of the payload, or as a parameter of the query. */
+/*
+ * Return true if the header is signed as the hash of the payload, or as a parameter of the query.
+ */
 static bool
 is_signed_elsewhere(const struct head *head, const struct parameter *header)
 {
@@ -328,7 +338,10 @@ is_signed_elsewhere(const struct head *head, const struct parameter *header)
         (parameter && strcmp(parameter, header->value) == 0);
 }
 
-/* Otherwise a proxy, or the owner of a link, could add x-amz-copy-source. */
+/*
+ * Check that the signature covers Host and all x-amz- headers.  Otherwise a proxy, or the owner of
+ * a link, could add x-amz-copy-source.
+ */
 static bool
 covers_headers(const struct signature *self, const struct head *head, struct refusal *refusal)
 {
@@ -362,7 +375,10 @@ refuse_mismatch(struct refusal *refusal, struct bytes *string)
     return false;
 }
 
-/* The derivation costs more than the rest of a small read, and a client repeats the same scope. */
+/*
+ * Derive the signing key, with a cache.  The derivation costs more than the rest of a small read,
+ * and a client repeats the same scope.
+ */
 static void
 find_key(struct signature *self, const char *secret)
 {
@@ -431,7 +447,7 @@ is_on_time(const struct signature *self, int64_t now_s, struct refusal *refusal)
 
 /* ---- links of version 2 ------------------------------------------------------------------- */
 
-/* The x-amz- headers, sorted by name. */
+/* Add the x-amz- headers, sorted by name. */
 static void
 add_v2_headers(struct bytes *into, const struct head *head)
 {
@@ -450,7 +466,10 @@ add_v2_headers(struct bytes *into, const struct head *head)
     }
 }
 
-/* The list is sorted.  Every parameter that selects stored data must be in the list. */
+/*
+ * Add the path and the signed parameters.  The list is sorted.  Every parameter that selects stored
+ * data must be in the list.
+ */
 static void
 add_v2_resource(struct bytes *into, const struct head *head)
 {

@@ -30,14 +30,14 @@ struct signature { /* the views point into the head */
 
 bool signature_is_absent(const struct head *);
 
-/* These return false with a refusal. */
+/* Parse the signature of a header or a link.  The functions return false with a refusal. */
 bool signature_parse(struct signature *, const struct head *, struct refusal *);
-/* For the fields of a form with the field "policy", which ends at `expires_s`. */
+/* Parse the fields of a form with the field "policy", which ends at `expires_s`. */
 bool signature_parse_form(struct signature *, const struct head *, int64_t expires_s,
     struct refusal *);
 bool signature_verify(struct signature *, const struct head *, const char *secret, int64_t now_s,
     struct refusal *);
-/* The next link of the chain: a chunk, or the trailers.  `hash` is their SHA-256. */
+/* Verify the next link of the chain: a chunk, or the trailers.  `hash` is their SHA-256. */
 bool signature_continues(struct signature *, bool is_trailer, const char hash[SIGV4_HEX_BYTES],
     const char *given, struct refusal *);
 
