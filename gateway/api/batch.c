@@ -413,6 +413,15 @@ batch_fini(struct batch *batch)
     json_decref(batch->conflicts);
 }
 
+static bool
+read_parameters(struct request *request, struct batch *batch, const char **root,
+    struct wait_options *wait)
+{
+    return request_has_only(request, BATCH_MEMBERS) && request_text(request, "root_uri", root) &&
+        request_flag(request, "skip_conflicts", &batch->skips_conflicts) &&
+        wait_options_read(request, wait);
+}
+
 void
 content_batch_write(struct request *request)
 {
@@ -422,9 +431,7 @@ content_batch_write(struct request *request)
 
     if (!json_object_get(request->json, "wait"))
         json_object_set_new(request->json, "wait", json_true()); /* the default here */
-    if (request_has_only(request, BATCH_MEMBERS) && request_text(request, "root_uri", &root) &&
-        request_flag(request, "skip_conflicts", &batch.skips_conflicts) &&
-        wait_options_read(request, &wait) && read_batch(request, &batch, root) &&
+    if (read_parameters(request, &batch, &root, &wait) && read_batch(request, &batch, root) &&
         write_all(request, &batch) && (!wait.waits || wait_for_backups(request, &wait, 0, root)))
         answer_batch(request, &batch, root);
     batch_fini(&batch);

@@ -19,9 +19,12 @@ bool
 tags_are_valid(struct request *request, const json_t *object)
 {
     const json_t *tags = json_object_get(object, "tags");
-    bool is_valid = (!tags || json_is_null(tags) || json_is_array(tags)) &&
-        json_dumpb(tags, NULL, 0, 0) <= KNARR_ATTRIBUTES_BYTES / 2 &&
-        (has_mode(object, "replace") || has_mode(object, "append") || has_mode(object, "clear"));
+    const bool is_list = !tags || json_is_null(tags) || json_is_array(tags);
+    const bool is_short_list =
+        is_list && json_dumpb(tags, NULL, 0, 0) <= KNARR_ATTRIBUTES_BYTES / 2;
+    const bool is_known_mode =
+        has_mode(object, "replace") || has_mode(object, "append") || has_mode(object, "clear");
+    bool is_valid = is_short_list && is_known_mode;
 
     for (size_t i = 0; i < json_array_size(tags); i++)
         is_valid &= json_is_string(json_array_get(tags, i));

@@ -26,10 +26,13 @@ static const char *const key_state_names[] = { "none", "wrong", "unknown", "righ
 static bool
 has_key(const struct request *request)
 {
-    return request_header(request, "X-API-Key") || request_header(request, "Authorization") ||
-        request_query(request, "X-Amz-Signature") || request_query(request, "Signature") ||
-        request_query(request, "signature") ||
-        (request->gateway->s3 && strcmp(request->exchange->method, "POST") == 0);
+    const bool is_in_header =
+        request_header(request, "X-API-Key") || request_header(request, "Authorization");
+    const bool is_in_query = request_query(request, "X-Amz-Signature") ||
+        request_query(request, "Signature") || request_query(request, "signature");
+    const bool is_form = request->gateway->s3 && strcmp(request->exchange->method, "POST") == 0;
+
+    return is_in_header || is_in_query || is_form;
 }
 
 static enum key_state

@@ -26,7 +26,7 @@ range_parse(const char *header, uint64_t size, uint64_t *offset, uint64_t *lengt
 {
     const char *at;
     uint64_t first, last;
-    bool has_first, has_last;
+    bool has_first, has_last, is_reversed;
 
     *offset = 0;
     *length = size;
@@ -37,7 +37,8 @@ range_parse(const char *header, uint64_t size, uint64_t *offset, uint64_t *lengt
     if (*at++ != '-')
         return RANGE_WHOLE;
     has_last = read_number(&at, &last);
-    if (*at || (!has_first && !has_last) || (has_first && has_last && last < first))
+    is_reversed = has_first && has_last && last < first;
+    if (*at || (!has_first && !has_last) || is_reversed)
         return RANGE_WHOLE;
     if (!has_first) { /* the last bytes */
         first = last < size ? size - last : 0;

@@ -210,8 +210,9 @@ static bool
 add_failure(void *context, const struct knarr_path_status *copy)
 {
     struct failures *self = context;
+    const bool has_failed = !copy->in_sync && *copy->reason && !*copy->excluded;
 
-    if (!copy->in_sync && *copy->reason && !*copy->excluded &&
+    if (has_failed &&
         (self->request->identity.role >= ROLE_ADMIN || access_shows(self->request, copy->uri)))
         json_array_append_new(self->list,
             json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(copy->uri), "backup",

@@ -231,19 +231,30 @@ parse_entries(struct ovpack_manifest *self, const json_t *json, struct report *r
 
 /* ---- the rest ---------------------------------------------------------------------------- */
 
+static bool
+is_root_name(const char *name)
+{
+    return name && *name && !strchr(name, '/') && !path_problem(name);
+}
+
+/* Return true if the URI ends with the name.  A backup has a fixed name and a fixed URI. */
+static bool
+is_root_uri(const char *uri, const char *name, bool is_backup)
+{
+    if (is_backup)
+        return strcmp(uri, "viking://") == 0 && strcmp(name, OVPACK_ROOT_OF_BACKUP) == 0;
+    return view_begins(view_of(uri), "viking://") && strcmp(strrchr(uri, '/') + 1, name) == 0;
+}
+
 static enum outcome
 parse_root(struct ovpack_manifest *self, const json_t *root, struct report *report)
 {
     const char *name = json_string_value(json_object_get(root, "name"));
     const char *uri = json_string_value(json_object_get(root, "uri"));
     const char *type = json_string_value(json_object_get(root, "package_type"));
-    const char *last = uri ? strrchr(uri, '/') : NULL;
 
     self->is_backup = type && strcmp(type, "backup") == 0;
-    if (!name || !*name || strchr(name, '/') || path_problem(name) || !last ||
-        strncmp(uri, "viking://", strlen("viking://")) != 0 ||
-        strcmp(self->is_backup ? OVPACK_ROOT_OF_BACKUP : last + 1, name) != 0 ||
-        (self->is_backup && strcmp(uri, "viking://") != 0))
+    if (!is_root_name(name) || !uri || !is_root_uri(uri, name, self->is_backup))
         return WRONG("the manifest's root has no legal name and URI");
     self->name = memory_copy(name, strlen(name));
     self->uri = memory_copy(uri, strlen(uri));

@@ -53,10 +53,10 @@ bool
 listing_takes(struct listing *self, const char *key)
 {
     const int order = strcmp(key, self->last.at);
+    const bool is_done = order < 0 || (order == 0 && !self->repeats_keys);
+    const bool is_in_last_prefix = self->last_is_common && view_begins(view_of(key), self->last.at);
 
-    if (!view_begins(view_of(key), self->prefix) || order < 0 ||
-        (order == 0 && !self->repeats_keys) ||
-        (self->last_is_common && view_begins(view_of(key), self->last.at)))
+    if (!view_begins(view_of(key), self->prefix) || is_done || is_in_last_prefix)
         return false;
     if (self->count == self->max) {
         self->is_truncated = self->max > 0;

@@ -376,9 +376,12 @@ free_parent_names(struct call *call)
 static bool
 has_lost_race(const struct knarr_result *result)
 {
-    return result->seq == 0 &&
-        (result_is(result, CAUSE_CONFLICT) || result_is(result, CAUSE_NOT_FOUND) ||
-            result_is(result, CAUSE_ALREADY_EXISTS) || result_is(result, CAUSE_IS_A_DIRECTORY));
+    const bool has_changed =
+        result_is(result, CAUSE_CONFLICT) || result_is(result, CAUSE_NOT_FOUND);
+    const bool is_taken =
+        result_is(result, CAUSE_ALREADY_EXISTS) || result_is(result, CAUSE_IS_A_DIRECTORY);
+
+    return result->seq == 0 && (has_changed || is_taken);
 }
 
 static bool
@@ -438,9 +441,10 @@ object_destination(struct call *call, struct destination *to)
 {
     char attributes[KNARR_ATTRIBUTES_BYTES + 1] = "";
     struct object old = { .exists = false };
-    const bool is_found = object_key_fits(call) && metadata_add_headers(call, attributes) &&
-        object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old) &&
-        (!call->relay || old.exists || call->bucket.is_mapped || free_parent_names(call));
+    const bool may_write = object_key_fits(call) && metadata_add_headers(call, attributes) &&
+        object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old);
+    const bool needs_parents = call->relay && !old.exists && !call->bucket.is_mapped;
+    const bool is_found = may_write && (!needs_parents || free_parent_names(call));
 
     *to = (struct destination){ old.uri, conditional_options(call, &old) };
     free(old.attributes);

@@ -83,9 +83,10 @@ bucket_in_host(const struct call *self)
 
     for (char *const *at = self->service->gateway->conf->s3.domains; host && at && *at; at++) {
         const size_t domain = strlen(*at), from = length - domain;
+        const bool is_suffix = domain <= length && (from == 0 || host[from - 1] == '.') &&
+            strncasecmp(host + from, *at, domain) == 0;
 
-        if (domain <= length && from < before && (from == 0 || host[from - 1] == '.') &&
-            strncasecmp(host + from, *at, domain) == 0)
+        if (is_suffix && from < before)
             before = from;
     }
     return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
@@ -231,9 +232,11 @@ handle(struct request *request)
 static bool
 is_probe(const struct call *self)
 {
-    return self->service->gateway->conf->cluster.name &&
-        strcmp(self->request->path, "/ready") == 0 && strcmp(self->head.method, "GET") == 0 &&
-        self->head.target->count == 0 && !call_header(self, "authorization");
+    const bool gets_ready = strcmp(self->request->path, "/ready") == 0 &&
+        strcmp(self->head.method, "GET") == 0 && self->head.target->count == 0;
+
+    return self->service->gateway->conf->cluster.name && gets_ready &&
+        !call_header(self, "authorization");
 }
 
 static void
@@ -259,8 +262,9 @@ find_settings(struct call *self)
     const bool are_needed = call_header(self, "origin") ||
         (signature_is_absent(&self->head) && is_among(self->head.method, "GET HEAD"));
 
-    return !are_needed || self->settings || is_probe(self) || bucket_name_flaw(bucket) ||
-        settings_load_quickly(self, bucket);
+    if (!are_needed || self->settings)
+        return true;
+    return is_probe(self) || bucket_name_flaw(bucket) || settings_load_quickly(self, bucket);
 }
 
 /* Accept or refuse a CORS preflight.  Return false, because the answer needs no operation. */
@@ -309,10 +313,11 @@ admit_form(struct call *self)
 {
     struct form *form = self->form = memory_new(sizeof *form);
     struct refusal *refusal = &self->refusal;
+    const bool is_signed = form_read(form, &self->head, &self->body->buffer, refusal) &&
+        signature_parse_form(&self->signature, &self->head, form->expires_s, refusal) &&
+        verify_form_key(self);
 
-    if (!form_read(form, &self->head, &self->body->buffer, refusal) ||
-        !signature_parse_form(&self->signature, &self->head, form->expires_s, refusal) ||
-        !verify_form_key(self) || !has_right(self, split_address(self)) ||
+    if (!is_signed || !has_right(self, split_address(self)) ||
         !form_obeys(form, &self->head, self->bucket.name, refusal))
         return false;
     head_add(&self->head, "transfer-encoding", "form"); /* the size is unknown */

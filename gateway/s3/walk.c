@@ -429,10 +429,10 @@ leave(struct directory *self, listing_found *found)
     struct directory *parent = self->parent;
     struct call *call = self->listing->call;
     struct object object = { .exists = false };
+    const bool may_be_object = call->bucket.is_mapped && self->is_empty && *self->key &&
+        may_add_keys(self->listing, self->key);
 
-    if (call->bucket.is_mapped && self->is_empty && *self->key &&
-        may_add_keys(self->listing, self->key) &&
-        object_find(call, &call->bucket, self->key, &object) && object.exists &&
+    if (may_be_object && object_find(call, &call->bucket, self->key, &object) && object.exists &&
         listing_takes(self->listing, self->key))
         found(self->listing, self->key, &object);
     object_fini(&object);

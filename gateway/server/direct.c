@@ -82,14 +82,13 @@ direct_open(struct request *request, const char *uri, struct stat *stat)
     if (!find_path(request, uri, path))
         return -1;
     fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd >= 0 &&
-        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
-            !sums_load(&request->direct.sums, fd, stat))) {
-        disk->close(fd);
-        fd = -1;
-    }
     if (fd < 0)
         return -1;
+    if (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
+        !sums_load(&request->direct.sums, fd, stat)) {
+        disk->close(fd);
+        return -1;
+    }
     stat->st_size = (off_t) request->direct.sums.size;
     request->direct.version = read_version((uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
     return fd;

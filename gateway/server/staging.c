@@ -14,7 +14,6 @@
 #include "base/system/nofollow.h"
 #include "conf/gateway/key_list.h"
 #include "gateway/gateway.h"
-#include "gateway/server/presence.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,6 +33,22 @@
 enum { INTENT_TEXTS = 6, INTENT_BYTES_MAX = 32 << 10, RETRY_MS = 1000 };
 
 /* ---- finishing the work ---------------------------------------------------------------------- */
+
+enum staging_cleanup
+staging_decide_cleanup(enum presence source, enum presence replaced, enum presence target)
+{
+    const bool has_committed = source == IS_ABSENT; /* the source has become the target */
+
+    if (source == IS_UNKNOWN || replaced == IS_UNKNOWN)
+        return CLEANUP_LATER;
+    if (replaced == IS_ABSENT)
+        return CLEANUP_NOTHING;
+    if (target == IS_UNKNOWN)
+        return CLEANUP_LATER;
+    if (target == IS_ABSENT)
+        return CLEANUP_PUT_BACK;
+    return has_committed ? CLEANUP_REMOVE : CLEANUP_KEEP;
+}
 
 static enum presence
 lookup(struct knarr *knarr, const char *uri)
@@ -74,22 +89,20 @@ finish(struct knarr *knarr, const struct staging *self)
 {
     const enum presence source = lookup(knarr, self->source);
     const enum presence replaced = lookup(knarr, self->replaced);
+    const bool target_matters =
+        source != IS_UNKNOWN && (replaced == IS_FILE || replaced == IS_DIRECTORY);
+    const enum presence target = target_matters ? lookup(knarr, self->target) : IS_UNKNOWN;
     bool is_finished = true;
 
-    if (source == IS_UNKNOWN || replaced == IS_UNKNOWN)
-        return false;
-    if (replaced != IS_ABSENT) {
-        const enum presence target = lookup(knarr, self->target);
-
-        if (target == IS_UNKNOWN)
-            return false;
-        if (target == IS_ABSENT)
-            is_finished = rename_tree(knarr, self->replaced, self->target);
-        else if (source == IS_ABSENT)
-            is_finished = remove_tree(knarr, self->replaced);
-        else
-            LOG(WARN, "http_tree_kept", "uri=%s at=%s", log_quote(self->target),
-                log_quote(self->replaced));
+    switch (staging_decide_cleanup(source, replaced, target)) {
+    case CLEANUP_LATER: return false;
+    case CLEANUP_NOTHING: break;
+    case CLEANUP_PUT_BACK: is_finished = rename_tree(knarr, self->replaced, self->target); break;
+    case CLEANUP_REMOVE: is_finished = remove_tree(knarr, self->replaced); break;
+    case CLEANUP_KEEP:
+        LOG(WARN, "http_tree_kept", "uri=%s at=%s", log_quote(self->target),
+            log_quote(self->replaced));
+        break;
     }
     if (self->is_partial && source != IS_ABSENT)
         is_finished = remove_tree(knarr, self->source) && is_finished;

@@ -17,6 +17,7 @@
  */
 
 #include "gateway/request.h"
+#include "gateway/server/presence.h"
 
 struct staging {
     const char *target;
@@ -47,5 +48,17 @@ enum knarr_outcome staging_move(struct request *, const char *from, const char *
 
 /* Start a job that finishes the work of killed gateways. */
 void staging_recover(struct gateway *);
+
+enum staging_cleanup {
+    CLEANUP_LATER,    /* a lookup has failed */
+    CLEANUP_NOTHING,  /* no tree has the temporary name */
+    CLEANUP_PUT_BACK, /* the old target gets its name back */
+    CLEANUP_REMOVE,   /* the replacement is complete */
+    CLEANUP_KEEP, /* a client has taken the target's name, and the old tree may be the only copy */
+};
+
+/* Decide what happens to the old target, from the presence of the three names. */
+enum staging_cleanup staging_decide_cleanup(enum presence source, enum presence replaced,
+    enum presence target);
 
 #endif

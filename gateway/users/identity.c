@@ -55,10 +55,11 @@ read_key(const struct request *request, char key[KEY_BYTES_MAX])
 {
     const char *given = request_header(request, "X-API-Key");
     const char *header = request_header(request, "Authorization");
+    const bool uses_authorization = (!given || !*given) && header;
 
-    if ((!given || !*given) && header && strncasecmp(header, "Basic ", 6) == 0)
+    if (uses_authorization && strncasecmp(header, "Basic ", 6) == 0)
         return !may_be_form(request) && read_basic(header + 6, key);
-    if ((!given || !*given) && header && strncasecmp(header, "Bearer ", 7) == 0)
+    if (uses_authorization && strncasecmp(header, "Bearer ", 7) == 0)
         given = header + 7;
     if (!given || !*given || strlen(given) >= KEY_BYTES_MAX)
         return false;

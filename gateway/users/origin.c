@@ -40,9 +40,10 @@ is_ours(const struct conf_http *conf, const char *host)
 {
     const struct view name = without_port(host);
     const char *url = conf->public_url ? strstr(conf->public_url, "://") : NULL;
-
-    return is_address(name) || is_same(name, view_of("localhost")) ||
+    const bool is_configured =
         is_same(name, view_of(conf->host)) || (url && is_same(name, without_port(url + 3)));
+
+    return is_address(name) || is_same(name, view_of("localhost")) || is_configured;
 }
 
 /*

@@ -40,8 +40,11 @@ header_name(char *field)
 static bool
 add_field(struct head *fields, const char *name, const char *value)
 {
-    if (!*name || name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.")] ||
-        head_header(fields, name) || (strpbrk(value, "\r\n") && !is_among(name, "key tagging")))
+    const bool is_valid_name =
+        *name && !name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.")];
+    const bool breaks_line = strpbrk(value, "\r\n") && !is_among(name, "key tagging");
+
+    if (!is_valid_name || head_header(fields, name) || breaks_line)
         return false;
     head_add(fields, name, value);
     return true;
@@ -144,10 +147,11 @@ compare(struct policy_check *self, const char *field, const char *wanted, bool i
     const char *name = header_name(copy);
     const struct view value = view_of(text_in(json_object_get(self->values, name)));
     const bool is_list = *wanted && strcmp(name, "content-type") == 0 && strchr(value.at, ',');
+    const bool has_prefix = is_prefix && !is_list && view_begins(value, wanted);
 
     json_object_del(self->unchecked, name);
     free(copy);
-    return view_is(value, wanted) || (is_prefix && !is_list && view_begins(value, wanted)) ||
+    return view_is(value, wanted) || has_prefix ||
         refuse(self->refusal, S3_ACCESS_DENIED,
             "According to the policy, '%.80s' must %s '%.200s'.", field,
             is_prefix ? "begin with" : "be", wanted);

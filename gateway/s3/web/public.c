@@ -45,8 +45,11 @@ is_allowed(const struct call *call)
 {
     bool (*const run)(struct call *) = call->refusal.error ? NULL : call->operation->run;
 
-    return run == get_object || (run == get_bucket_location && call->rights & MAY_LOCATE) ||
-        ((run == list_objects || run == head_bucket) && call->rights & MAY_LIST);
+    if (run == get_bucket_location)
+        return call->rights & MAY_LOCATE;
+    if (run == list_objects || run == head_bucket)
+        return call->rights & MAY_LIST;
+    return run == get_object; /* public_may_read() decides later */
 }
 
 bool

@@ -33,10 +33,13 @@ fits(const char *text, size_t characters_max)
 static void
 add_tag(struct tags *self, const char *key, const char *value)
 {
-    self->is_wrong |= !*key || !fits(key, KEY_CHARACTERS_MAX) ||
-        !fits(value, VALUE_CHARACTERS_MAX) || json_object_size(self->all) == TAGS_MAX ||
-        json_object_get(self->all, key) ||
-        json_object_set_new(self->all, key, json_string(value)) != 0;
+    const bool is_valid =
+        *key && fits(key, KEY_CHARACTERS_MAX) && fits(value, VALUE_CHARACTERS_MAX);
+    const bool may_add =
+        json_object_size(self->all) != TAGS_MAX && !json_object_get(self->all, key);
+
+    self->is_wrong |=
+        !is_valid || !may_add || json_object_set_new(self->all, key, json_string(value)) != 0;
 }
 
 static void

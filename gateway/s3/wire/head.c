@@ -45,10 +45,12 @@ head_add_linked(struct head *self)
     for (size_t i = 0; i < self->target->count; i++) {
         const struct parameter *parameter = &self->target->parameters[i];
         const struct view name = view_of(parameter->name);
-
-        if (view_begins(name, "x-amz-") && !view_begins(name, "x-amz-checksum-") &&
+        const bool is_header = view_begins(name, "x-amz-") && !view_begins(name, "x-amz-checksum-");
+        const bool is_well_formed =
             !name.at[strspn(name.at, "abcdefghijklmnopqrstuvwxyz0123456789-_.")] &&
-            !strpbrk(parameter->value, "\r\n") && !head_header(self, parameter->name))
+            !strpbrk(parameter->value, "\r\n");
+
+        if (is_header && is_well_formed && !head_header(self, parameter->name))
             head_add(self, parameter->name, parameter->value);
     }
 }
