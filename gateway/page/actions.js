@@ -1,10 +1,10 @@
-/* What the user can do with files.  An action returns true if the folder may have changed. */
+/* actions - what the user can do with files.  An action returns true if the folder may have changed. */
 
-import { keepers } from "./backups.js";
+import { versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
-import { ask, fetchRaw, headers, key, reason, Refused } from "./server.js";
+import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
 import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
-import { bytes, count, make, moment, say } from "./words.js";
+import { bytes, count, fullTime, make, showToast } from "./words.js";
 
 const commands = (...lines) => make("pre", {}, make("code", {}, lines.join("\n")));
 const field = (label, attributes) => make("label", { class: "field" }, label,
@@ -29,17 +29,17 @@ export const rename = ({ uri }) => askName(`Rename ${nameOf(uri)}`, "Rename", fo
 
 export async function remove(...entries) {
     const what = entries.length === 1 ? nameOf(entries[0].uri) : count(entries.length, "item");
-    const [keeper] = keepers();
+    const [backup] = versionedBackups();
     let hasBegun = false;
 
     await open(`Delete ${what}?`, [
         text("knarr deletes on the primary and on all backups.", entries.some((entry) => entry.isDir) ? " A folder goes with all its files." : ""),
-        text(keeper ? `${keeper.name} keeps its copies as versions for ${count(keeper.keep_days, "day")}.` : "This page cannot undo that."),
+        text(backup ? `${backup.name} keeps its copies as versions for ${count(backup.keep_days, "day")}.` : "This page cannot undo that."),
     ], { verb: "Delete", isDanger: true, async act() {
         hasBegun = true;
         for (const { uri, isDir } of entries)
-            await ask("DELETE", "api/v1/fs", { uri, recursive: isDir });
-        say(`Deleted ${what}`);
+            await fetchResult("DELETE", "api/v1/fs", { uri, recursive: isDir });
+        showToast(`Deleted ${what}`);
     } });
     return hasBegun;
 }
@@ -52,14 +52,14 @@ function showLink(name, { url, end_s }) {
 
     return open(`Link to ${name}`, [
         field("Link", { value: link, readonly: "" }),
-        text(`The link ends on ${moment(end_s * 1000)}, or when your key is revoked.`),
+        text(`The link ends on ${fullTime(end_s * 1000)}, or when your key is revoked.`),
         isLocal ? text("This address works only on this machine. For other machines, set ", make("code", {}, "server.host"),
             " and ", make("code", {}, "server.public_base_url"), ".") : null,
-    ], navigator.clipboard && { verb: "Copy", act: () => navigator.clipboard.writeText(link).then(() => say("Copied the link")) });
+    ], navigator.clipboard && { verb: "Copy", act: () => navigator.clipboard.writeText(link).then(() => showToast("Copied the link")) });
 }
 
 export async function share({ uri }) {
-    const lives = [[3600, "For 1 hour"], [86400, "For 1 day"], [604800, "For 7 days"]];
+    const lifetimes = [[3600, "For 1 hour"], [86400, "For 1 day"], [604800, "For 7 days"]];
     let link;
 
     if (!key.get())
@@ -69,8 +69,8 @@ export async function share({ uri }) {
             text("The command turns keys on for all HTTP clients, and prints a key. Open this page with that key.")]);
     if (await open(`Share ${nameOf(uri)}`, [
         text("Anybody with the link can download this file, also after you change its content."),
-        options("Duration", lives.map(([seconds, title]) => option(seconds, title, null, seconds === 86400))),
-    ], { verb: "Create link", act: async ({ choice }) => { link = await ask("POST", "api/v1/fs/share", null, { uri, seconds: Number(choice) }); } }))
+        options("Duration", lifetimes.map(([seconds, title]) => option(seconds, title, null, seconds === 86400))),
+    ], { verb: "Create link", act: async ({ choice }) => { link = await fetchResult("POST", "api/v1/fs/share", null, { uri, seconds: Number(choice) }); } }))
         await showLink(nameOf(uri), link);
     return false;
 }
@@ -81,13 +81,13 @@ export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
     commands("knarr config set backup.NAME.keep_days 30")]);
 
-/* The versions of all backups, the newest first. */
+/* Return the versions of all backups, the newest first. */
 async function findVersions(uri) {
     const found = new Map(), problems = [];
 
-    for (const { name } of keepers())
+    for (const { name } of versionedBackups())
         try {
-            for (const version of await ask("GET", "api/v1/fs/versions", { uri, backup: name }))
+            for (const version of await fetchResult("GET", "api/v1/fs/versions", { uri, backup: name }))
                 found.set(version.since_ns, { ...version, backups: [...found.get(version.since_ns)?.backups ?? [], name] });
         } catch (error) {
             problems.push(make("p", { class: "problem" }, `${name} was not seen: ${error.message}`));
@@ -96,27 +96,27 @@ async function findVersions(uri) {
 }
 
 function restore(uri, since_ns, [backup, ...others]) {
-    return ask("POST", "api/v1/fs/restore", null, { uri, backup, since_ns })
+    return fetchResult("POST", "api/v1/fs/restore", null, { uri, backup, since_ns })
         .catch((error) => (others.length > 0 ? restore(uri, since_ns, others) : Promise.reject(error)));
 }
 
 export async function versions({ uri, isDeleted }) {
-    if (keepers().length === 0)
+    if (versionedBackups().length === 0)
         return explainVersions();
     const [all, problems] = await findVersions(uri), title = `Versions of ${nameOf(uri)}`;
-    const kept = all.filter((version) => !version.removed), likely = kept[isDeleted ? 0 : 1];
-    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${moment(version.since_ns / 1e6)}`)
-        : option(i, moment(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups.join(", ")}${i === 0 ? " · newest" : ""}`, version === likely));
+    const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
+    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${fullTime(version.since_ns / 1e6)}`)
+        : option(i, fullTime(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups.join(", ")}${i === 0 ? " · newest" : ""}`, version === likely));
 
-    if (kept.length === 0)
+    if (stored.length === 0)
         return open(title, [text("No version was found."), ...problems]);
     return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
-        { verb: "Restore", act: ({ choice }) => restore(uri, all[choice].since_ns, all[choice].backups).then(() => say(`Restored ${nameOf(uri)}`)) });
+        { verb: "Restore", act: ({ choice }) => restore(uri, all[choice].since_ns, all[choice].backups).then(() => showToast(`Restored ${nameOf(uri)}`)) });
 }
 
 /* ---- download and upload ---------------------------------------------------------------------- */
 
-/* A link cannot send the key. */
+/* Download with fetch() if the page has a key, because a link cannot send the key. */
 export async function download(event, uri) {
     if (!key.get())
         return;
@@ -128,11 +128,11 @@ export async function download(event, uri) {
         make("a", { href: url, download: nameOf(uri) }).click();
         setTimeout(() => URL.revokeObjectURL(url), 60000);
     } catch (error) {
-        say(`${nameOf(uri)} was not downloaded: ${error.message}`);
+        showToast(`${nameOf(uri)} was not downloaded: ${error.message}`);
     }
 }
 
-/* fetch() does not tell how far an upload is. */
+/* Upload with XMLHttpRequest, because fetch() reports no progress. */
 function send(uri, file, progress, replaces) {
     return new Promise((done, failed) => {
         const request = new XMLHttpRequest();
@@ -143,7 +143,7 @@ function send(uri, file, progress, replaces) {
         if (!replaces)
             request.setRequestHeader("If-None-Match", "*");
         request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
-        request.onload = () => (request.status < 300 ? done() : failed(new Refused(request.status, reason(request.status, request.responseText))));
+        request.onload = () => (request.status < 300 ? done() : failed(new HttpError(request.status, reason(request.status, request.responseText))));
         request.onerror = () => failed(new Error("the connection was lost"));
         request.send(file);
     });
@@ -153,7 +153,8 @@ const mayReplace = (name) => open(`Replace ${name}?`,
     [text("The folder already has a file with this name. The upload replaces the file here and on all backups.")],
     { verb: "Replace", isDanger: true });
 
-/* False: the user keeps the existing file.  The list may be old or incomplete, so the server checks, too. */
+/* Upload a file. False: the user keeps the existing file.
+   The list may be old or incomplete, so the server checks, too. */
 export async function store(uri, file, progress, isListed) {
     try {
         if (!isListed) {

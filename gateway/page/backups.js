@@ -1,17 +1,17 @@
-/* The server's verdict with its problems and notes, the primary, and a row for each backup. */
+/* backups - the server's verdict with its problems and notes, the primary, and a row for each backup. */
 
-import { ago, at, bytes, count, duration, fill, icon, make, many, write } from "./words.js";
+import { ago, byId, bytes, count, duration, fill, icon, make, numberFormat, setText } from "./words.js";
 
 const copying = ["filling", "syncing", "behind"];
 const failuresShown = 8;
 const kinds = { local: "disk", s3: "bucket", remote: "worker" };
 let shown = [];
 
-/* The backups that can give versions now.  Requests to a bucket may cost money, so buckets are last. */
-export const keepers = () => shown.filter((backup) => backup.keep_days > 0 && !["down", "away", "paused"].includes(backup.state))
+/* Return the backups that can give versions now.  Requests to a bucket may cost money, so buckets are last. */
+export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && !["down", "away", "paused"].includes(backup.state))
     .sort((one, other) => (one.kind === "s3") - (other.kind === "s3"));
 
-const isFull = (room) => room !== null && room.free_bytes < room.total_bytes / 10;
+const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
 const refused = (backup) => backup.quarantined + backup.dead;
 
 /* ---- the sentence ------------------------------------------------------------------------- */
@@ -21,7 +21,7 @@ const amount = (backup) => pending(backup) + (backup.pending_bytes > 0 ? ` (${by
 
 const capital = (text) => `${text[0].toUpperCase()}${text.slice(1)}`;
 
-/* A sentence may begin with a name, which keeps its case. */
+/* Make a sentence of a problem or a note. A name at the start keeps its case. */
 function sentence({ subject, text, example }) {
     return `${subject && text.startsWith(subject) ? text : capital(text)}${example ? `, such as ${example}` : ""}.`;
 }
@@ -37,14 +37,14 @@ function ofBusy(busy) {
     return [`${slowest.name} is behind`, `The backup lacks ${amount(slowest)}.${end}`];
 }
 
-/* What the backups do while the verdict is OK. */
+/* Describe the work of the backups while the verdict is OK. */
 function ofActivity({ backups, health, has_rules }) {
-    const resting = backups.find((backup) => ["paused", "away"].includes(backup.state));
+    const paused = backups.find((backup) => ["paused", "away"].includes(backup.state));
     const busy = backups.filter((backup) => copying.includes(backup.state));
     const all = health.backups === 1 ? "The backup has" : health.backups === 2 ? "Both backups have" : `All ${health.backups} backups have`;
 
-    if (resting)
-        return ["busy", `${resting.name} is ${resting.state}`, resting.pending > 0 ? `The backup lacks ${amount(resting)}.` : ""];
+    if (paused)
+        return ["busy", `${paused.name} is ${paused.state}`, paused.pending > 0 ? `The backup lacks ${amount(paused)}.` : ""];
     if (busy.length > 0)
         return [busy.every((backup) => backup.state === "syncing") ? "well" : "busy", ...ofBusy(busy)];
     if (has_rules || backups.some((backup) => backup.left_out > 0))
@@ -58,7 +58,7 @@ function titleOf(problems, backups) {
     return backup && backup.state !== "idle" ? `${backup.name} is ${backup.state}` : count(problems.length, "problem");
 }
 
-/* The look, the title and the detail.  The server decides whether all is well. */
+/* Return the tone, the title and the detail.  The server decides whether all is well. */
 function summary(state) {
     const problems = state.health.items.filter((item) => item.is_problem);
 
@@ -80,8 +80,8 @@ function cell(label, text, more, ...others) {
         make("span", {}, text ?? "–"), more ? make("small", {}, more) : null, ...others);
 }
 
-const meter = (room) => make("meter", { min: 0, max: 1, low: 0.9, high: 0.9, optimum: 0, "aria-hidden": true,
-                                        value: (1 - room.free_bytes / room.total_bytes).toFixed(3) });
+const meter = (space) => make("meter", { min: 0, max: 1, low: 0.9, high: 0.9, optimum: 0, "aria-hidden": true,
+                                        value: (1 - space.free_bytes / space.total_bytes).toFixed(3) });
 
 function pauseButton({ name, is_paused }) {
     const word = is_paused ? "Resume" : "Pause";
@@ -90,28 +90,28 @@ function pauseButton({ name, is_paused }) {
 }
 
 function row(backup, admin) {
-    const { name, state, room, whole_s } = backup;
-    const look = !backup.is_well ? "bad" : state === "idle" ? "well" : "busy";
+    const { name, state, room: space, whole_s } = backup;
+    const tone = !backup.is_well ? "bad" : state === "idle" ? "well" : "busy";
     const speed = copying.includes(state) && backup.bytes_per_s > 0 ? ` at ${bytes(backup.bytes_per_s)}/s` : "";
 
-    return make("tr", { role: "row", class: look },
+    return make("tr", { role: "row", class: tone },
         make("td", { role: "rowheader" }, make("strong", {}, name), " ", make("span", { class: "note" }, kinds[backup.kind] ?? backup.kind),
             make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
-        cell("State", make("span", { class: "state" }, icon(look === "busy" && !copying.includes(state) ? "rests" : look), state), stateNote(backup)),
+        cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
         cell("Whole point", whole_s === null ? "none" : whole_s === 0 ? "now" : `${duration(whole_s)} ago`),
         cell("Last full scan", ago(backup.scanned_s)),
-        room ? cell("Free space", bytes(room.free_bytes), isFull(room) ? "almost full" : null, meter(room)) : cell("Free space", null),
+        space ? cell("Free space", bytes(space.free_bytes), isFull(space) ? "almost full" : null, meter(space)) : cell("Free space", null),
         make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));
 }
 
-function facts({ admin, primary: room, primary_scanned_s }) {
+function facts({ admin, primary: space, primary_scanned_s }) {
     const fact = (label, ...value) => make("div", {}, make("dt", {}, label), make("dd", {}, ...value));
 
     return [
-        ...admin?.files === undefined ? [] : [fact("Files", many.format(admin.files)), fact("Size", bytes(admin.file_bytes))],
-        ...room ? [fact("Free space", bytes(room.free_bytes), meter(room))] : [],
+        ...admin?.files === undefined ? [] : [fact("Files", numberFormat.format(admin.files)), fact("Size", bytes(admin.file_bytes))],
+        ...space ? [fact("Free space", bytes(space.free_bytes), meter(space))] : [],
         fact("Last full scan", ago(primary_scanned_s)),
     ];
 }
@@ -133,7 +133,7 @@ function listed(lines, command) {
     return [...lines.slice(0, failuresShown).map((line) => smallLine(line)), ...more];
 }
 
-/* The files of a problem, as far as this user may see them. */
+/* List the files of a problem, as far as this user may see them. */
 function filesOf({ code, subject }, { failures, found }) {
     const failed = failures.filter(({ backup }) => backup === subject);
     const findings = (found.get(subject) ?? []).filter((finding) => finding.code === code);
@@ -148,30 +148,30 @@ function healthItem(item, faults) {
         ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy)));
 }
 
-export function headline(look, word, title, detail) {
-    document.body.dataset.state = look;
+export function headline(tone, word, title, detail) {
+    document.body.dataset.state = tone;
     document.title = `${title} · knarr`;
-    write("check", word);
-    write("verdict", title);
-    write("detail", detail);
+    setText("check", word);
+    setText("verdict", title);
+    setText("detail", detail);
 }
 
 export function show(state, faults) {
-    const [look, title, detail] = summary(state), { admin } = state;
+    const [tone, title, detail] = summary(state), { admin } = state;
     const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 
     shown = state.backups;
-    headline(look, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "NOT WELL", title, detail);
-    write("server", state.server.replace(/^.*\//, ""));
-    write("primary-address", admin?.addresses.primary);
-    write("scan-note", admin?.scan && scanText(admin.scan));
-    write("backups-title", state.is_up ? "Backups" : "Backups, when the server last answered");
-    fill(at("facts"), facts(state));
-    fill(at("backup-rows"), shown.map((backup) => row(backup, admin)));
-    fill(at("hand-list"), list);
-    at("primary").hidden = !state.is_up;
-    at("backups").hidden = shown.length === 0;
-    at("hand").hidden = list.length === 0;
-    at("scan").hidden = !admin;
-    at("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || refused(backup) > 0);
+    headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "NOT WELL", title, detail);
+    setText("server", state.server.replace(/^.*\//, ""));
+    setText("primary-address", admin?.addresses.primary);
+    setText("scan-note", admin?.scan && scanText(admin.scan));
+    setText("backups-title", state.is_up ? "Backups" : "Backups, when the server last answered");
+    fill(byId("facts"), facts(state));
+    fill(byId("backup-rows"), shown.map((backup) => row(backup, admin)));
+    fill(byId("problems-list"), list);
+    byId("primary").hidden = !state.is_up;
+    byId("backups").hidden = shown.length === 0;
+    byId("problems").hidden = list.length === 0;
+    byId("scan").hidden = !admin;
+    byId("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || refused(backup) > 0);
 }

@@ -1,4 +1,4 @@
-/* A question with one action.  An error stays in the dialog, so the user can try again. */
+/* dialog - a question with one action.  An error stays in the dialog, so the user can try again. */
 
 import { make } from "./words.js";
 
@@ -12,7 +12,7 @@ export function option(value, title, note, isChosen) {
 
 export const options = (label, all) => make("div", { role: "radiogroup", "aria-label": label, class: "options" }, ...all);
 
-/* `act` gets the fields of the form.  True: the action has succeeded. */
+/* Show a dialog. `act` gets the fields of the form.  True: the action has succeeded. */
 export function open(title, content, { verb, act, isDanger } = {}) {
     const problem = make("p", { role: "alert", class: "problem" });
     const button = verb ? make("button", { value: "act", class: isDanger ? "danger" : undefined }, verb) : null;

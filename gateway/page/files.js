@@ -1,26 +1,26 @@
-/* The list of files: a folder, with or without its deleted files, or the results of a search. */
+/* files - the list of files: a folder, with or without its deleted files, or the results of a search. */
 
 import * as actions from "./actions.js";
-import { keepers } from "./backups.js";
-import { ask } from "./server.js";
-import { addressOf, buckets, first, folderOf, here, inside, nameOf, rootOf, top } from "./uris.js";
-import { at, bytes, count, icon, make, many, say, when, write } from "./words.js";
+import { versionedBackups } from "./backups.js";
+import { fetchResult } from "./server.js";
+import { addressOf, buckets, currentFolder, first, folderOf, inside, nameOf, rootOf, top } from "./uris.js";
+import { byId, bytes, count, icon, make, numberFormat, setText, shortTime, showToast } from "./words.js";
 
-const most = 1000;
+const maxEntries = 1000;
 const collator = new Intl.Collator([], { numeric: true });
 const orders = {
     name: (one, other) => collator.compare(nameOf(one.uri), nameOf(other.uri)),
     size: (one, other) => (one.size ?? 0) - (other.size ?? 0),
     time: (one, other) => new Date(one.modTime ?? 0) - new Date(other.modTime ?? 0),
 };
-let entries = [], order = "name", direction = 1, sought = "", showsDeleted = false;
-let turn = 0; /* only the answer to the last question counts */
+let entries = [], order = "name", direction = 1, query = "", showsDeleted = false;
+let lastRequest = 0; /* only the answer to the last request counts */
 let shownBuckets; /* unchanged rows stay, and keep the focus */
 let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-function showTrail(uri) {
+function showBreadcrumbs(uri) {
     const parts = [];
 
     for (let above = uri; above !== rootOf(uri); above = folderOf(above))
@@ -28,7 +28,7 @@ function showTrail(uri) {
             : make("a", { href: addressOf(above) }, nameOf(above)));
     if (rootOf(uri) === buckets)
         parts.unshift(make("a", { href: addressOf(buckets) }, "Buckets"));
-    at("trail").replaceChildren(make("a", { href: addressOf(top) }, "All"),
+    byId("breadcrumbs").replaceChildren(make("a", { href: addressOf(top) }, "All"),
         ...parts.flatMap((part) => [make("span", { "aria-hidden": true }, "/"), part]));
 }
 
@@ -52,9 +52,9 @@ function buttons(entry) {
 const selected = () => entries.filter((entry) => entry.isSelected);
 
 function showSelection() {
-    at("remove").hidden = selected().length === 0;
-    at("remove").textContent = `Delete ${count(selected().length, "item")}`;
-    at("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || entry.isDeleted);
+    byId("remove").hidden = selected().length === 0;
+    byId("remove").textContent = `Delete ${count(selected().length, "item")}`;
+    byId("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || entry.isDeleted);
 }
 
 function row(entry) {
@@ -68,66 +68,66 @@ function row(entry) {
         cell(isDeleted ? null : make("input", { type: "checkbox", "aria-label": `Select ${name}`, checked: entry.isSelected ? "" : undefined,
             change: (event) => { entry.isSelected = event.target.checked; showSelection(); } })),
         cell(icon(isDir ? "folder" : "file"), link,
-            sought ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
-        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(when(entry.modTime)), cell(...buttons(entry)));
+            query ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
+        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(shortTime(entry.modTime)), cell(...buttons(entry)));
 }
 
 function showRows() {
-    const hadFocus = document.activeElement.matches("#file-rows *, #trail *, #remove");
+    const hadFocus = document.activeElement.matches("#file-rows *, #breadcrumbs *, #remove");
 
     entries.sort((one, other) => other.isDir - one.isDir || direction * orders[order](one, other));
     for (const name in orders)
-        at(`by-${name}`).parentElement.ariaSort = name !== order ? null : direction > 0 ? "ascending" : "descending";
-    showTrail(here());
-    at("file-rows").replaceChildren(...entries.map(row));
-    at("file-table").hidden = entries.length === 0;
+        byId(`by-${name}`).parentElement.ariaSort = name !== order ? null : direction > 0 ? "ascending" : "descending";
+    showBreadcrumbs(currentFolder());
+    byId("file-rows").replaceChildren(...entries.map(row));
+    byId("file-table").hidden = entries.length === 0;
     showSelection();
     if (hadFocus)
-        at("trail").focus({ preventScroll: true });
+        byId("breadcrumbs").focus({ preventScroll: true });
 }
 
-/* ---- questions: each gives entries and a note ------------------------------------------------ */
+/* ---- requests: each gives entries and a note ------------------------------------------------ */
 
 const isWritable = (uri) => uri !== top && rootOf(uri) === top;
-const limit = (found) => (found.length === most ? `Only the first ${many.format(most)} are shown. Search to find others.` : "");
+const limit = (found) => (found.length === maxEntries ? `Only the first ${numberFormat.format(maxEntries)} are shown. Search to find others.` : "");
 
 async function search(uri) {
-    const anyCase = (sign) => (sign.toLowerCase() === sign.toUpperCase() ? sign.replace(/[\\*?[\]{},]/, "\\$&")
-        : `[${sign.toLowerCase()}${sign.toUpperCase()}]`);
+    const anyCase = (character) => (character.toLowerCase() === character.toUpperCase() ? character.replace(/[\\*?[\]{},]/, "\\$&")
+        : `[${character.toLowerCase()}${character.toUpperCase()}]`);
 
-    write("files-note", "Searching …");
-    const { matches } = await ask("POST", "api/v1/search/glob", null,
-        { uri, pattern: `**/*${[...sought].map(anyCase).join("")}*`, extra_fields: [], node_limit: most });
+    setText("files-note", "Searching …");
+    const { matches } = await fetchResult("POST", "api/v1/search/glob", null,
+        { uri, pattern: `**/*${[...query].map(anyCase).join("")}*`, extra_fields: [], node_limit: maxEntries });
 
-    return [matches, limit(matches) || `${count(matches.length, "name")} with “${sought}” in this folder and below.`];
+    return [matches, limit(matches) || `${count(matches.length, "name")} with “${query}” in this folder and below.`];
 }
 
 async function list(uri) {
-    const keeper = showsDeleted && keepers()[0];
-    const found = await ask("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: most })
-        .catch((error) => (error.status === 404 && (uri === first || keeper) ? [] : Promise.reject(error)));
+    const backup = showsDeleted && versionedBackups()[0];
+    const found = await fetchResult("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: maxEntries })
+        .catch((error) => (error.status === 404 && (uri === first || backup) ? [] : Promise.reject(error)));
 
-    if (!keeper)
+    if (!backup)
         return [found, found.length > 0 ? limit(found) : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`];
-    const gone = await ask("GET", "api/v1/fs/deleted", { uri, backup: keeper.name });
+    const gone = await fetchResult("GET", "api/v1/fs/deleted", { uri, backup: backup.name });
 
     return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
-        `${keeper.name} keeps ${count(gone.entries.length, "deleted item")} of this folder.`
+        `${backup.name} keeps ${count(gone.entries.length, "deleted item")} of this folder.`
         + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --at TIME" : ` ${limit(found)}`)];
 }
 
 export async function show() {
-    const uri = here(), mine = ++turn;
-    const [found, note, isClosed] = await (sought ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
+    const uri = currentFolder(), request = ++lastRequest;
+    const [found, note, isClosed] = await (query ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
 
-    if (mine !== turn)
+    if (request !== lastRequest)
         return;
     entries = found;
-    at("files").hidden = false;
-    at("tools").hidden = at("search").hidden = Boolean(isClosed);
-    at("upload").hidden = at("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
+    byId("files").hidden = false;
+    byId("tools").hidden = byId("search").hidden = Boolean(isClosed);
+    byId("upload").hidden = byId("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
     showRows();
-    write("files-note", note);
+    setText("files-note", note);
 }
 
 /* ---- buckets --------------------------------------------------------------------------------- */
@@ -139,15 +139,15 @@ function bucketRow({ name, uri }) {
 }
 
 export async function showBuckets() {
-    const found = await ask("GET", "api/v1/observer/buckets").catch(() => ({ buckets: [] }));
+    const found = await fetchResult("GET", "api/v1/observer/buckets").catch(() => ({ buckets: [] }));
 
-    at("buckets").hidden = document.body.dataset.state === "closed" || (!found.endpoint && found.buckets.length === 0);
+    byId("buckets").hidden = document.body.dataset.state === "closed" || (!found.endpoint && found.buckets.length === 0);
     if (JSON.stringify(found) === shownBuckets)
         return;
     shownBuckets = JSON.stringify(found);
-    at("buckets-note").textContent = found.endpoint ? `S3 endpoint: ${found.endpoint}` : "";
-    at("bucket-table").hidden = found.buckets.length === 0;
-    at("bucket-rows").replaceChildren(...found.buckets.map(bucketRow));
+    byId("buckets-note").textContent = found.endpoint ? `S3 endpoint: ${found.endpoint}` : "";
+    byId("bucket-table").hidden = found.buckets.length === 0;
+    byId("bucket-rows").replaceChildren(...found.buckets.map(bucketRow));
 }
 
 /* ---- uploads, and the controls --------------------------------------------------------------- */
@@ -157,14 +157,14 @@ async function uploadInto(folder, files) {
         const progress = make("progress", { value: 0, max: 1, "aria-label": `Upload of ${file.name}` });
         const line = make("li", {}, make("span", {}, file.name), progress);
 
-        at("transfers").append(line);
+        byId("transfers").append(line);
         try {
             const uri = inside(folder, file.name);
             const isStored = await actions.store(uri, file, progress, entries.some((entry) => entry.uri === uri && !entry.isDeleted));
 
-            say(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
+            showToast(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
         } catch (error) {
-            say(`${file.name} was not uploaded: ${error.message}`);
+            showToast(`${file.name} was not uploaded: ${error.message}`);
         }
         line.remove();
         await show();
@@ -172,51 +172,51 @@ async function uploadInto(folder, files) {
 }
 
 function upload(files) {
-    const folder = here();
+    const folder = currentFolder();
 
     uploads = uploads.then(() => uploadInto(folder, files));
 }
 
-at("upload-files").addEventListener("change", (event) => {
+byId("upload-files").addEventListener("change", (event) => {
     upload([...event.target.files]);
     event.target.value = "";
 });
 
 for (const [name, isOver] of [["dragover", true], ["dragleave", false], ["drop", false]])
-    at("files").addEventListener(name, (event) => {
+    byId("files").addEventListener(name, (event) => {
         event.preventDefault();
-        at("files").classList.toggle("drop", isOver && !at("upload").hidden);
-        if (name === "drop" && !at("upload").hidden)
+        byId("files").classList.toggle("drop", isOver && !byId("upload").hidden);
+        if (name === "drop" && !byId("upload").hidden)
             upload([...event.dataTransfer.files]);
     });
 
 for (const name in orders)
-    at(`by-${name}`).addEventListener("click", () => {
+    byId(`by-${name}`).addEventListener("click", () => {
         direction = name === order ? -direction : name === "name" ? 1 : -1;
         order = name;
         showRows();
     });
 
-at("all").addEventListener("change", (event) => {
+byId("all").addEventListener("change", (event) => {
     for (const entry of entries)
         entry.isSelected = event.target.checked && !entry.isDeleted;
     showRows();
 });
 
-at("deleted").addEventListener("click", () => {
-    if (!showsDeleted && keepers().length === 0)
+byId("deleted").addEventListener("click", () => {
+    if (!showsDeleted && versionedBackups().length === 0)
         return actions.explainVersions();
-    at("deleted").ariaPressed = showsDeleted = !showsDeleted;
-    seek("");
+    byId("deleted").ariaPressed = showsDeleted = !showsDeleted;
+    setQuery("");
 });
 
-function seek(text) {
-    sought = at("sought").value = text;
+function setQuery(text) {
+    query = byId("query").value = text;
     show();
 }
 
-at("search").addEventListener("submit", (event) => { event.preventDefault(); seek(at("sought").value.trim()); });
-at("sought").addEventListener("input", (event) => event.target.value || seek(""));
-at("remove").addEventListener("click", () => act(actions.remove, ...selected()));
-at("new-folder").addEventListener("click", () => act(actions.makeFolder, here()));
-addEventListener("hashchange", () => seek(""));
+byId("search").addEventListener("submit", (event) => { event.preventDefault(); setQuery(byId("query").value.trim()); });
+byId("query").addEventListener("input", (event) => event.target.value || setQuery(""));
+byId("remove").addEventListener("click", () => act(actions.remove, ...selected()));
+byId("new-folder").addEventListener("click", () => act(actions.makeFolder, currentFolder()));
+addEventListener("hashchange", () => setQuery(""));

@@ -1,40 +1,40 @@
-/* The page asks every two seconds how the backups are, as long as somebody sees it. */
+/* page - polls the state of the backups every two seconds, while the tab is visible. */
 
 import * as backups from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import * as files from "./files.js";
 import * as hour from "./hour.js";
-import { ask, key } from "./server.js";
-import { at, count, say } from "./words.js";
+import { fetchResult, key } from "./server.js";
+import { byId, count, showToast } from "./words.js";
 
-const period_ms = 2000, slowTurns = 5;
-let turn = 0, timer, isOpen = false;
+const period_ms = 2000, slowPollEvery = 5;
+let polls = 0, timer, isOpen = false;
 let state, past, faults = { failures: [], found: new Map() };
 let faultsKey, isFinding = false;
 
-/* What was shown before is not for everybody, and old. */
+/* Hide all data, which may be private or stale, and show the reason. */
 function close(title, detail) {
     isOpen = false;
     backups.headline("closed", "", title, detail);
-    for (const id of ["hour", "hand", "primary", "backups", "buckets", "files", "forget"])
-        at(id).hidden = true;
+    for (const id of ["hour", "problems", "primary", "backups", "buckets", "files", "forget"])
+        byId(id).hidden = true;
 }
 
-function needKey(isWrong) {
+function askForKey(isWrong) {
     close(isWrong ? "This key does not fit" : "This server needs a key", "");
-    if (at("key").hidden) {
-        at("key").hidden = false;
-        at("key-text").focus();
+    if (byId("key").hidden) {
+        byId("key").hidden = false;
+        byId("key-text").focus();
     }
     key.forget();
 }
 
-function lost(error) {
+function showNoAnswer(error) {
     backups.headline("bad", "NO ANSWER", "The server does not answer", error.status ? error.message : "This page tries again by itself.");
-    at("backups-title").textContent = "Backups, when the server last answered";
+    byId("backups-title").textContent = "Backups, when the server last answered";
 }
 
-/* The server may have to look at many files for that, so the page does not wait, and asks seldom. */
+/* Fetch findings and failures. The server may scan many rows, so the page asks seldom and does not wait. */
 async function findFaults(isDue) {
     const refused = state.backups.reduce((sum, backup) => sum + backup.quarantined + backup.dead, 0);
     const faulty = [{ name: "primary", faults: state.primary_faults }, ...state.backups].filter((one) => one.faults > 0);
@@ -45,23 +45,23 @@ async function findFaults(isDue) {
     isFinding = true;
     faultsKey = now;
     for (const { name } of faulty)
-        found.set(name, await ask("GET", `api/v1/observer/findings/${encodeURIComponent(name)}`).catch(() => []));
-    faults = { found, failures: refused > 0 ? await ask("GET", "api/v1/observer/failures").catch(() => faults.failures) : [] };
+        found.set(name, await fetchResult("GET", `api/v1/observer/findings/${encodeURIComponent(name)}`).catch(() => []));
+    faults = { found, failures: refused > 0 ? await fetchResult("GET", "api/v1/observer/failures").catch(() => faults.failures) : [] };
     isFinding = false;
 }
 
-async function look() {
-    const isDue = turn++ % slowTurns === 0;
+async function refresh() {
+    const isDue = polls++ % slowPollEvery === 0;
 
-    state = await ask("GET", "api/v1/observer/backups");
+    state = await fetchResult("GET", "api/v1/observer/backups");
     if (state.is_up)
         findFaults(isDue);
     backups.show(state, faults);
     if (isDue || !past)
-        past = await ask("GET", "api/v1/observer/history");
+        past = await fetchResult("GET", "api/v1/observer/history");
     hour.show(past, state);
-    at("key").hidden = true;
-    at("forget").hidden = !key.get();
+    byId("key").hidden = true;
+    byId("forget").hidden = !key.get();
     if (!isOpen)
         files.show();
     if (!isOpen || isDue)
@@ -74,29 +74,29 @@ async function run() {
     if (document.hidden)
         return;
     try {
-        await look();
+        await refresh();
     } catch (error) {
         if (error.status === 401)
-            return needKey(key.get() !== null);
+            return askForKey(key.get() !== null);
         if (error.status === 403)
             close("This server is not open to you", error.message);
         else
-            lost(error);
+            showNoAnswer(error);
     }
     clearTimeout(timer); /* of a run that has overlapped */
     timer = setTimeout(run, period_ms);
 }
 
 async function retry() {
-    at("retry").disabled = true;
+    byId("retry").disabled = true;
     try {
-        const { retried } = await ask("POST", "api/v1/system/backend/sync-retry", null, { uri: "viking://" });
+        const { retried } = await fetchResult("POST", "api/v1/system/backend/sync-retry", null, { uri: "viking://" });
 
-        say(retried > 0 ? `Trying ${count(retried, "change")} again` : "Trying again");
+        showToast(retried > 0 ? `Trying ${count(retried, "change")} again` : "Trying again");
     } catch (error) {
-        say(error.message);
+        showToast(error.message);
     }
-    at("retry").disabled = false;
+    byId("retry").disabled = false;
     run();
 }
 
@@ -105,23 +105,23 @@ function scan() {
         text("A scan finds missing, changed and damaged files, and goes on when you close the page."),
         options("Depth", [option("quick", "Quick scan", "Compares names, sizes and times.", true),
             option("full", "Full scan", "Reads every file. Downloads from a bucket may cost money.")]),
-    ], { verb: "Scan", act: ({ choice }) => ask("POST", "api/v1/system/backend/scan", null, { content: choice === "full" }).then(run) });
+    ], { verb: "Scan", act: ({ choice }) => fetchResult("POST", "api/v1/system/backend/scan", null, { content: choice === "full" }).then(run) });
 }
 
 function pauseOrResume({ target }) {
     if (target.matches("button"))
-        ask("POST", `api/v1/system/backend/${target.value}`, null, { backup: target.name }).then(say, (error) => say(error.message));
+        fetchResult("POST", `api/v1/system/backend/${target.value}`, null, { backup: target.name }).then(showToast, (error) => showToast(error.message));
 }
 
-at("scan").addEventListener("click", scan);
-at("backup-rows").addEventListener("click", pauseOrResume);
-at("retry").addEventListener("click", retry);
-at("forget").addEventListener("click", () => { key.forget(); location.reload(); });
-at("key").addEventListener("submit", (event) => {
+byId("scan").addEventListener("click", scan);
+byId("backup-rows").addEventListener("click", pauseOrResume);
+byId("retry").addEventListener("click", retry);
+byId("forget").addEventListener("click", () => { key.forget(); location.reload(); });
+byId("key").addEventListener("submit", (event) => {
     event.preventDefault();
-    key.set(at("key-text").value.trim());
-    at("key-text").value = "";
-    turn = 0;
+    key.set(byId("key-text").value.trim());
+    byId("key-text").value = "";
+    polls = 0;
     run();
 });
 document.addEventListener("visibilitychange", run);

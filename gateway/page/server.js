@@ -1,25 +1,25 @@
-/* Requests to the gateway, with the key of this tab. */
+/* server - requests to the gateway, with the key of this tab. */
 
-const place = "knarr-key";
+const storageName = "knarr-key";
 
 export const key = {
-    get: () => sessionStorage.getItem(place),
-    set: (text) => sessionStorage.setItem(place, text),
-    forget: () => sessionStorage.removeItem(place),
+    get: () => sessionStorage.getItem(storageName),
+    set: (text) => sessionStorage.setItem(storageName, text),
+    forget: () => sessionStorage.removeItem(storageName),
 };
 
 export function headers() {
     return key.get() ? { "X-API-Key": key.get() } : {};
 }
 
-export class Refused extends Error {
+export class HttpError extends Error {
     constructor(status, message) {
         super(message);
         this.status = status;
     }
 }
 
-/* The message of an error answer, whatever its form. */
+/* Return the message of an error answer, whatever its form. */
 export function reason(status, text) {
     try {
         return JSON.parse(text).error.message;
@@ -38,10 +38,10 @@ export async function fetchRaw(method, path, query, body, more) {
     }
     const answer = await fetch(url, options);
     if (!answer.ok)
-        throw new Refused(answer.status, reason(answer.status, await answer.text()));
+        throw new HttpError(answer.status, reason(answer.status, await answer.text()));
     return answer;
 }
 
-export async function ask(method, path, query, body) {
+export async function fetchResult(method, path, query, body) {
     return (await (await fetchRaw(method, path, query, body)).json()).result;
 }

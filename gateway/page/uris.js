@@ -1,4 +1,4 @@
-/* Names, URIs and addresses of files.  A URI has six escapes; people and WebDAV use the plain names. */
+/* uris - names, URIs and addresses of files.  A URI has six escapes; people and WebDAV use the plain names. */
 
 export const top = "viking://", buckets = "s3://", first = "viking://resources";
 
@@ -11,8 +11,8 @@ export const inside = (folder, name) => folder + (folder === rootOf(folder) ? ""
 export const addressOf = (uri) => `#${encodeURI(uri).replaceAll("#", "%23")}`;
 export const webdavOf = (uri) => `webdav/${plain(uri.slice(top.length)).split("/").map(encodeURIComponent).join("/")}`;
 
-/* The folder is in the address, so that the browser's own buttons work. */
-export function here() {
+/* Return the open folder. The folder is in the address, so that the browser's own buttons work. */
+export function currentFolder() {
     const uri = decodeURIComponent(location.hash.slice(1));
 
     return uri.startsWith(top) || uri.startsWith(buckets) ? uri : first;

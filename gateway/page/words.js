@@ -1,12 +1,12 @@
-/* Numbers and names as people read them, and elements without HTML in strings. */
+/* words - numbers and names as people read them, and elements without HTML in strings. */
 
-export const many = new Intl.NumberFormat("en");
+export const numberFormat = new Intl.NumberFormat("en");
 
 export function count(number, thing) {
-    return `${many.format(number)} ${thing}${number === 1 ? "" : "s"}`;
+    return `${numberFormat.format(number)} ${thing}${number === 1 ? "" : "s"}`;
 }
 
-/* As the command prints a size. */
+/* Format a size as the command line does. */
 export function bytes(number) {
     const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
     let unit = 0;
@@ -28,7 +28,7 @@ export function duration(seconds) {
 
 export const time = (date) => date.toLocaleTimeString([], { hour: "numeric", minute: "2-digit" });
 
-export const moment = (ms) => new Date(ms).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" });
+export const fullTime = (ms) => new Date(ms).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" });
 
 export function ago(then_s) {
     const seconds = Date.now() / 1000 - then_s;
@@ -36,7 +36,7 @@ export function ago(then_s) {
     return then_s === 0 ? "not yet" : seconds < 60 ? "just now" : `${duration(seconds)} ago`;
 }
 
-export function when(text) {
+export function shortTime(text) {
     const date = new Date(text);
     const isToday = date.toDateString() === new Date().toDateString();
 
@@ -45,9 +45,9 @@ export function when(text) {
     return isToday ? time(date) : date.toLocaleDateString([], { day: "numeric", month: "short", year: "numeric" });
 }
 
-export const at = (id) => document.getElementById(id);
+export const byId = (id) => document.getElementById(id);
 
-/* Children are elements or text; text is never read as HTML. */
+/* Create an element. Children are elements or text; text is never read as HTML. */
 export function make(name, attributes, ...children) {
     const element = document.createElement(name);
 
@@ -60,7 +60,7 @@ export function make(name, attributes, ...children) {
     return element;
 }
 
-/* Changes only what differs, so the focus and selected text stay.  Not for elements with listeners. */
+/* Update the children in place, so the focus and selected text stay.  Not for elements with listeners. */
 export function fill(parent, children) {
     for (const [i, child] of children.entries()) {
         const old = parent.childNodes[i];
@@ -82,8 +82,8 @@ export function fill(parent, children) {
         parent.lastChild.remove();
 }
 
-/* A screen reader reads each change. */
-export const write = (id, text) => fill(at(id), text ? [new Text(text)] : []);
+/* Set a text only if it differs, because a screen reader reads each change. */
+export const setText = (id, text) => fill(byId(id), text ? [new Text(text)] : []);
 
 export function icon(name) {
     const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
@@ -96,10 +96,10 @@ export function icon(name) {
     return svg;
 }
 
-/* What was just done, for eyes and for screen readers. */
-let silence;
-export function say(text) {
-    clearTimeout(silence);
-    at("said").textContent = text;
-    silence = setTimeout(() => { at("said").textContent = ""; }, 6000);
+/* Show a short message, which screen readers announce, too. */
+let toastTimer;
+export function showToast(text) {
+    clearTimeout(toastTimer);
+    byId("toast").textContent = text;
+    toastTimer = setTimeout(() => { byId("toast").textContent = ""; }, 6000);
 }

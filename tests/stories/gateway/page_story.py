@@ -74,7 +74,7 @@ def agrees(site, tab, word):
     """The page has the verdict of the command.  Returns the colour."""
     shows(tab, "#check", word)
     same(site.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
-    script = "return [...document.querySelectorAll('#hand li')].map(item => item.dataset.code)"
+    script = "return [...document.querySelectorAll('#problems li')].map(item => item.dataset.code)"
     until(lambda: tab.execute_script(script) == [item["code"] for item in verdict(site)["items"]], "the page has the command's list")
     return tab.find_element(By.CLASS_NAME, "verdict").value_of_css_property("background-color")
 
@@ -103,7 +103,7 @@ def operates(site):
         os.remove(site.path("nas/default/resources", EVIL))
         for css in ("#scan", "[value=full]", ACT):
             click(tab, css)
-        shows(tab, "#hand", "nas:", "missing: viking://resources/" + EVIL)
+        shows(tab, "#problems", "nas:", "missing: viking://resources/" + EVIL)
         shows(tab, "#backup-rows", "just now")
         same(len(colours | {agrees(site, tab, "NOT WELL")}), 3)
         tab.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {"width": 360, "height": 700, "deviceScaleFactor": 1, "mobile": False})
@@ -144,7 +144,7 @@ def arranges(site):
             shows(tab, "dialog[open]", answer)
             click(tab, "[open] [value=cancel]")
         site.write("viking://resources/deep/[ä]*.txt", "333")
-        tab.find_element(By.ID, "sought").send_keys("[ä]*\n")
+        tab.find_element(By.ID, "query").send_keys("[ä]*\n")
         lists(tab, "b[Ä]*", "[ä]*.txt")
         for css in ("#all", "#remove", ACT):
             click(tab, css)
@@ -188,7 +188,7 @@ def down(site):
         site.steer("control", "put fail refused invalid_path path=10:30")
         site.write("viking://resources/report 10:30", "a")
         shows(tab, "h1", "nas is stalled")
-        shows(tab, "#hand", "viking://resources/report 10:30: ", "knarr sync retry")
+        shows(tab, "#problems", "viking://resources/report 10:30: ", "knarr sync retry")
         site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
@@ -196,7 +196,7 @@ def down(site):
         site.write("viking://resources/b.txt", "12345")
         shows(tab, "h1", "nas is down")
         shows(tab, "#detail", "was told to fail")
-        shows(tab, "#hand", "nas is down", "Try again")
+        shows(tab, "#problems", "nas is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
         has(text(tab, "#hour-begin"), "min ago")
@@ -205,7 +205,7 @@ def down(site):
         site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
-        assert "Problem:" not in text(tab, "#hand")
+        assert "Problem:" not in text(tab, "#problems")
 
 
 def no_comfort(site):
@@ -221,7 +221,7 @@ def no_comfort(site):
         site.steer("control", "all down")
         site.write("viking://resources/a.txt", "a")
         shows(tab, "h1", "2 problems")
-        shows(tab, "#hand", "usb is down", "nas is down")
+        shows(tab, "#problems", "usb is down", "nas is down")
 
 
 def with_rules(site):
