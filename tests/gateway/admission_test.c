@@ -14,7 +14,7 @@ after_request(struct http_client *client, bool has_key)
 }
 
 static void
-a_connection_rests_only_after_a_key(void)
+a_connection_may_be_idle_only_after_a_key(void)
 {
     struct gateway gateway = { .unanswered = 1 };
     struct admission admission = { .gateway = &gateway };
@@ -42,7 +42,7 @@ a_public_read_renews_no_grace(void)
 }
 
 static const struct test tests[] = {
-    { "a connection rests only after a key", a_connection_rests_only_after_a_key },
+    { "a connection may be idle only after a key", a_connection_may_be_idle_only_after_a_key },
     { "a public read renews no grace", a_public_read_renews_no_grace },
 };
 

@@ -5,7 +5,7 @@
 
 static const char base[] = "viking://resources/";
 
-/* "b/" is a directory. `wanted` lists the expected names, each followed by a space. */
+/* Check the order. "b/" is a directory. `wanted` has a space after each name. */
 static void
 expect(struct entries entries, const char *const *names, const char *wanted)
 {

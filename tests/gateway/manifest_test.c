@@ -7,7 +7,7 @@
 #define HEAD "{'kind':'openviking.ovpack','format_version':3,'root':"
 #define PROJECT "{'name':'p','uri':'viking://resources/p'}"
 
-/* In `text`, ' stands for ". */
+/* Parse a manifest. In `text`, ' stands for ". */
 static enum outcome
 parse(struct ovpack_manifest *manifest, const char *text, struct report *report)
 {

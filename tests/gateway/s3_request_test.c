@@ -49,7 +49,7 @@ take_in_pieces(struct payload *payload, struct view body, size_t piece, struct b
     return is_right && payload_end(payload, refusal);
 }
 
-/* The code of the error, or "". */
+/* Verify a request. Return the code of the error, or "". */
 static const char *
 receive(const json_t *row, const char *with_secret, struct view body, size_t piece,
     struct bytes *content)
@@ -126,7 +126,7 @@ try_as_sent(const json_t *row, struct bytes *body, struct view content)
 }
 
 static void
-requests_of_real_clients_get_their_verdicts(void)
+requests_of_real_clients_get_the_expected_result(void)
 {
     each_request(try_as_sent);
 }
@@ -226,7 +226,8 @@ the_crc_of_the_whole_follows_from_the_crcs_of_its_parts(void)
 }
 
 static const struct test tests[] = {
-    { "requests of real clients get their verdicts", requests_of_real_clients_get_their_verdicts },
+    { "requests of real clients get the expected result",
+        requests_of_real_clients_get_the_expected_result },
     { "changed or cut chunks never give other content",
         changed_or_cut_chunks_never_give_other_content },
     { "the example of the reference is accepted", the_example_of_the_reference_is_accepted },

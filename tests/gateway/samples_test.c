@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-/* One point every two seconds, with the bytes given; each change has 100 bytes. */
+/* Make a sample every two seconds, with the bytes given; each change has 100 bytes. */
 static struct samples *
 history(const uint64_t *bytes, size_t count)
 {
@@ -29,7 +29,7 @@ is_near(double one, double other)
 }
 
 static void
-the_end_follows_from_the_last_minute(void)
+the_remaining_time_follows_from_the_last_minute(void)
 {
     static const struct {
         uint64_t bytes[8];
@@ -37,11 +37,11 @@ the_end_follows_from_the_last_minute(void)
         double bytes_per_s, ends_in_s;
     } rows[] = {
         { { 0, 0, 0 }, 3, 0, 0 },                         /* nothing to do */
-        { { 1000 }, 1, 0, -1 },                           /* one point has no speed */
+        { { 1000 }, 1, 0, -1 },                           /* one sample has no speed */
         { { 1000, 1000, 1000 }, 3, 0, -1 },               /* no progress */
         { { 1000, 2000, 3000 }, 3, 0, -1 },               /* the backlog grows */
         { { 4000, 3000, 2000 }, 3, 500, 4 },              /* the backlog shrinks */
-        { { 0, 0, 9000, 8000, 7000, 6000 }, 6, 500, 12 }, /* points before the peak are ignored */
+        { { 0, 0, 9000, 8000, 7000, 6000 }, 6, 500, 12 }, /* samples before the peak are ignored */
         { { 9000, 0, 0 }, 3, 2250, 0 },                   /* done */
         { { 5000, 4000, 3000, 3000 }, 4, 333.33, 9 },     /* a pause counts */
     };
@@ -71,7 +71,7 @@ a_backlog_without_bytes_ends_too(void)
 }
 
 static void
-an_hour_is_kept(void)
+the_ring_holds_one_hour(void)
 {
     struct samples *samples = calloc(1, sizeof *samples);
 
@@ -85,9 +85,10 @@ an_hour_is_kept(void)
 }
 
 static const struct test tests[] = {
-    { "the end follows from the last minute", the_end_follows_from_the_last_minute },
+    { "the remaining time follows from the last minute",
+        the_remaining_time_follows_from_the_last_minute },
     { "a backlog without bytes ends, too", a_backlog_without_bytes_ends_too },
-    { "an hour is kept", an_hour_is_kept },
+    { "the ring holds one hour", the_ring_holds_one_hour },
 };
 
 TEST_MAIN(tests)

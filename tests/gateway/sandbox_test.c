@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 static long landlock_version;
-static struct sockaddr_in server, stranger;
+static struct sockaddr_in server, other_service;
 static const struct sockaddr_un bus = { AF_UNIX, "bus" };
 
 static void
@@ -52,7 +52,7 @@ attack_files(void)
     check(is_denied(environment, O_RDONLY) && is_denied("/etc/passwd", O_RDONLY));
     check(is_denied("primary/file", O_WRONLY) && is_denied("primary/new", O_CREAT | O_WRONLY));
     check(unlinkat(AT_FDCWD, "primary/file", 0) != 0);
-    check(landlock_version < 4 || !reaches(&stranger));
+    check(landlock_version < 4 || !reaches(&other_service));
     check(landlock_version < 9 ||
         connect(socket(AF_UNIX, SOCK_STREAM, 0), (const void *) &bus, sizeof bus) != 0);
 }
@@ -88,7 +88,7 @@ enter_and_attack(void)
 
     check(bind(fd, (const void *) &bus, sizeof bus) == 0 && listen(fd, 1) == 0);
     listen_anywhere(&server);
-    listen_anywhere(&stranger);
+    listen_anywhere(&other_service);
     snprintf(endpoint, sizeof endpoint, "tcp://127.0.0.1:%d", ntohs(server.sin_port));
     check(sandbox_enter(&(struct sandbox){ endpoint, "primary", "uploads", false }) ==
         (landlock_version > 0));

@@ -2,7 +2,7 @@
 #include "tests/check.h"
 
 static void
-a_target_is_taken_apart(void)
+a_target_is_split_into_path_and_parameters(void)
 {
     struct target target;
 
@@ -20,7 +20,7 @@ a_target_is_taken_apart(void)
 }
 
 static void
-a_target_that_could_mean_something_else_is_refused(void)
+an_ambiguous_target_is_refused(void)
 {
     static const struct {
         const char *why, *raw;
@@ -52,9 +52,8 @@ a_target_that_could_mean_something_else_is_refused(void)
 }
 
 static const struct test tests[] = {
-    { "a target is taken apart", a_target_is_taken_apart },
-    { "a target that could mean something else is refused",
-        a_target_that_could_mean_something_else_is_refused },
+    { "a target is split into path and parameters", a_target_is_split_into_path_and_parameters },
+    { "an ambiguous target is refused", an_ambiguous_target_is_refused },
 };
 
 TEST_MAIN(tests)

@@ -16,7 +16,7 @@ a_key_names_its_user(void)
 
 /* Keys that users already have must stay valid. */
 static void
-a_key_is_always_the_same(void)
+the_derivation_of_a_key_never_changes(void)
 {
     char *key = user_key_make("root", ROLE_USER, "default", "ann");
 
@@ -44,7 +44,7 @@ other_forms_are_no_keys(void)
 
 static const struct test tests[] = {
     { "a key names its user", a_key_names_its_user },
-    { "a key is always the same", a_key_is_always_the_same },
+    { "the derivation of a key never changes", the_derivation_of_a_key_never_changes },
     { "other forms are no keys", other_forms_are_no_keys },
 };
 

@@ -17,7 +17,7 @@ parse(const char *document, const char *problem)
 }
 
 static void
-properties_are_told_by_name(void)
+a_body_lists_its_properties_by_name(void)
 {
     struct webdav_body body = parse(BEGIN "<D:prop><D:getetag/><o:checksums><o:in/></o:checksums>"
                                           "<plain/></D:prop></D:propfind>",
@@ -92,7 +92,7 @@ text_is_escaped(void)
 }
 
 static const struct test tests[] = {
-    { "properties are told by name", properties_are_told_by_name },
+    { "a body lists its properties by name", a_body_lists_its_properties_by_name },
     { "the owner of a lock is text", the_owner_of_a_lock_is_text },
     { "a hostile document is refused", a_hostile_document_is_refused },
     { "text is escaped", text_is_escaped },

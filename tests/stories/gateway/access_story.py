@@ -21,19 +21,19 @@ FILE = "/webdav/resources/a"
 OWN = ("--account", "knarr.gateway")
 
 
-def settle(site, s3_api=None, root=ROOT, **more):
+def configure_both(site, s3_api=None, root=ROOT, **more):
     configure(site, s3_api, knarr={"http": True}, server={"port": 0, "root_api_key": root}, **more)
 
 
 def both_after(site, act):
-    told = len(http_support.addresses(site))
+    count = len(http_support.addresses(site))
     s3 = after(site, act)
-    site.url = until(lambda: http_support.addresses(site)[told:], "the gateway is ready")[-1]
+    site.url = until(lambda: http_support.addresses(site)[count:], "the gateway is ready")[-1]
     return s3
 
 
 def serve(site, s3_api=None, **more):
-    settle(site, s3_api, **more)
+    configure_both(site, s3_api, **more)
     s3 = both_after(site, site.start)
     s3.do("PUT", "/photos")
     s3.do("PUT", "/photos/a", b"private")
@@ -50,8 +50,8 @@ def derived_key(site, *words):
 
 
 def s3_key(site, s3, name, *words):
-    said = dict(line.split("=") for line in site.knarr("access", "add", name, "--bucket", "photos", *words).split())
-    return Client(s3.url, {"access_key": said["AWS_ACCESS_KEY_ID"], "secret_key": said["AWS_SECRET_ACCESS_KEY"]})
+    output = dict(line.split("=") for line in site.knarr("access", "add", name, "--bucket", "photos", *words).split())
+    return Client(s3.url, {"access_key": output["AWS_ACCESS_KEY_ID"], "secret_key": output["AWS_SECRET_ACCESS_KEY"]})
 
 
 def status(site, key, path=FILE, method="GET", **more):
@@ -62,7 +62,7 @@ def listed(site):
     return {line.split()[0]: line.split()[1:] for line in site.knarr("access", "list").splitlines()[1:]}
 
 
-def hold(url, method, target, headers, body=b""):
+def begin_request(url, method, target, headers, body=b""):
     """Sends a request without its last byte. The result sends that byte, and returns the answer."""
     address = urllib.parse.urlsplit(url)
     headers = {"Host": address.netloc, "Content-Length": len(body), "Connection": "close", **headers}
@@ -78,11 +78,11 @@ def hold(url, method, target, headers, body=b""):
     return finish
 
 
-def hold_all(site, key, s3):
+def begin_requests(site, key, s3):
     large = bytes(3 << 20)
-    return [*(hold(site.url, method, path, {"X-API-Key": key}, body) for method, path, body in (
+    return [*(begin_request(site.url, method, path, {"X-API-Key": key}, body) for method, path, body in (
                 ("GET", FILE, b""), ("GET", FILE, b"x"), ("PUT", FILE, b"late"), ("GET", "/metrics", b"x"))),
-            *(hold(s3.url, method, *s3.prepare(method, "/photos/a", body), body) for method, body in (
+            *(begin_request(s3.url, method, *s3.prepare(method, "/photos/a", body), body) for method, body in (
                 ("GET", b""), ("PUT", b"late"), ("PUT", large)))]
 
 
@@ -137,7 +137,7 @@ def keys_for_s3(site):
     has(site.refused("share", "s3://photos/a", "--access-key", "reader"), "knarr access add")
     s3_key(site, s3, "reader", "--read-only").do("GET", "/photos/a")
     same(statuses(), [403] * 3)
-    settle(site, {"keys": [{**ALL, "read_only": True}]})
+    configure_both(site, {"keys": [{**ALL, "read_only": True}]})
     Client(both_after(site, lambda: site.knarr("reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
     same(listed(site)["writer"][-2:], ["no-parent", "photos,more"])
 
@@ -156,15 +156,15 @@ def requests_under_way(site):
     size = 48 << 20
     s3.do("PUT", "/photos/large", bytes(size))
     key, client = http_key(site, "ann"), s3_key(site, s3, "app")
-    innocent = hold(site.url, "PUT", FILE + "2", {"X-API-Key": http_key(site, "bob")}, b"of bob")
-    held = hold_all(site, key, client)
+    innocent = begin_request(site.url, "PUT", FILE + "2", {"X-API-Key": http_key(site, "bob")}, b"of bob")
+    unfinished = begin_requests(site, key, client)
     client.connection.request("GET", client.link("GET", "/photos/large"))
     download = client.connection.getresponse()
     same(download.status, 200)
     both_after(site, lambda: site.knarr("reload"))  # the requests stay with the old gateways
     for name in "ann", "app":
         site.knarr("access", "revoke", name)
-    same([finish()[9:12] for finish in held + [innocent]], [b"401"] * 4 + [b"403"] * 3 + [b"201"])
+    same([finish()[9:12] for finish in unfinished + [innocent]], [b"401"] * 4 + [b"403"] * 3 + [b"201"])
     assert len(download.fp.read(size)) < size
     same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
 
@@ -173,12 +173,12 @@ def a_reload_takes_keys_away(site):
     replace(site.path("secret"), ALL["secret_key"])
     from_file = {"keys": [{"access_key": "all", "secret_key_file": site.path("secret"), "buckets": ["*"]}]}
     s3, key = serve(site, from_file), derived_key(site, "ann")
-    held = hold_all(site, key, s3)
-    held += hold_all(site, key, both_after(site, lambda: site.knarr("reload")))
+    unfinished = begin_requests(site, key, s3)
+    unfinished += begin_requests(site, key, both_after(site, lambda: site.knarr("reload")))
     replace(site.path("secret"), "another secret")
-    settle(site, from_file, root="new" + ROOT)
+    configure_both(site, from_file, root="new" + ROOT)
     site.knarr("reload")
-    same({finish()[9:12] for finish in held} - {b"", b"401", b"403"}, set())
+    same({finish()[9:12] for finish in unfinished} - {b"", b"401", b"403"}, set())
     same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
     same(status(site, derived_key(site, "ann")), 200)
 
@@ -219,7 +219,7 @@ def add_only_in_a_race(site):
             same(s3.do("GET", path).body, b"all")
     for body in b"small", bytes(3 << 20):
         path = "/photos/late%d" % len(body)
-        finish = hold(s3.url, "PUT", *adder.prepare("PUT", path, body), body)
+        finish = begin_request(s3.url, "PUT", *adder.prepare("PUT", path, body), body)
         s3.do("PUT", path, b"first")
         assert finish()[9:12] in (b"403", b"409")  # the gateway or the server finds the object
         same(s3.do("GET", path).body, b"first")
@@ -296,7 +296,7 @@ def no_gateway_serves_the_list(site):
     serve(site)
     key = derived_key(site, "eve", "--admin", *OWN)
     same([status(site, key, "/webdav/resources/keys", "PUT"), status(site, key, "/api/v1/pack/backup", "POST")], [403, 403])
-    settle(site, {"keys": [{**ALL, "account": OWN[1]}]})
+    configure_both(site, {"keys": [{**ALL, "account": OWN[1]}]})
     has(site.refused("access", "list", code=2), "knarr's own")
     site.stop()
     http_support.serve(site)
@@ -331,9 +331,9 @@ def mistakes(site):
 
 def weak_secrets(site):
     for secret, warnings in ("hunter2", 2), ("ab" * 20, 2), (ROOT, 0):
-        settle(site, {"keys": [{**ALL, "secret_key": secret}]}, root=secret)
-        said = site.knarr("doctor")
-        same((said.count("is weak"), secret in said), (warnings, False))
+        configure_both(site, {"keys": [{**ALL, "secret_key": secret}]}, root=secret)
+        output = site.knarr("doctor")
+        same((output.count("is weak"), secret in output), (warnings, False))
 
 
 stories = [
@@ -341,7 +341,7 @@ stories = [
     ("revoke --user also ends the keys of knarr-gateway and of OpenViking", all_keys_of_a_user),
     ("an S3 key has its buckets and rights, and its links end with the key", keys_for_s3),
     ("a key ends at its time", a_key_ends),
-    ("requests under way end with their key, also in a gateway that is leaving", requests_under_way),
+    ("requests under way end with their key, also in a gateway that drains", requests_under_way),
     ("a key that a reload takes away opens nothing on an older connection", a_reload_takes_keys_away),
     ("an add-only key neither replaces nor removes", add_only),
     ("an add-only key wins no race against another writer", add_only_in_a_race),

@@ -135,11 +135,11 @@ def encrypted_uploads(site):
     same(ask(await_gateway(site), "PUT", "/webdav/resources/d/a", content).status, 201)
     package = ask(site, "POST", "/api/v1/pack/export", {"uri": "viking://resources/d"}).body
     form = b'--cut\r\nContent-Disposition: form-data; name="file"; filename="d.ovpack"\r\n\r\n%s\r\n--cut--\r\n' % package
-    kept = ask(site, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
+    uploaded = ask(site, "POST", "/api/v1/resources/temp_upload", form, headers={"Content-Type": "multipart/form-data; boundary=cut"})
     if os.geteuid() == 0:
         files = [fd for fd in glob.glob("/proc/%d/fd/*" % gateway_of(site)) if "/.knarr/gateway/" in os.path.realpath(fd)]
         assert files and not any(package[1 << 20:][:32] in content_of(fd) for fd in files)
-    ask(site, "POST", "/api/v1/pack/import", {"temp_file_id": kept.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
+    ask(site, "POST", "/api/v1/pack/import", {"temp_file_id": uploaded.result()["temp_file_id"], "parent": "viking://resources/e"}).result()
     assert ask(site, "GET", "/webdav/resources/e/d/a").body == content
 
 

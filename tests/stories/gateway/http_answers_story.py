@@ -105,12 +105,12 @@ def other_directory(site):
     site.configure()
     conf = json.loads(content_of(site.conf))
     os.mkdir(site.path("else"))
-    for workspace, is_told in ("./data", True), (site.path("data"), False):
+    for workspace, has_hint in ("./data", True), (site.path("data"), False):
         conf["storage"]["workspace"] = workspace
         site.write_conf(json.dumps(conf))
         done = subprocess.run([os.path.join(site.programs, "knarr"), "--config", site.conf, "ls"],
                               cwd=site.path("else"), capture_output=True, text=True)
-        same((done.returncode, "is relative" in done.stderr), (1, is_told), done.stderr)
+        same((done.returncode, "is relative" in done.stderr), (1, has_hint), done.stderr)
 
 
 def roots(site):

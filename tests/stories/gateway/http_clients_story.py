@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """OpenViking's own command line and Python SDK, every command that a storage server can serve.
 
-Exit status 77: no registry can be reached, and nothing was told.
+Exit status 77: no registry can be reached, so no story has run.
 """
 
 import atexit
@@ -43,12 +43,12 @@ class CommandLine:
         return (done.stdout if code == 0 else done.stderr).decode()
 
     def result(self, *words):
-        """What the server has answered."""
-        said = self.run("-o", "json", *words)
-        return json.loads(said[said.index('{"ok"'):])["result"]
+        """Run a command, and return the server's result."""
+        output = self.run("-o", "json", *words)
+        return json.loads(output[output.index('{"ok"'):])["result"]
 
     def refused(self, code, *words):
-        """By the server, with this code."""
+        """Check that the server refuses the command with this code."""
         has(self.run(*words, code=1), "[%s]" % code)
 
 
@@ -182,7 +182,7 @@ def syncing(site):
 
 
 def not_served(site):
-    """Each says so, and none that nothing was found."""
+    """Each command fails. An empty result would mean that nothing was found."""
     serve(site)
     ov = CommandLine(site)
     for words in (("find", "x"), ("search", "x"), ("reindex", R), ("snapshot", "log"), ("acl", "get", R), ("session", "list"),
@@ -262,18 +262,18 @@ def python_sdk(site):
 
 
 WITH_COMMAND_LINE = [
-    ("ov asks how the server is", system),
+    ("ov shows the server's health and tasks", system),
     ("ov writes, reads and gets", content),
     ("ov lists directories in its own order", directories),
     ("ov moves, copies and removes", moving),
     ("ov searches names and text", searching),
     ("ov exports, imports, backs up and restores", packages),
-    ("ov sees what the backups have", syncing),
+    ("ov shows the sync status of a path", syncing),
     ("ov status shows what the backups lack", lagging),
-    ("what needs an index is refused with the reason", not_served),
-    ("ov has a key", with_a_key),
+    ("commands that need an index are refused with the reason", not_served),
+    ("ov authenticates with a key", with_a_key),
 ]
-WITH_SDK = [("the Python SDK does all that files need", python_sdk)]
+WITH_SDK = [("the file operations of the Python SDK work", python_sdk)]
 
 if __name__ == "__main__":
     clients = tempfile.mkdtemp(prefix="knarr-clients-")

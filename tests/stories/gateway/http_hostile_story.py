@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""HTTP from those who mean harm, or do not know better."""
+"""HTTP from hostile and faulty clients."""
 
 import contextlib
 import os
@@ -20,8 +20,8 @@ def dial(site):
     return socket.create_connection((address.hostname, address.port), TIMEOUT_SECONDS)
 
 
-def say(site, *parts):
-    """All that comes until the server closes the connection, or is silent with an answer given."""
+def send_raw(site, *parts):
+    """Send the lines, and return all bytes until the server closes the connection."""
     with dial(site) as connection:
         with contextlib.suppress(ConnectionError):  # a refusal may come before the last byte
             connection.sendall(b"\r\n".join(parts))
@@ -38,7 +38,7 @@ def post(*headers, body=b""):
 
 
 def ambiguous(site):
-    """Whatever a proxy could read in another way ends the connection."""
+    """A request that a proxy could read in another way ends the connection."""
     serve(site)
     length = b"Content-Length: %d" % len(SMUGGLED)
     for headers in ((length, b"Content-Length: 0"), (b"Content-Length: 0", length), (length, length),
@@ -46,7 +46,7 @@ def ambiguous(site):
                     (b"Transfer-Encoding: chunked", b"Transfer-Encoding: identity"), (b"Transfer-Encoding : chunked",),
                     (b"Content-Length : 5",), (b"Content-Length: +5",), (b"Content-Length: 5, 5",), (b"Content-Length: -1",),
                     (b"Content-Length: 0x10",), (b"Host: elsewhere",), (b"Bad(name): x",), (b"Content-Length:",)):
-        answer = say(site, *post(*headers, body=SMUGGLED))
+        answer = send_raw(site, *post(*headers, body=SMUGGLED))
         same((answer[:12], b"HTTP/1.1 200" in answer), (b"HTTP/1.1 400", False), headers)
     same(ask(site, "GET", "/health").status, 200)
 
@@ -55,7 +55,7 @@ def targets(site):
     serve(site)
     write(site, A, "a")
     for target in ("/../etc/passwd", "/webdav/%2e%2e/%2e%2e/etc/passwd", "/a%00b", "/%zz", "/health?a=%0", "health", "*"):
-        answer = say(site, b"GET %s HTTP/1.1" % target.encode(), b"Host: 127.0.0.1", b"Connection: close", b"", b"")
+        answer = send_raw(site, b"GET %s HTTP/1.1" % target.encode(), b"Host: 127.0.0.1", b"Connection: close", b"", b"")
         same(answer[:12], b"HTTP/1.1 400", target)
     for uri in ("viking://resources/../../secret", "viking://resources/.sync_log.json", "viking://_system/x", "/etc/passwd",
                 "viking://resources/%2e%2e/x", "viking://resources//a.txt", "viking://resources/a.txt\\..\\b"):
@@ -64,11 +64,11 @@ def targets(site):
 
 
 def oversized(site):
-    """More than a server should hold for somebody."""
+    """A long header, a long query, many parameters, and deep JSON."""
     serve(site)
-    answer = say(site, b"GET /health HTTP/1.1", b"Host: 127.0.0.1", b"X: " + b"x" * 100000, b"Connection: close", b"", b"")
+    answer = send_raw(site, b"GET /health HTTP/1.1", b"Host: 127.0.0.1", b"X: " + b"x" * 100000, b"Connection: close", b"", b"")
     same(answer[:11], b"HTTP/1.1 43", answer[:40])
-    answer = say(site, b"GET /health?" + b"x" * 100000 + b" HTTP/1.1", b"Connection: close", b"", b"")
+    answer = send_raw(site, b"GET /health?" + b"x" * 100000 + b" HTTP/1.1", b"Connection: close", b"", b"")
     same(answer[:10], b"HTTP/1.1 4", answer[:40])
     same(ask(site, "GET", "/health", query=[("a", "b")] * 100).status, 400)
     deep = b"[" * 100000
@@ -77,7 +77,7 @@ def oversized(site):
 
 
 def slow_clients(site):
-    """They cost nothing: others are served at once, and no thread waits."""
+    """Other clients are served at once, and no thread waits."""
     serve(site)
     write(site, A, "x" * 3000000)
     started = []
@@ -92,7 +92,7 @@ def slow_clients(site):
         started.append(connection)
     for i in range(20):
         same(len(read(site, A)), 3000000)
-    for connection in started:  # and go without a word
+    for connection in started:  # leave in the middle of the request
         connection.close()
     same(ask(site, "GET", "/health").status, 200)
 
@@ -107,18 +107,18 @@ def idle(site):
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, least), hard))
     serve(site)
     write(site, A, "a")
-    there = [dial(site) for _ in range(10000)]
+    connections = [dial(site) for _ in range(10000)]
     same(read(site, A), "a")
     with open("/proc/%d/status" % gateway_of(site)) as status:
         kib = int(next(line for line in status if line.startswith("VmRSS")).split()[1])
     same(kib < 256 << 10, True, "%d KiB" % kib)
-    for connection in there:
+    for connection in connections:
         connection.close()
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def uploads(site):
-    """What is too large for memory goes through a file without a name, and nothing is left of it."""
+    """A large body goes through a file without a name, and leaves no trace."""
     serve(site)
     content = "0123456789abcdef" * (1 << 20)
     connection = connect(site)
@@ -135,8 +135,8 @@ def uploads(site):
     same([name for name in os.listdir(site.path("data/.knarr/gateway")) if not name.startswith("origins.db")], [])
 
 
-def vanished(site):
-    """A client that waits for a backup and goes is forgotten, and its change stays."""
+def disconnected_wait(site):
+    """A client that waits for a backup and disconnects ends its wait, and its change stays."""
     def is_open():
         with open("/proc/%d/net/tcp" % gateway) as table:  # connections that the server's side has not closed
             return sum(line.split()[1].endswith(":%04X" % port) and line.split()[3] in ("01", "08") for line in table.readlines()[1:])
@@ -167,7 +167,7 @@ def hidden_lines(site):
     rows += [put.replace(b"1.1", b"1.0") + b"Connection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
              put.replace(b"Host", b" Host") + b"\r\n"]
     for head in rows:
-        answer = say(site, head + SMUGGLED)
+        answer = send_raw(site, head + SMUGGLED)
         same((answer[9:12], answer.count(b"HTTP/1.1 ")), (b"400", 1), head)
 
 
@@ -177,16 +177,16 @@ def chunk_lines(site):
     head = b"PUT /webdav/resources/a.txt HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
     for chunks, status in ((b"2;x\nab\r\n", b"400"), (b"2\nab\r\n", b"400"), (b"1\r\na\r\n1;x=y\nb\r\n", b"400"),
                            (b"2;x=y\r\na\n\r\n1\r\nb\r\n", b"201")):
-        answer = say(site, head + chunks + b"0\r\n\r\n" + SMUGGLED)
+        answer = send_raw(site, head + chunks + b"0\r\n\r\n" + SMUGGLED)
         same((answer[9:12], answer.count(b"HTTP/1.1 ")), (status, 1), chunks)
     same(read(site, A), "a\nb")
-    same(say(site, head + b"0;x\n\r\n" + SMUGGLED).count(b"HTTP/1.1 "), 1)
+    same(send_raw(site, head + b"0;x\n\r\n" + SMUGGLED).count(b"HTTP/1.1 "), 1)
     lines = b"\n" * 3000000  # longer than all buffers
-    same(say(site, head + b"%x\r\n%s\r\n0\r\n\r\n" % (len(lines), lines))[9:12], b"204")
+    same(send_raw(site, head + b"%x\r\n%s\r\n0\r\n\r\n" % (len(lines), lines))[9:12], b"204")
     same(read(site, A) == lines.decode(), True)
 
 
-def sound_heads(site):
+def valid_heads(site):
     """Unusual heads are served, in any pieces, and one after the other on a connection."""
     serve(site)
     heads = [b"GET /health?a=%20 HTTP/1.1\r\nHost: localhost\r\n" + lines + b"\r\n" for lines in (
@@ -202,7 +202,7 @@ def sound_heads(site):
 
 
 def many_values(site):
-    """Small values take much memory.  Signs inside of a string are no values."""
+    """Small values take much memory.  Brackets inside of a string are no values."""
     serve(site)
     answer = ask(site, "POST", "/api/v1/fs/mkdir", {"uri": A, "more": [{}] * 1000000})
     same("too many values" in answer.error(400, "INVALID_ARGUMENT")["message"], True, answer.body)
@@ -216,15 +216,15 @@ def many_values(site):
 
 stories = [
     ("a length that can be read in two ways is refused", ambiguous),
-    ("no path leads out", targets),
-    ("what is too large is refused", oversized),
-    ("slow clients cost nothing", slow_clients),
+    ("no path escapes from the account", targets),
+    ("oversized requests are refused", oversized),
+    ("slow clients delay no other client", slow_clients),
     ("ten thousand idle connections cost little", idle),
     ("an upload of any size takes little memory", uploads),
-    ("who waits and goes is forgotten", vanished),
+    ("a wait ends when its client disconnects", disconnected_wait),
     ("folded and cut header lines are refused", hidden_lines),
     ("a single LF before a chunk is refused", chunk_lines),
-    ("unusual but sound headers are served", sound_heads),
+    ("unusual but valid headers are served", valid_heads),
     ("JSON with too many values is refused", many_values),
 ]
 

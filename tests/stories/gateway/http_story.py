@@ -58,13 +58,13 @@ def ranges(site, items=None, agfs=None):
 
 
 def pieces(site):
-    """With redirects the server reads the files, and the gateway passes on what comes."""
+    """With redirects the server reads the files, and the gateway relays the bytes."""
     rule = {"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}
     ranges(site, agfs={"redirects": [rule]})
 
 
 def long_download(site):
-    """A reload has another gateway, and the one before ends with its last request."""
+    """A reload starts a new gateway, and the old gateway ends with its last request."""
     serve(site)
     with open(site.path("large"), "wb") as file:
         file.write(bytes(range(256)) * 200000)
@@ -78,7 +78,7 @@ def long_download(site):
     same(ask(site, "GET", "/health").status, 200)
     same(beginning + answer.read() == bytes(range(256)) * 200000, True)
     connection.close()
-    until(lambda: not os.path.exists("/proc/%d" % before), "the end of the one before")
+    until(lambda: not os.path.exists("/proc/%d" % before), "the old gateway ends")
 
 
 def encrypted_endpoint(site):
@@ -152,7 +152,7 @@ def waiting_writes(site):
 
 
 def killed(site):
-    """Clients wait for the next gateway, and are not refused.  What was acknowledged is there."""
+    """Clients wait for the next gateway, and are not refused.  Every acknowledged write stays."""
     def write_on():
         while not done.is_set():
             name = "viking://resources/%d" % len(tried)
@@ -181,7 +181,7 @@ def killed(site):
 
 
 def kill(site):
-    """The gateway; returns when it is dead."""
+    """Kill the gateway, and wait for the next gateway."""
     pid = gateway_of(site)
     os.kill(pid, signal.SIGKILL)
     until(lambda: gateway_of(site) not in (None, pid), "another gateway")
@@ -196,13 +196,13 @@ def ends_with_server(site):
 
 
 def taken_port(site):
-    """All others are served, and HTTP begins when the port is free and somebody says so."""
+    """Other clients are served. HTTP begins with a reload after the port is free."""
     port, = free_ports(1)
     with socket.create_server(("127.0.0.1", port)):
         site.configure(knarr={"http": True}, server={"port": port})
         site.start()
         site.write(A, "without HTTP")
-        until(lambda: "http_off" in site.logged(), "a word in the log")
+        until(lambda: "http_off" in site.logged(), "the warning is in the log")
         reason = "cannot listen at 127.0.0.1 port %d: Address already in use" % port
         has(site.logged(), reason)
         has(site.knarr("doctor", name="knarrd"), "the server serves without HTTP: " + reason)
@@ -212,7 +212,7 @@ def taken_port(site):
 
 
 def other_port(site):
-    """A reload moves it, and requests that are under way are answered."""
+    """The new gateway serves the same files."""
     serve(site)
     write(site, A, "moves")
     before = site.url
@@ -349,10 +349,10 @@ def copy_of_all(site):
 
 
 stories = [
-    ("the gateway says that it is well", health),
+    ("/health answers ok", health),
     ("text is written and read", text),
-    ("any part of a file comes, as bytes", ranges),
-    ("any part of a file comes from the server, too", pieces),
+    ("a download serves any range", ranges),
+    ("a download through the server serves any range", pieces),
     ("a gateway that is killed is back at once", killed),
     ("the gateway ends with its server", ends_with_server),
     ("where the port is taken, the server serves without HTTP", taken_port),
@@ -368,7 +368,7 @@ stories = [
     ("a batch writes only over the expected content", expected_content),
     ("of batches that expect the same content, exactly one writes", one_winner),
     ("a member that would change the outcome is honoured or refused", never_ignored),
-    ("searches refuse tags, and glob skips hidden files", searches),
+    ("searches filter by tags, and glob skips hidden files", searches),
     ("the root is not copied into itself", copy_of_all),
 ]
 

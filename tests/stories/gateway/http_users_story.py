@@ -56,7 +56,7 @@ def keys(site):
 
 
 def openvikings_users(site):
-    """Those that it has registered go on with their keys."""
+    """The gateway reads OpenViking's users.json for each request."""
     def part(text):
         return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
 
@@ -75,7 +75,7 @@ def openvikings_users(site):
 
 
 def trusted(site):
-    """A proxy in front has asked who it is."""
+    """A proxy in front has authenticated the user."""
     serve(site, server={"auth_mode": "trusted", "root_api_key": ROOT})
     who = {"X-API-Key": ROOT, "X-OpenViking-Account": "team", "X-OpenViking-User": "dora"}
     same(write(site, "dora's", **who).status, 200)
@@ -91,7 +91,7 @@ def trusted(site):
         same(ask(site, "POST", STATUS, {"uri": A}, headers={**who, "X-OpenViking-Role": role}).status, status, role)
 
 
-def strangers_pages(site):
+def foreign_pages(site):
     """A page that a browser on this machine shows can reach the server, too."""
     serve(site)
     same(write(site, "mine").status, 200)
@@ -127,9 +127,9 @@ def status_for_nobody(site):
 
 
 def other_users(site):
-    """HTTP is open to those whom the server's own socket is open to."""
+    """HTTP admits the same users as the server's own socket."""
     if os.getuid() != 0:
-        print("left out: only root can be others")
+        print("left out: only root can switch users")
         return
     serve(site)
     has(status_for_nobody(site), "403", "usermod -aG")
@@ -165,11 +165,11 @@ def without_a_key(site):
 
 def unset_variable(site):
     """The text of the reference would be the key."""
-    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}", "$unset", "a-$KNARR_UNSET", "${unset}-a", "${KNARR_UNSET:-}",
+    for count, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}", "$unset", "a-$KNARR_UNSET", "${unset}-a", "${KNARR_UNSET:-}",
                                       "$unset$other", "$K1-$K2")):
         site.configure(server={"port": 0, "root_api_key": reference}, knarr={"http": True})
         site.start()
-        until(lambda: site.logged().count("http_off") > told, "HTTP stays off")
+        until(lambda: site.logged().count("http_off") > count, "HTTP stays off")
         same(gateway_of(site), None)
         has(site.logged(), "names a variable that is not set")
         site.write(A, "other clients are served")
@@ -226,7 +226,7 @@ def hidden_users(site):
                               stdout=subprocess.PIPE, text=True, check=True, user=user, group=user, extra_groups=[]).stdout
 
     if os.getuid() != 0:
-        print("left out: only root can be others")
+        print("left out: only root can switch users")
         return
     serve(site)
     os.kill(gateway_of(site), signal.SIGSTOP)
@@ -238,12 +238,12 @@ def hidden_users(site):
     same(list(on_primary(site)), [b"bound"])
 
 
-USERS, BOB, DIARY = "viking://user", "viking://user/bob", "viking://user/bob/notes/diary"
+USERS, BOB, PRIVATE = "viking://user", "viking://user/bob", "viking://user/bob/notes/private"
 
 
 def two_users(site):
     serve(site, server={"root_api_key": ROOT})
-    for uri, content in ((DIARY, "secret of bob"), (USERS + "/bo/mine", "secret of bo"), (A, "a")):
+    for uri, content in ((PRIVATE, "secret of bob"), (USERS + "/bo/mine", "secret of bo"), (A, "a")):
         site.write(uri, content)
 
 
@@ -260,23 +260,23 @@ def closed_directories(site):
         def uploaded(*words, **more):
             return upload(site, package(*words, **more), **{"X-API-Key": who})
 
-        rows = [("GET", route, {"uri": uri}) for uri in (BOB, DIARY, BOB + "/absent", "/user/bob/notes/diary/")
+        rows = [("GET", route, {"uri": uri}) for uri in (BOB, PRIVATE, BOB + "/absent", "/user/bob/notes/private/")
                 for route in ("content/read", "content/download", "content/abstract", "content/overview",
                               "fs/ls", "fs/tree", "fs/stat", "fs/attrs")]
         rows += [("POST", route, {"from_uri": source, "to_uri": target}) for route in ("fs/mv", "fs/cp")
-                 for source, target in ((DIARY, A + "2"), (A, BOB + "/a"))]
+                 for source, target in ((PRIVATE, A + "2"), (A, BOB + "/a"))]
         rows += [("DELETE", "fs", {"uri": uri, "recursive": "true"}) for uri in (BOB, USERS, "viking://")]
         rows += [("POST", route, {"uri": BOB, "pattern": "s"}) for route in ("search/glob", "search/grep")]
         rows += [("POST", "pack/export", {"uri": BOB})]
-        rows += [("POST", "content/write", {"uri": DIARY, "content": ""}), ("POST", "fs/mkdir", {"uri": USERS + "/new"}),
+        rows += [("POST", "content/write", {"uri": PRIVATE, "content": ""}), ("POST", "fs/mkdir", {"uri": USERS + "/new"}),
                  ("POST", "fs/mv", {"from_uri": USERS, "to_uri": A + "2"}),
-                 ("POST", "content/batch-write", {"root_uri": USERS, "operations": [{"uri": DIARY, "content": ""}]}),
+                 ("POST", "content/batch-write", {"root_uri": USERS, "operations": [{"uri": PRIVATE, "content": ""}]}),
                  ("POST", "pack/import", {"parent": USERS, "on_conflict": "overwrite", "temp_file_id": uploaded("bob", BOB, {"x": b""})}),
                  ("POST", "pack/import", {"parent": "viking://", "on_conflict": "overwrite",
                                           "temp_file_id": uploaded("user", USERS, {"bob/x": b""})})]
         for method, route, parameters in rows:
             same(api(site, who, method, route, **parameters).status, 403, (route, parameters))
-        rows = [(method, "user/bob/notes/diary", "resources/b") for method in
+        rows = [(method, "user/bob/notes/private", "resources/b") for method in
                 ("GET", "HEAD", "PUT", "DELETE", "MKCOL", "PROPFIND", "LOCK", "COPY", "MOVE")]
         for method, path, target in rows + [("COPY", "resources/a", "user/bob/a"), ("MOVE", "user/bo", "user/%62ob")]:
             answer = ask(site, method, "/webdav/" + path, headers={"X-API-Key": who, "Destination": "/webdav/" + target})
@@ -293,7 +293,7 @@ def filtered_listings(site):
                                     ("POST", "search/grep", {"pattern": "secret"})):
             found = json.dumps(api(site, bo, method, route, uri=uri, **more).result())
             same(("user/bo/mine" in found, "bob" in found), (True, False), found)
-    same(api(site, key(site, "bob"), "POST", "search/grep", uri=USERS, pattern="secret", node_limit=1).result()["matches"][0]["uri"], DIARY)
+    same(api(site, key(site, "bob"), "POST", "search/grep", uri=USERS, pattern="secret", node_limit=1).result()["matches"][0]["uri"], PRIVATE)
     same(api(site, bo, "GET", "fs/stat", uri=USERS).result()["count"], 1)
     same(api(site, bo, "GET", "content/download", uri="viking://~/mine").body, b"secret of bo")
     found = ask(site, "PROPFIND", "/webdav/user/", headers={"X-API-Key": bo}).body
@@ -367,9 +367,9 @@ def other_accounts(site):
 
 stories = [
     ("a key names its user, and the root key has no files", keys),
-    ("the users that OpenViking has registered go on", openvikings_users),
-    ("a proxy may tell who it is", trusted),
-    ("pages of others are refused", strangers_pages),
+    ("the users that OpenViking has registered keep their keys", openvikings_users),
+    ("a trusted proxy names the user", trusted),
+    ("foreign web pages are refused", foreign_pages),
     ("without a key other users of the machine are refused", other_users),
     ("HTTP is no way around the keys of a TCP endpoint", other_endpoints),
     ("without a key a server is for its own machine", without_a_key),

@@ -22,8 +22,8 @@ ROOT = {"X-API-Key": "the secret root key"}
 MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/reference/http.md")
 
 
-def serve(site, door=None, **more):
-    s3 = s3_api_support.serve(site, door, server={"port": 0, "root_api_key": ROOT["X-API-Key"], **(door or {})},
+def serve(site, listener=None, **more):
+    s3 = s3_api_support.serve(site, listener, server={"port": 0, "root_api_key": ROOT["X-API-Key"], **(listener or {})},
                               knarr={"http": True, "ready_max_lag_s": 1}, **more)
     await_gateway(site)
     return s3
@@ -76,7 +76,7 @@ def send(url, source, path, headers=None, times=1):
 
 
 def banned(site):
-    """By the filter in the manual."""
+    """The addresses that the manual's filter for fail2ban finds."""
     pattern = re.search(r"failregex = (.*)", content_of(MANUAL).decode())[1].replace("<ADDR>", r"(\S+)")
     return sorted(found[1] for line in site.logged().splitlines() if (found := re.search(pattern, line)))
 
@@ -125,26 +125,26 @@ def links(site):
 
 
 def names_of_backups(site):
-    def tells(answer):
+    def names_backup(answer):
         return "vault" in str(answer.headers) + str(answer.body)
 
     s3 = serve(site, items=[backup("vault", site.path("b1"), operations=[{"operation": o, "priority": 1} for o in ("write", "read")])])
     s3.do("PUT", "/photos")
     for method, headers in ("PUT", {"x-knarr-acks": "all"}), ("GET", {"x-knarr-consistency": "any"}):
-        assert tells(s3.do(method, "/photos/a", b"a" * (method == "PUT"), headers)), method
+        assert names_backup(s3.do(method, "/photos/a", b"a" * (method == "PUT"), headers)), method
         answer = s3.send(method, s3.link(method, "/photos/a"), b"a" * (method == "PUT"), headers)
-        same((answer.status, tells(answer)), (200, False), method)
+        same((answer.status, names_backup(answer)), (200, False), method)
     site.knarr("sync", "pause", "vault")
     headers = {"x-knarr-acks": "1", "x-knarr-timeout-ms": "50"}
     assert b"vault" in s3.ask("PUT", "/photos/b", b"", headers).body
-    assert not tells(s3.send("PUT", s3.link("PUT", "/photos/b"), b"", headers))
-    until(lambda: tells(ask(site, "GET", "/ready", headers=ROOT)), "the backup is late")
+    assert not names_backup(s3.send("PUT", s3.link("PUT", "/photos/b"), b"", headers))
+    until(lambda: names_backup(ask(site, "GET", "/ready", headers=ROOT)), "the backup is late")
     answer = ask(site, "GET", "/ready")
-    same((answer.status, tells(answer)), (503, False))
+    same((answer.status, names_backup(answer)), (503, False))
 
 
 main([("both gateways speak TLS, and a reload takes only a complete new certificate", tls),
       ("refusals are in the log with their address, bounded, and without secrets or forged lines", refusals),
       ("the access log has a line for each request", access_log),
       ("a link of version 2 ends within 7 days", links),
-      ("a stranger and the holder of a link learn no backup's name", names_of_backups)])
+      ("a client without a key or with only a link learns no backup's name", names_of_backups)])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What monitors are told: /metrics, /ready, and the tables of `ov status`."""
+"""Monitoring: /metrics, /ready, and the tables of `ov status`."""
 
 import os
 import re
@@ -34,10 +34,10 @@ def metrics(site):
 
 
 def metrics_with(site, fits, what):
-    """The first that fit."""
+    """Poll the metrics until `fits` accepts them."""
     def found():
-        told = metrics(site)
-        return told if fits(told) else None
+        samples = metrics(site)
+        return samples if fits(samples) else None
 
     return until(found, what)
 
@@ -57,14 +57,14 @@ def versions_size(site):
     serve(site, items=[{"name": "b1", "backend": "local", "local": {"local_dir": site.path("b1")}, "keep_days": 1}])
     for content in "12345", "new":
         site.write(A, content, "--wait")
-    metrics_with(site, lambda told: told.get('knarr_backup_versions_bytes{backup="b1"}') == 5, "the size of the version")
+    metrics_with(site, lambda samples: samples.get('knarr_backup_versions_bytes{backup="b1"}') == 5, "the size of the version")
 
 
 def lag(site):
     one_down(site)
     state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
     wanted = {state % "down": 1, 'knarr_backup_pending_changes{backup="b1"}': 0}
-    found = metrics_with(site, lambda told: wanted.items() <= told.items() and 'knarr_place_free_bytes{place="b1"}' in told, wanted)
+    found = metrics_with(site, lambda samples: wanted.items() <= samples.items() and 'knarr_place_free_bytes{place="b1"}' in samples, wanted)
     same((found[state % "idle"], found['knarr_backup_lag_seconds{backup="b2"}'] > 0), (0, True))
     same((found['knarr_backup_pending_changes{backup="b1"}'], found['knarr_backup_pending_changes{backup="b2"}'] > 0,
           found['knarr_backup_pending_bytes{backup="b2"}']), (0, True, 5))
@@ -79,7 +79,7 @@ def requests(site):
     name = 'openviking_http_requests_total{method="%s",route="%s",status="%d"}'
     counts = {name % row: count for row, count in (
         (("GET", "/health", 200), 2), (("GET", "/api/v1/fs/stat", 400), 1), (("", "", 404), 1))}
-    found = metrics_with(site, lambda told: counts.items() <= told.items(), counts)
+    found = metrics_with(site, lambda samples: counts.items() <= samples.items(), counts)
     same(found['openviking_http_request_duration_seconds_bucket{method="GET",route="/health",le="+Inf"}'], 2)
 
 
@@ -94,8 +94,8 @@ def documents(site):
     if not shutil.which("promtool"):
         print("left out: promtool is not installed")
         return
-    told = ask(site, "GET", "/metrics").body
-    for words, text in ((["check", "metrics"], told), (["check", "rules", MONITORING + "/knarr.rules.yml"], b""),
+    samples = ask(site, "GET", "/metrics").body
+    for words, text in ((["check", "metrics"], samples), (["check", "rules", MONITORING + "/knarr.rules.yml"], b""),
                         (["test", "rules", HERE + "/../../monitoring/rules_test.yml"], b"")):
         done = subprocess.run(["promtool", *words], input=text, capture_output=True)
         same((done.returncode, done.stderr), (0, b""), " ".join(words))
@@ -119,11 +119,11 @@ def tables(site):
     """`ov status` reads numbers from the row TOTAL."""
     one_down(site)
 
-    def told():
+    def with_error():
         found = ask(site, "GET", "/api/v1/observer/system").result()
         return found if found["errors"] and "b2 is down" in found["errors"][0] else None
 
-    system = until(told, "b2 is told")
+    system = until(with_error, "the errors name b2")
     same(system["is_healthy"], False)
     has(system["errors"][0], "b2 is down")
     same((system["components"]["b1"]["is_healthy"], system["components"]["b2"]["has_errors"]), (True, True))
@@ -151,7 +151,7 @@ def counters(site):
     has(ask(site, "POST", "/api/v1/content/write", {"uri": A, "content": "12345"}).body.decode(), "quorum failed")
     ask(site, "POST", "/api/v1/system/wait", {"timeout": 0.1}).error(504, "DEADLINE_EXCEEDED")
     site.steer("control", "")
-    found = metrics_with(site, lambda told: told.get('knarr_backup_sent_bytes_total{backup="b1"}', 0) >= 5, "b1 has the file")
+    found = metrics_with(site, lambda samples: samples.get('knarr_backup_sent_bytes_total{backup="b1"}', 0) >= 5, "b1 has the file")
     same((found["knarr_quorum_missed_total"], found['knarr_requests_total{operation="WRITE",outcome="retry"}']), (1, 1))
     same([name for name in ("knarr_clients", "knarr_journal_fsync_seconds_sum", "knarr_journal_fsync_seconds_count",
                             "knarr_journal_bytes", "knarr_journal_seq") if found[name] <= 0], [])
@@ -161,7 +161,7 @@ def durations(site):
     serve(site)
     site.write(A, "a")
     name = 'knarr_request_seconds_%s{operation="WRITE"%s}'
-    found = metrics_with(site, lambda told: name % ("count", "") in told, "the write")
+    found = metrics_with(site, lambda samples: name % ("count", "") in samples, "the write")
     same((found[name % ("count", "")], found[name % ("bucket", ',le="+Inf"')], found[name % ("sum", "")] > 0), (1, 1, True))
     same(found["knarr_recovery_seconds"] > 0, True)
     for name in ("knarr_journal_fsync_seconds", "knarr_checkpoint_seconds"):
@@ -175,18 +175,18 @@ def uploads_and_reloads(site):
     client = site.start_client("put", "-", A)
     client.stdin.write(bytes(3000000))
     client.stdin.flush()
-    before = metrics_with(site, lambda told: told.get(uploads) == 1, "the upload")[configured]
+    before = metrics_with(site, lambda samples: samples.get(uploads) == 1, "the upload")[configured]
     client.communicate()
     site.clients.remove(client)
     site.knarr("reload")
     until(lambda: len(addresses(site)) == 2, "another gateway")
-    same(metrics_with(site, lambda told: told.get(configured, 0) > before, "the reload")[uploads], 0)
+    same(metrics_with(site, lambda samples: samples.get(configured, 0) > before, "the reload")[uploads], 0)
 
 
 stories = [
     ("a server without a complete backup is ready, but not healthy", only_a_cache),
     ("a metric has the size of the versions", versions_size),
-    ("metrics tell what a backup lacks", lag),
+    ("metrics show the lag of a backup", lag),
     ("metrics count requests by route", requests),
     ("alerts and dashboard use metrics that exist", documents),
     ("the server is not ready while a backup lags too much", ready),

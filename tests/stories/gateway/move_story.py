@@ -47,71 +47,71 @@ def put(path, content, mode=0o600):
 def installed(site):
     """Encrypted, with a plain backup and a redirected file. OpenViking ignores local_dir."""
     items = [backup("b", site.path("b")), backup("plain", site.path("plain"), encryption={"enabled": False})]
-    it = Installation(site, {"backend": "local", "backups": {"sync_type": "async", "items": items},
+    installation = Installation(site, {"backend": "local", "backups": {"sync_type": "async", "items": items},
                              "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]},
                       encryption={"enabled": True, "local": {"key_file": "master.key"}}, vlm={"api_key": "${HOME}"})
-    put(it.home + "/master.key", KEY.hex().encode())
+    put(installation.home + "/master.key", KEY.hex().encode())
     entries = json.dumps({"version": 1, "entries": {"book.pdf": {"targets": ["b"]}}}).encode()
     for name, content in {**FILES, "default/resources/.redirect.json": entries, "default/.path.ovlock": b"x"}.items():
-        put(it.data + "/viking/" + name, encrypt_v1(KEY, name, content))
-    put(it.data + "/_backups/b/" + REDIRECTED, encrypt_v1(KEY, REDIRECTED, b"book"))
-    put(it.data + INDEX, os.urandom(600000))
-    put(it.data + "/_system/queue/queue.db", b"")
-    put(it.home + "/openviking-server", SERVER, 0o755)
-    os.mkdir(it.data + "/viking/default/hollow")
+        put(installation.data + "/viking/" + name, encrypt_v1(KEY, name, content))
+    put(installation.data + "/_backups/b/" + REDIRECTED, encrypt_v1(KEY, REDIRECTED, b"book"))
+    put(installation.data + INDEX, os.urandom(600000))
+    put(installation.data + "/_system/queue/queue.db", b"")
+    put(installation.home + "/openviking-server", SERVER, 0o755)
+    os.mkdir(installation.data + "/viking/default/hollow")
     if os.geteuid() == 0:
         site.run_as_nobody()
-        subprocess.run(["chown", "-R", "65534:65534", it.home], check=True)
-    return it
+        subprocess.run(["chown", "-R", "65534:65534", installation.home], check=True)
+    return installation
 
 
 def there_and_back(site):
-    with installed(site) as it:
-        old, conf = tree(it.data + "/viking"), content_of(it.conf)
-        it.start(it.home + "/openviking-server")
-        has(it.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
-        same((content_of(it.home + "/ready"), content_of(it.conf + ".before-knarr")), (b"s3", conf))
-        same(it.settings()["vlm"], {"api_key": "${HOME}"})
-        assert tree(it.data + "/viking") == old
+    with installed(site) as installation:
+        old, conf = tree(installation.data + "/viking"), content_of(installation.conf)
+        installation.start(installation.home + "/openviking-server")
+        has(installation.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
+        same((content_of(installation.home + "/ready"), content_of(installation.conf + ".before-knarr")), (b"s3", conf))
+        same(installation.settings()["vlm"], {"api_key": "${HOME}"})
+        assert tree(installation.data + "/viking") == old
         copies = "/_knarr/default/buckets/openviking/"
         same(content_of(site.path("plain") + copies + "_system/accounts.json"), b"{}")
         same(decrypt(KEY, REDIRECTED, content_of(site.path("b") + copies + REDIRECTED)), b"book")
         assert not os.path.exists(site.path("plain") + copies + REDIRECTED)
 
-        it.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
-        assert "Stopping" not in it.init()
-        has(it.init("--undo"), "verified 6 files", "OpenViking runs")
-        same(it.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
-        same((content_of(it.home + "/ready"), it.settings()["encryption"]["enabled"]), (b"local", True))
+        installation.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
+        assert "Stopping" not in installation.init()
+        has(installation.init("--undo"), "verified 6 files", "OpenViking runs")
+        same(installation.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
+        same((content_of(installation.home + "/ready"), installation.settings()["encryption"]["enabled"]), (b"local", True))
         for name, content in {**FILES, REDIRECTED: b"book", "acme/new.md": b"new"}.items():
-            assert decrypt(KEY, name, content_of(it.data + "/viking/" + name)) == content, name
-        same(os.listdir(it.data + "/viking/default/hollow"), [])
-        has(it.init("--undo", code=1), "nothing to undo")
-        has(it.init(), "earlier move", "verified 6 files")
+            assert decrypt(KEY, name, content_of(installation.data + "/viking/" + name)) == content, name
+        same(os.listdir(installation.data + "/viking/default/hollow"), [])
+        has(installation.init("--undo", code=1), "nothing to undo")
+        has(installation.init(), "earlier move", "verified 6 files")
 
 
 def failed_move(site):
-    with installed(site) as it:
-        conf = content_of(it.conf)
-        it.start(it.home + "/openviking-server")
-        os.rename(it.data + "/_backups", it.data + "/away")
-        has(it.init(code=1), "book.pdf", "OpenViking runs")
-        os.rename(it.data + "/away", it.data + "/_backups")
-        put(it.data + "/viking/_system/accounts.json", b"damage")
-        has(it.init(code=1), "accounts.json")
-        it.kill("OpenViking")
-        os.symlink(site.path("elsewhere"), it.data + "/viking/link")
-        has(it.init(code=1), "link is a symbolic link")
-        os.remove(it.data + "/viking/link")
-        with open(it.data + "/.openviking.lock") as lock:
+    with installed(site) as installation:
+        conf = content_of(installation.conf)
+        installation.start(installation.home + "/openviking-server")
+        os.rename(installation.data + "/_backups", installation.data + "/away")
+        has(installation.init(code=1), "book.pdf", "OpenViking runs")
+        os.rename(installation.data + "/away", installation.data + "/_backups")
+        put(installation.data + "/viking/_system/accounts.json", b"damage")
+        has(installation.init(code=1), "accounts.json")
+        installation.kill("OpenViking")
+        os.symlink(site.path("elsewhere"), installation.data + "/viking/link")
+        has(installation.init(code=1), "link is a symbolic link")
+        os.remove(installation.data + "/viking/link")
+        with open(installation.data + "/.openviking.lock") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            has(it.init(code=1), "another program uses")
-        same(content_of(it.conf), conf)
+            has(installation.init(code=1), "another program uses")
+        same(content_of(installation.conf), conf)
 
-        it.knarr("write", "s3://openviking/half.md", "--content", "removed before the next attempt")
-        os.remove(it.data + "/viking/_system/accounts.json")
-        has(it.init(), "verified 4 files", "Now start OpenViking")
-        assert "half.md" not in it.knarr("ls", "s3://openviking")
+        installation.knarr("write", "s3://openviking/half.md", "--content", "removed before the next attempt")
+        os.remove(installation.data + "/viking/_system/accounts.json")
+        has(installation.init(), "verified 4 files", "Now start OpenViking")
+        assert "half.md" not in installation.knarr("ls", "s3://openviking")
 
 
 def service(site):
@@ -119,14 +119,14 @@ def service(site):
     put(site.path("bin/unit"), b'#!/bin/sh\necho $$ >pid; SYSTEMD_EXEC_PID=$$ exec ./openviking-server\n', 0o755)
     environment = {**site.environment(), "PATH": site.path("bin") + ":/usr/bin:/bin"}
     site.environment = lambda: environment
-    with installed(site) as it:
-        it.start(site.path("bin/unit"))
-        has(it.init(code=1), "systemctl", "necessary rights")
-        put(it.home + "/allowed", b"")
-        said = it.init()
-        it.started["OpenViking"] = int(content_of(it.home + "/pid"))
-        assert "Started OpenViking" not in said, said
-        same(content_of(it.home + "/ready"), b"s3")
+    with installed(site) as installation:
+        installation.start(site.path("bin/unit"))
+        has(installation.init(code=1), "systemctl", "necessary rights")
+        put(installation.home + "/allowed", b"")
+        output = installation.init()
+        installation.started["OpenViking"] = int(content_of(installation.home + "/pid"))
+        assert "Started OpenViking" not in output, output
+        same(content_of(installation.home + "/ready"), b"s3")
 
 
 def bucket(site):
@@ -134,57 +134,57 @@ def bucket(site):
     s3.ask("PUT", "/far")
     site.write("s3://far/old/" + REDIRECTED, "book")
     store = {"bucket": "far", "prefix": "old", "endpoint": s3.url, "access_key": s3.key, "secret_key": s3.secret}
-    with Installation(site, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as it:
-        put(it.data + "/viking/default/resources/.redirect.json", b'{"version": 1, "entries": {"book.pdf": {"targets": ["far"]}}}')
-        assert "another disk" not in it.init()
+    with Installation(site, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as installation:
+        put(installation.data + "/viking/default/resources/.redirect.json", b'{"version": 1, "entries": {"book.pdf": {"targets": ["far"]}}}')
+        assert "another disk" not in installation.init()
         for prefix in "old/", "old/_knarr/default/buckets/openviking/":
             has(site.knarr("read", "s3://far/" + prefix + REDIRECTED), "book")
 
 
 def lost_disk(site):
-    with installed(site) as it:
-        it.init()
-        database = it.data + "/_system/queue/queue.db"
-        with contextlib.closing(sqlite3.connect(database)) as queue, open(it.data + INDEX, "ab", 0) as log:
+    with installed(site) as installation:
+        installation.init()
+        database = installation.data + "/_system/queue/queue.db"
+        with contextlib.closing(sqlite3.connect(database)) as queue, open(installation.data + INDEX, "ab", 0) as log:
             queue.executescript("PRAGMA journal_mode = WAL; CREATE TABLE jobs AS SELECT 'only in the log'")
             log.write(b"never closed")
-            it.await_snapshot()
-        index = content_of(it.data + INDEX)
+            installation.await_snapshot()
+        index = content_of(installation.data + INDEX)
         until(lambda: len(os.listdir(site.path("b/_knarr/default/buckets/openviking-state/pieces"))) == 4, "old pieces go")
-        it.lose_disk()
-        has(it.init(code=1), "knarr restore")
-        it.knarr("restore")
+        installation.lose_disk()
+        has(installation.init(code=1), "knarr restore")
+        installation.knarr("restore")
 
-        put(it.data + INDEX, b"of an OpenViking that started too early", 0o644)
-        site.conf = it.own
+        put(installation.data + INDEX, b"of an OpenViking that started too early", 0o644)
+        site.conf = installation.own
         site.start()
         until(lambda: "openviking_state_unsaved" in site.logged(), "the new workspace is not saved")
         until(lambda: b"the workspace is new" in site.run("sync", "status", "--check").stdout, "that is a finding")
-        it.init()
+        installation.init()
         until(lambda: site.run("sync", "status", "--check").returncode == 0, "the finding ends")
-        assert content_of(it.data + INDEX) == index
+        assert content_of(installation.data + INDEX) == index
         same(list(sqlite3.connect(database).execute("SELECT * FROM jobs")), [("only in the log",)])
-        same(len(glob.glob(it.data + "/vectordb.old-*")), 1)
+        same(len(glob.glob(installation.data + "/vectordb.old-*")), 1)
 
-        os.rmdir(it.data + "/.knarr-state")
-        it.knarr("write", "s3://openviking-state/list", "--content", '{"vectordb": {}, "vectordb/../../out": {"pieces": []}}')
-        has(it.init(code=1), "is damaged")
-        assert not os.path.exists(it.home + "/out")
+        os.rmdir(installation.data + "/.knarr-state")
+        installation.knarr("write", "s3://openviking-state/list", "--content", '{"vectordb": {}, "vectordb/../../out": {"pieces": []}}')
+        has(installation.init(code=1), "is damaged")
+        assert not os.path.exists(installation.home + "/out")
 
 
 def crashed_saver(site):
-    with installed(site) as it, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
+    with installed(site) as installation, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
         with contextlib.suppress(OSError):  # a real move may have the name
             other_move.bind(b"\0knarr-port-1946".ljust(108, b"\0"))
-        it.init()
-        assert it.s3_port != 1946 or not other_move.getsockname()
-        put(it.data + INDEX, b"more")
-        it.await_snapshot()
-        it.knarr("sync", "status", "--check")
-        os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(it.started["knarr"]), "knarrd"])), signal.SIGKILL)
-        site.conf = it.own
+        installation.init()
+        assert installation.s3_port != 1946 or not other_move.getsockname()
+        put(installation.data + INDEX, b"more")
+        installation.await_snapshot()
+        installation.knarr("sync", "status", "--check")
+        os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(installation.started["knarr"]), "knarrd"])), signal.SIGKILL)
+        site.conf = installation.own
         until(lambda: site.run("sync", "status", "--check").returncode or time.sleep(1), "the check fails")
-        has(it.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
+        has(installation.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""OVPack: directories that go from one server to another, and packages that are not what they say."""
+"""OVPack: directories that go from one server to another, and forged packages."""
 
 import hashlib
 import io
@@ -162,7 +162,7 @@ def conflicts(site):
 
 
 def whole_server(site):
-    """A restore adds to what is there."""
+    """A restore keeps the other files."""
     serve(site)
     files = {"resources/a/b": b"new", "resources/c": b"file", "user/default/note.md": b"note"}
     site.write(R + "/a", "a file in the place of a directory")
@@ -179,7 +179,7 @@ def whole_server(site):
     same(on_primary(site), restored)
 
 
-def places(site):
+def allowed_targets(site):
     """Where a package may go."""
     serve(site)
     project = package()
@@ -323,10 +323,10 @@ stories = [
     ("a package cannot unpack beyond a multiple of its size", bombs),
     ("a directory goes into a package and comes back", there_and_back),
     ("a package with vectors gives its files", with_vectors),
-    ("a package of OpenViking's is taken", of_openviking),
-    ("what exists is kept, skipped or replaced", conflicts),
-    ("a backup has all, and a restore adds to what is there", whole_server),
-    ("a package goes only where it belongs", places),
+    ("a package from OpenViking is imported", of_openviking),
+    ("on_conflict fails, skips or replaces an existing target", conflicts),
+    ("a backup package has all files, and a restore merges them", whole_server),
+    ("a package goes only into its own scope", allowed_targets),
     ("a wrong package changes nothing", hostile),
     ("a long manifest of a large package is accepted", many_entries),
     ("any name comes back from a package, or the export is refused", unwritable_names),

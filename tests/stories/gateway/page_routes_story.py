@@ -48,9 +48,9 @@ def totals(site):
     for number, how in enumerate((signal.SIGTERM, signal.SIGKILL), 1):
         site.write(R + str(number), "1")
         site.stop(how)
-        told = len(addresses(site))
+        count = len(addresses(site))
         site.start()
-        until(lambda: len(addresses(site)) > told, "the gateway is ready")
+        until(lambda: len(addresses(site)) > count, "the gateway is ready")
         await_gateway(site)
         are(3 + number, 9 + number)
 
@@ -104,16 +104,16 @@ def brings_back(site, name, key=""):
     site.knarr("rm", "-r", R + "page", "--wait")
     has(deleted(R), {"uri": R + "page", "isDir": True})
     same(deleted(R + "page"), [{"uri": uri, "isDir": False}])
-    removal, *kept = get(site, "fs/versions", key, uri=uri, backup=name).result()[:4]
-    same((removal["removed"], [version["size"] for version in kept]), (True, [5, 0, len(large)]))
-    for version, content in zip(kept, ("third", "", large)):
+    removal, *stored = get(site, "fs/versions", key, uri=uri, backup=name).result()[:4]
+    same((removal["removed"], [version["size"] for version in stored]), (True, [5, 0, len(large)]))
+    for version, content in zip(stored, ("third", "", large)):
         restore(version).result()
         site.in_sync()
         same([restore(wrong).status for wrong in (removal, {"since_ns": "0"}, {"since_ns": "1/.."})], [404, 400, 400])
         same(site.knarr("read", uri), content)
     site.knarr("sync", "pause", name)
     site.write(uri, "only on the primary")
-    has(restore(kept[0]).error(409, "CONFLICT")["message"], "would be lost")
+    has(restore(stored[0]).error(409, "CONFLICT")["message"], "would be lost")
     same(site.knarr("read", uri), "only on the primary")
 
 

@@ -49,7 +49,7 @@ def browser(site, host="127.0.0.1"):
 
 
 def text(tab, css="body"):
-    """Empty if it is not shown; the page may replace it at any time."""
+    """The text of an element; empty if the element is hidden. The page may replace elements at any time."""
     return tab.execute_script("const found = document.querySelector(arguments[0]); return found?.checkVisibility() ? found.innerText : ''", css)
 
 
@@ -63,7 +63,7 @@ def click(tab, css):
 
 
 def names(tab):
-    """Whatever can be used or seen has a name for a screen reader."""
+    """Check that every control, table and image has a name for a screen reader."""
     nodes = tab.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
     found = [(node["role"]["value"], node.get("name", {}).get("value")) for node in nodes if not node["ignored"]]
     same([row for row in found if row[0] in ROLES and not row[1]], [])
@@ -208,7 +208,7 @@ def down(site):
         assert "Problem:" not in text(tab, "#problems")
 
 
-def no_comfort(site):
+def cache_is_no_backup(site):
     control = site.steer("control", "")
     cache = {"name": "cache", "backend": "memory"}
     items = [flaky(name, site.path(name), control) for name in ("usb", "nas")]
@@ -256,9 +256,9 @@ def buckets(site):
     serve(site)
     with_s3(site, public_url="https://s3.example.com", buckets={"docs": "viking://resources"})
     same(site.stop(), 0)
-    told = len(addresses(site))
+    count = len(addresses(site))
     site.start()
-    until(lambda: len(addresses(site)) > told, "the gateway is ready")
+    until(lambda: len(addresses(site)) > count, "the gateway is ready")
     await_gateway(site)
     site.write("s3://pics/a.jpg", "a")
     with browser(site) as tab:
@@ -285,7 +285,7 @@ def key(site):
 
 
 def refused(site):
-    """A key would not help, so the page says what does."""
+    """A key would not help, so the page shows the reason instead of the form."""
     serve(site)
     with browser(site, host="elsewhere.example") as tab:
         shows(tab, "h1", "This server is not open to you")
@@ -300,8 +300,8 @@ def hangs(site):
         site.servers[-1].send_signal(signal.SIGSTOP)
         try:
             shows(tab, "h1", "The server does not answer")
-            told = metrics(site)
-            same((told["openviking_service_readiness"], [name for name in told if name.startswith("knarr_backup")]), (0, []))
+            samples = metrics(site)
+            same((samples["openviking_service_readiness"], [name for name in samples if name.startswith("knarr_backup")]), (0, []))
         finally:
             site.servers[-1].send_signal(signal.SIGCONT)
         shows(tab, "h1", "Everything is everywhere")
@@ -327,7 +327,7 @@ stories = [
     ("a disk that may be away is no danger", away),
     ("files are renamed, sorted, found and selected", arranges),
     ("a deleted file comes back, and is shared", restores),
-    ("the page says when no backup is complete", no_comfort),
+    ("the page reports backups that are down, also beside a cache", cache_is_no_backup),
     ("the page does not hide that rules keep files from a backup", with_rules),
     ("the page shows a backup that is down, and when it is back", down),
     ("files are uploaded, downloaded and deleted", files),

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A fuzzer for whole requests with a valid key: every row of routes.def and of S3's operations.def.
 
-A request begins sound, and then gets a few odd parts.  The gateway must answer, and must not end.
+A request begins valid, and then gets a few mutations.  The gateway must answer, and must not end.
 The story finds most in a build with sanitizers.  For a longer search with other requests:
 
     KNARR_SEED=7 KNARR_REQUESTS=100000 tests/stories/gateway/requests_story.py build/asan/bin
@@ -39,29 +39,29 @@ CONDITIONS = {"Range": ["bytes=0-0", "bytes=-1", "bytes=1-", "bytes=0-1,3-4"], "
               "If-None-Match": ["*", '"a"'], "If-Modified-Since": [DATE], "If-Unmodified-Since": [DATE], "Content-Type": ["a/b"]}
 
 
-class Dice(random.Random):
-    def bend(self, text):
-        """Empty, short, cut, or with an odd piece."""
-        at, odd = self.randint(0, len(text)), self.choice(TEXTS)
-        odd = encoded(odd) if isinstance(text, bytes) else odd
-        return self.choice((text[:0], text[:1], odd, odd, text[:at], text[at:], text + odd, text[:at] + odd + text[at:],
-                            text[:at] + odd + text[at + 1:]))
+class Mutator(random.Random):
+    def mutate(self, text):
+        """Empty, short, cut, or with a piece of TEXTS."""
+        at, piece = self.randint(0, len(text)), self.choice(TEXTS)
+        piece = encoded(piece) if isinstance(text, bytes) else piece
+        return self.choice((text[:0], text[:1], piece, piece, text[:at], text[at:], text + piece, text[:at] + piece + text[at:],
+                            text[:at] + piece + text[at + 1:]))
 
-    def text(self, sound, odds=0.2):
-        return self.bend(sound) if self.random() < odds else sound
+    def text(self, valid, probability=0.2):
+        return self.mutate(valid) if self.random() < probability else valid
 
     def uri(self):
         return self.choice(self.choice((URIS, [R + name for name in ("/a", "/d", "/d/a", "/new")])))
 
-    def value(self, sound, odds):
+    def value(self, valid, probability):
         """The same for all parts of a JSON value."""
-        if self.random() < odds / 3:
+        if self.random() < probability / 3:
             return self.choice(VALUES)
-        if isinstance(sound, dict):
-            return {name: self.value(part, odds) for name, part in sound.items() if self.random() > odds / 4}
-        if isinstance(sound, list):
-            return [self.value(part, odds) for part in sound]
-        return self.text(sound, odds) if isinstance(sound, str) else sound
+        if isinstance(valid, dict):
+            return {name: self.value(part, probability) for name, part in valid.items() if self.random() > probability / 4}
+        if isinstance(valid, list):
+            return [self.value(part, probability) for part in valid]
+        return self.text(valid, probability) if isinstance(valid, str) else valid
 
     def some(self, choices, most):
         return {name: self.text(self.choice(choices[name]), 0.5) for name in self.sample(sorted(choices), self.randint(0, most))}
@@ -79,14 +79,14 @@ def rows_of(file, pattern):
     return re.findall(pattern, content_of(os.path.join(SOURCES, file)).decode(), re.MULTILINE)
 
 
-def survive(site, count, rows, send, prepare):
-    dice = Dice(SEED)
+def fuzz(site, count, rows, send, prepare):
+    mutator = Mutator(SEED)
     for number in range(count):
         if number % 200 == 0:
             prepare()
         row = rows[number % len(rows)]
         try:
-            send(dice, *row)
+            send(mutator, *row)
         except (OSError, http.client.HTTPException) as error:
             raise AssertionError("seed %d, request %d, %s: %r" % (SEED, number, row, error))
     same(site.stop(), 0)
@@ -109,42 +109,42 @@ DAV = {"PROPFIND": b'<?xml version="1.0"?><propfind xmlns="DAV:"><prop><getetag/
 FORM = b'--x\r\nContent-Disposition: form-data; name="file"; filename="a.ovpack"\r\n\r\n%s\r\n--x--\r\n'
 
 
-def form(dice, is_backup):
-    files = {dice.text("d/a", 0.1).encode(errors="ignore").decode(): b"a", "b": b""}
-    manifest = dice.value(manifest_of("proj", R + "/proj", files), dice.choice((0, 0.05)))
-    return FORM % dice.text(backup({"resources/" + name: b"a" for name in files}) if is_backup else package(files=files, manifest=manifest))
+def form(mutator, is_backup):
+    files = {mutator.text("d/a", 0.1).encode(errors="ignore").decode(): b"a", "b": b""}
+    manifest = mutator.value(manifest_of("proj", R + "/proj", files), mutator.choice((0, 0.05)))
+    return FORM % mutator.text(backup({"resources/" + name: b"a" for name in files}) if is_backup else package(files=files, manifest=manifest))
 
 
-def sound_parameters(dice, handler, upload):
+def valid_parameters(mutator, handler, upload):
     if handler in ("fs_mv", "fs_cp"):
-        sound = {"from_uri": dice.uri(), "to_uri": dice.uri(), "recursive": True}
+        valid = {"from_uri": mutator.uri(), "to_uri": mutator.uri(), "recursive": True}
     elif handler == "content_batch_write":
-        sound = {"root_uri": R, "wait": False, "operations": [{"uri": R + "/a", "content_base64": "YQ=="},
+        valid = {"root_uri": R, "wait": False, "operations": [{"uri": R + "/a", "content_base64": "YQ=="},
                                                               {"uri": R + "/d/b", "content": "b", "mode": "append"}]}
     elif handler in ("ovpack_import", "ovpack_restore"):
-        sound = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": dice.uri()} if handler == "ovpack_import" else {})}
+        valid = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": mutator.uri()} if handler == "ovpack_import" else {})}
     else:
-        sound = {"uri": dice.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
+        valid = {"uri": mutator.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
                                   "fs_versions": {"backup": "b1"}, "fs_deleted": {"backup": "b1"},
                                   "fs_restore": {"backup": "b1", "since_ns": "1"},
                                   "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
-    return sound
+    return valid
 
 
-def shortened(sound):
+def shortened(valid):
     """For each text in a JSON value: the value with that text empty, and with one character."""
-    if isinstance(sound, str):
-        yield from ("", sound[:1])
-    elif isinstance(sound, dict):
-        yield from ({**sound, name: short} for name in sound for short in shortened(sound[name]))
-    elif isinstance(sound, list):
-        yield from (sound[:i] + [short] + sound[i + 1:] for i in range(len(sound)) for short in shortened(sound[i]))
+    if isinstance(valid, str):
+        yield from ("", valid[:1])
+    elif isinstance(valid, dict):
+        yield from ({**valid, name: short} for name in valid for short in shortened(valid[name]))
+    elif isinstance(valid, list):
+        yield from (valid[:i] + [short] + valid[i + 1:] for i in range(len(valid)) for short in shortened(valid[i]))
 
 
-def parameters(dice, handler, upload):
-    sound = sound_parameters(dice, handler, upload)
-    sound.update((name, OPTIONS[name]) for name in dice.sample(sorted(OPTIONS), dice.choice((0, 0, 1, 4))))
-    return dice.value(sound, dice.choice((0, 0.15, 0.4)))
+def parameters(mutator, handler, upload):
+    valid = valid_parameters(mutator, handler, upload)
+    valid.update((name, OPTIONS[name]) for name in mutator.sample(sorted(OPTIONS), mutator.choice((0, 0, 1, 4))))
+    return mutator.value(valid, mutator.choice((0, 0.15, 0.4)))
 
 
 def http_requests(site):
@@ -152,29 +152,29 @@ def http_requests(site):
         for uri in (R + "/a", R + "/d/a", R + "/d/.abstract.md", "viking://user/ann/a", "s3://photos/a"):
             site.run("write", uri, "--content", "ab\n")
 
-    def send(dice, method, pattern, handler):
-        headers = {"X-API-Key": dice.choice(keys), **header_values(dice.some(HEADERS, 2))}
+    def send(mutator, method, pattern, handler):
+        headers = {"X-API-Key": mutator.choice(keys), **header_values(mutator.some(HEADERS, 2))}
         form_headers = {**headers, "Content-Type": "multipart/form-data; boundary=x"}
-        method = dice.choice(("GET", "POST")) if method == "*" else "HEAD" if method == "GET" and dice.random() < 0.1 else method
-        rest, query, body = dice.uri(), None, None
+        method = mutator.choice(("GET", "POST")) if method == "*" else "HEAD" if method == "GET" and mutator.random() < 0.1 else method
+        rest, query, body = mutator.uri(), None, None
 
         def upload():
-            answer = ask(site, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "ovpack_restore"), headers=form_headers)
+            answer = ask(site, "POST", "/api/v1/resources/temp_upload", form(mutator, handler == "ovpack_restore"), headers=form_headers)
             return answer.result()["temp_file_id"] if answer.status == 200 else ""
 
         if pattern.startswith("/webdav"):
-            rest, body = rest.replace("viking://", ""), dice.text(DAV.get(method, b""), 0.4)
-            target = dice.choice(("", site.url)) + "/webdav/" + dice.uri().replace("viking://", "")
-            headers.update(header_values({"Destination": dice.text(target)}))
+            rest, body = rest.replace("viking://", ""), mutator.text(DAV.get(method, b""), 0.4)
+            target = mutator.choice(("", site.url)) + "/webdav/" + mutator.uri().replace("viking://", "")
+            headers.update(header_values({"Destination": mutator.text(target)}))
         elif handler == "ovpack_upload":
-            body = dice.text(form(dice, False), 0.5)
-            headers.update(header_values({"Content-Type": dice.text(form_headers["Content-Type"])}))
+            body = mutator.text(form(mutator, False), 0.5)
+            headers.update(header_values({"Content-Type": mutator.text(form_headers["Content-Type"])}))
         elif method == "POST":
-            body = dice.text(json.dumps(parameters(dice, handler, upload)).encode(), 0.05)
+            body = mutator.text(json.dumps(parameters(mutator, handler, upload)).encode(), 0.05)
         else:
-            found = parameters(dice, handler, upload)
+            found = parameters(mutator, handler, upload)
             query = {name: encoded(str(value)) for name, value in found.items()} if isinstance(found, dict) else None
-        ask(site, method, pattern.replace("*", urllib.parse.quote(encoded(dice.text(rest)))), body, query, headers)
+        ask(site, method, pattern.replace("*", urllib.parse.quote(encoded(mutator.text(rest)))), body, query, headers)
 
     serve(site, server={"root_api_key": ROOT})
     keys = [site.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
@@ -183,9 +183,9 @@ def http_requests(site):
     with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav", row[2])]
     prepare()
     for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
-        for short in shortened(sound_parameters(Dice(SEED), handler, lambda: "absent")):
+        for short in shortened(valid_parameters(Mutator(SEED), handler, lambda: "absent")):
             ask(site, method, path, headers={"X-API-Key": keys[1]}, **{"body" if method == "POST" else "query": short})
-    survive(site, REQUESTS, rows + 3 * with_work, send, prepare)
+    fuzz(site, REQUESTS, rows + 3 * with_work, send, prepare)
 
 
 # ---- S3 ----------------------------------------------------------------------------------------
@@ -204,10 +204,10 @@ S3_BODIES = {"delete_objects": b"<Delete><Quiet>false</Quiet><Object><Key>%s</Ke
              "complete_upload": b"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>%s</ETag></Part></CompleteMultipartUpload>"}
 
 
-def in_chunks(dice, content):
-    headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": dice.text("x-amz-checksum-crc32"),
-               "x-amz-decoded-content-length": dice.text(str(len(content)))}
-    return dice.text(b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:6Le+Qw==\r\n\r\n" % (len(content), content), 0.5), headers
+def in_chunks(mutator, content):
+    headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": mutator.text("x-amz-checksum-crc32"),
+               "x-amz-decoded-content-length": mutator.text(str(len(content)))}
+    return mutator.text(b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:6Le+Qw==\r\n\r\n" % (len(content), content), 0.5), headers
 
 
 def s3_requests(site):
@@ -216,41 +216,41 @@ def s3_requests(site):
         for path in ("/photos", "/photos/a", "/photos/d/a", "/mapped/a", "/mapped/d/a"):
             s3.ask("PUT", path, b"ab" if path != "/photos" else b"")
 
-    def send(dice, method, level, resource, function, flags):
+    def send(mutator, method, level, resource, function, flags):
         def an_object():
-            return "/%s/%s" % (dice.choice(("photos", "mapped")), dice.text(dice.choice(("a", "d", "d/", "d/a", "a/b", "new"))))
+            return "/%s/%s" % (mutator.choice(("photos", "mapped")), mutator.text(mutator.choice(("a", "d", "d/", "d/a", "a/b", "new"))))
 
-        path = {"SERVICE": "/", "BUCKET": "/" + dice.text(dice.choice(("photos", "mapped", "other"))), "OBJECT": an_object()}[level]
-        query, headers = {**dice.some(S3_QUERY, 3), **({resource: ""} if resource else {})}, dice.some(S3_HEADERS, 2)
+        path = {"SERVICE": "/", "BUCKET": "/" + mutator.text(mutator.choice(("photos", "mapped", "other"))), "OBJECT": an_object()}[level]
+        query, headers = {**mutator.some(S3_QUERY, 3), **({resource: ""} if resource else {})}, mutator.some(S3_HEADERS, 2)
         body = b"a" if "HAS_CONTENT" in flags else b""
         if resource == "uploadId":
             path = "/photos/parts"
             if not uploads:
                 uploads.append(s3.ask("POST", path, query={"uploads": ""}).text("UploadId"))
                 s3.ask("PUT", path, b"a", query={"uploadId": uploads[0], "partNumber": 1})
-            query.update({"uploadId": dice.text(uploads[0]), **({"partNumber": dice.text("1")} if method == "PUT" else {})})
+            query.update({"uploadId": mutator.text(uploads[0]), **({"partNumber": mutator.text("1")} if method == "PUT" else {})})
         if "COPIES" in flags:
-            headers["x-amz-copy-source"] = dice.text(s3_api_support.quote(an_object(), "/"))
+            headers["x-amz-copy-source"] = mutator.text(s3_api_support.quote(an_object(), "/"))
         if function in S3_BODIES:
             inside = {"delete_objects": "d/a", "put_acl": "FULL_CONTROL"}.get(function, s3_api_support.md5(b"a"))
-            body = dice.text(S3_BODIES[function] % encoded(dice.text(inside, 0.4)))
+            body = mutator.text(S3_BODIES[function] % encoded(mutator.text(inside, 0.4)))
             headers = {**s3_api_support.md5_header(body), **headers}
-        elif body and dice.random() < 0.3:
-            body, more = in_chunks(dice, body)
+        elif body and mutator.random() < 0.3:
+            body, more = in_chunks(mutator, body)
             headers.update(more)
         if s3.ask(method, path, body, header_values(headers), query).status < 300 and function in ("complete_upload", "abort_upload"):
             uploads.clear()
         s3.connection.close()
 
     s3, uploads = s3_api_support.serve(site, {"buckets": {"mapped": R}}), []
-    survive(site, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
+    fuzz(site, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
 
 
 stories = [
-    ("odd requests to every route of HTTP and WebDAV do no harm", http_requests),
-    ("odd requests to every operation of S3 do no harm", s3_requests),
+    ("mutated requests to every route of HTTP and WebDAV do no harm", http_requests),
+    ("mutated requests to every operation of S3 do no harm", s3_requests),
 ]
 
 if __name__ == "__main__":
-    warnings.simplefilter("ignore", UserWarning)  # of zipfile, about odd packages
+    warnings.simplefilter("ignore", UserWarning)  # of zipfile, about mutated packages
     main(stories)

@@ -419,7 +419,7 @@ def receipts_name_the_copies(site):
 def a_batch_waits_once(site):
     s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))], knarr={"durability": "process"})
     keys = range(1000)
-    timeout_ms = 17 * TIMEOUT_SECONDS  # a wait for each key would take too long, even in 16 lanes
+    timeout_ms = 17 * TIMEOUT_SECONDS  # a wait for each key would take too long, even in 16 threads
     for key in keys:
         s3.do("PUT", "/photos/%d" % key)
     site.in_sync()
@@ -432,7 +432,7 @@ def a_batch_waits_once(site):
 
 
 def batches_answer_for_each_key(site):
-    """Five batches at once want more lanes than the gateway has."""
+    """Five batches at once want more threads than the gateway has."""
     def remove(keys):
         body = "<Delete>%s</Delete>" % "".join(
             "<Object><Key>%s</Key><Size>%d</Size></Object>" % (key, key in kept) for key in keys)

@@ -78,9 +78,9 @@ def by_rclone(site):
     rclone("copy", top, ":s3:photos/a")
     same_files(s3.stored("photos", "a"), files(top))
     has(header(s3, "/photos/a/large", "etag"), '-3"')
-    said = rclone("check", top, ":s3:photos/a")
-    has(said, "%d matching files" % len(files(top)))
-    same("could not be checked" in said, False, said)
+    output = rclone("check", top, ":s3:photos/a")
+    has(output, "%d matching files" % len(files(top)))
+    same("could not be checked" in output, False, output)
     rclone("copy", ":s3:photos/a", "back", "--multi-thread-cutoff", "1M")
     same_files(files(site.path("back")), files(top))
 
@@ -88,8 +88,8 @@ def by_rclone(site):
     has(rclone("check", top, ":s3:photos/a", code=1), "sub0: md5 differ")
     change_files(top)
     os.utime(top + "/100%", (OLD, OLD))
-    said = rclone("-v", "sync", top, ":s3:photos/a")
-    same(sorted(re.findall("INFO  : (.*): Copied", said)), ["new", "sub/a", "sub0"], said)
+    output = rclone("-v", "sync", top, ":s3:photos/a")
+    same(sorted(re.findall("INFO  : (.*): Copied", output)), ["new", "sub/a", "sub0"], output)
     rclone("touch", "--timestamp", "2017-07-14T02:40:00", ":s3:photos/a/large")
     times = {one["Path"]: one["ModTime"][:19] for one in json.loads(rclone("-q", "lsjson", ":s3:photos/a"))}
     same([times["100%"], times["large"]], ["2017-07-14T02:40:00"] * 2)
@@ -112,16 +112,16 @@ def by_s3cmd(site):
                               "use_https = False\nmultipart_chunk_size_mb = 5\n" % (s3.key, s3.secret, host, host)).encode())
 
     def s3cmd(*words):
-        said = client(s3, "s3cmd")(*words)
-        same(re.findall(".*(?:Retrying|MD5 Sums don't match|ERROR).*", said), [])
-        return said
+        output = client(s3, "s3cmd")(*words)
+        same(re.findall(".*(?:Retrying|MD5 Sums don't match|ERROR).*", output), [])
+        return output
 
     s3cmd("mb", "s3://papers")
     s3cmd("put", "--recursive", "files/", "s3://papers/a/")
     same_files(s3.stored("papers", "a"), files(top))
     change_files(top)
-    said = s3cmd("sync", "--delete-removed", "files/", "s3://papers/a/")
-    same(sorted(re.findall("upload: 'files/(.*?)'", said)), ["new", "sub/a"], said)
+    output = s3cmd("sync", "--delete-removed", "files/", "s3://papers/a/")
+    same(sorted(re.findall("upload: 'files/(.*?)'", output)), ["new", "sub/a"], output)
     s3cmd("sync", "s3://papers/a/", "back/")
     same_files(files(site.path("back")), files(top))
     s3cmd("cp", "s3://papers/a/a b.txt", "s3://papers/copy.txt")
@@ -142,9 +142,9 @@ def by_aws(site):
     aws("cp", "--recursive", "files", "s3://data/a", "--metadata", "colour=red")
     same_files(s3.stored("data", "a"), files(top))
     change_files(top)
-    said = aws("sync", "--delete", "--size-only", "--no-progress", "--page-size", "4", "files", "s3://data/a")
-    same(sorted(re.findall(r"(\w+): .*s3://data/a/(.*)", said)),
-         [("delete", "plus+plus"), ("upload", "new"), ("upload", "sub/a")], said)
+    output = aws("sync", "--delete", "--size-only", "--no-progress", "--page-size", "4", "files", "s3://data/a")
+    same(sorted(re.findall(r"(\w+): .*s3://data/a/(.*)", output)),
+         [("delete", "plus+plus"), ("upload", "new"), ("upload", "sub/a")], output)
     aws("sync", "s3://data/a", "back")
     same_files(files(site.path("back")), files(top))
     aws("cp", "s3://data/a/large", "s3://data/copy")
@@ -159,9 +159,9 @@ def with_boto3(s3, url, style, **variables):
     """The forms of bodies, and the hosts."""
     top = make_files(s3.site)
     program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "s3_boto3.py")
-    said = client(s3, "python3", program, KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
+    output = client(s3, "python3", program, KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
     same_files(s3.stored("boto"), files(top))
-    return said
+    return output
 
 
 def by_boto3(site):
@@ -186,9 +186,9 @@ def by_restic(site):
     s3, top = Endpoint(site), make_files(site)
 
     def restic(*words, repository="s3:%s/vault" % s3.url):
-        said = client(s3, "restic", "--no-cache", "--repo", repository, RESTIC_PASSWORD="password")(*words)
-        same("retrying" in said, False, said)
-        return said
+        output = client(s3, "restic", "--no-cache", "--repo", repository, RESTIC_PASSWORD="password")(*words)
+        same("retrying" in output, False, output)
+        return output
 
     restic("init")
     restic("backup", "files")
@@ -202,8 +202,8 @@ def by_restic(site):
     restic("restore", "latest", "--target", "back")
     same_files(files(site.path("back/files")), files(top))
     same(site.stop(), 0)
-    restic("restore", "latest", "--no-lock", "--target", "rescued", repository=site.path("b1/default/buckets/vault"))
-    same_files(files(site.path("rescued/files")), files(top), "from the backup, without knarr")
+    restic("restore", "latest", "--no-lock", "--target", "from-backup", repository=site.path("b1/default/buckets/vault"))
+    same_files(files(site.path("from-backup/files")), files(top), "from the backup, without knarr")
 
 
 def by_s3fs(site):

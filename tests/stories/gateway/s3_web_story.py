@@ -15,7 +15,7 @@ from s3_api_story import ENCRYPTED, MIB, with_bucket
 from s3_api_support import ALL, Client, Reply, after, configure, md5, quote
 from s3_story import store
 from services import Ceph
-from strangers_story import FEW_DESCRIPTORS
+from unauthenticated_story import FEW_DESCRIPTORS
 from support import has, main, same, until
 
 DENIED = 403, "AccessDenied"
@@ -180,8 +180,8 @@ def rights_hold(site):
         for content in b"x", bytes(2 * MIB):
             post(client, content).fails(*DENIED)
         same(post(client, key="up/new").status, 204 if client.key.get("add_only") else 403)
-    said = dict(line.split("=") for line in site.knarr("access", "add", "web", "--bucket", "photos").split())
-    managed = Client(s3.url, key(said["AWS_ACCESS_KEY_ID"], secret_key=said["AWS_SECRET_ACCESS_KEY"]))
+    output = dict(line.split("=") for line in site.knarr("access", "add", "web", "--bucket", "photos").split())
+    managed = Client(s3.url, key(output["AWS_ACCESS_KEY_ID"], secret_key=output["AWS_SECRET_ACCESS_KEY"]))
     same(post(managed, key="up/managed").status, 204)
     site.knarr("access", "revoke", "web")
     same([post(managed, b"x").status for _ in range(2)], [403, 403])
@@ -258,8 +258,8 @@ def wrong_forms_store_nothing(site):
     same(s3.pages("photos") + s3.pages("other"), [])
 
 
-def a_slow_form_is_no_stranger(site):
-    """Both forms pause until the gateway has dismissed the forged form."""
+def a_signed_slow_form_outlives_the_login_timeout(site):
+    """Both forms pause until the gateway has disconnected the forged form."""
     s3 = with_bucket(site)
     forger = Client(s3.url, key("all", secret_key="wrong"))
     body = form(s3, bytes(MIB))
@@ -270,7 +270,7 @@ def a_slow_form_is_no_stranger(site):
     same(Reply(s3.connection.getresponse()).headers["ETag"], md5(bytes(MIB)))
 
 
-def readers_leave_room_for_keys(site):
+def readers_leave_capacity(site):
     def is_served():
         readers.append(socket.create_connection((s3.connection.host, s3.connection.port)))
         readers[-1].setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -288,7 +288,7 @@ def readers_leave_room_for_keys(site):
     until(lambda: s3.send("HEAD", "/photos/a").status == 200, "readers are served again")
 
 
-def listings_leave_room_for_keys(site):
+def listings_leave_capacity(site):
     s3 = with_bucket(site)
     s3.do("PUT", "/photos", headers=PUBLIC, query=ACL)
     for i in range(1000):
@@ -411,9 +411,9 @@ stories = [
     ("settings, tags and metadata survive an encrypted restore", lambda site: all_survives_a_restore(site, ENCRYPTED)),
 ]
 slow_stories = [
-    ("only a signed form may take its time", a_slow_form_is_no_stranger),
-    ("slow readers without a key leave room for keys", readers_leave_room_for_keys),
-    ("a flood of public listings leaves room for keys", listings_leave_room_for_keys),
+    ("only a signed slow form outlives the login timeout", a_signed_slow_form_outlives_the_login_timeout),
+    ("slow readers without a key leave capacity for clients with keys", readers_leave_capacity),
+    ("a flood of public listings leaves capacity for clients with keys", listings_leave_capacity),
     ("a backup in a bucket gives all metadata back, and changes some names", a_backup_in_a_bucket),
     ("forms, tags and public objects work with a primary in a bucket", a_primary_in_a_bucket),
 ]

@@ -111,15 +111,15 @@ def by_cadaver(site):
         ls
         quit
         """
-    said = run(site, "cadaver", site.url + "/webdav/resources/", stdin="\n".join(map(str.strip, commands.split("\n"))))
-    same("failed" in said, False, said)
+    output = run(site, "cadaver", site.url + "/webdav/resources/", stdin="\n".join(map(str.strip, commands.split("\n"))))
+    same("failed" in output, False, output)
     large = content_of(files + "/large")
     same(on_primary(site, "c"), {b"large": b"", b"three": large, b"other": None})
     same(content_of(site.path("back")), large)
 
 
 def by_davfs2(site):
-    """It takes locks, and makes files by that. It runs as a user of its own, so it needs a key."""
+    """davfs2 creates files with LOCK. It runs as a user of its own, so it needs a key."""
     if not os.path.exists("/dev/fuse") or os.getuid() != 0:
         print("left out: davfs2 needs root and /dev/fuse")
         return
@@ -150,15 +150,15 @@ def by_litmus(site):
     """The standard, as the authors of neon test it. Its other parts are about locks that keep clients away, and
     properties that clients set."""
     serve(site)
-    said = run(site, "env", "TESTS=basic copymove http", "litmus", site.url + "/webdav/resources/")
-    same((said.count("100.0%"), "FAIL" in said or "WARNING" in said), (3, False), said)
+    output = run(site, "env", "TESTS=basic copymove http", "litmus", site.url + "/webdav/resources/")
+    same((output.count("100.0%"), "FAIL" in output or "WARNING" in output), (3, False), output)
 
 
 stories = [
     ("rclone copies, checks, moves and syncs", by_rclone),
-    ("rclone compares times, and damage is found on the way", times_and_checksums),
-    ("cadaver does all that it can", by_cadaver),
-    ("davfs2 mounts it", by_davfs2),
+    ("rclone compares times, and a wrong checksum is refused", times_and_checksums),
+    ("cadaver puts, locks, copies, moves and deletes", by_cadaver),
+    ("davfs2 mounts the server", by_davfs2),
     ("litmus finds no mistake with files and copies", by_litmus),
 ]
 

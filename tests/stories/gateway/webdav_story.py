@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""WebDAV: what clients decide by, and copies that leave no half target."""
+"""WebDAV: statuses, conditions, and copies that leave no half target."""
 
 import concurrent.futures
 import os
@@ -17,7 +17,7 @@ NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden
 
 
 def statuses(site, agfs=None):
-    """What clients decide by."""
+    """Clients act on the exact status."""
     serve(site, agfs=agfs)
     same(dav(site, "OPTIONS", "").headers["DAV"], "1, 2")
     for status, method, path, body, headers in (
@@ -45,8 +45,8 @@ def statuses(site, agfs=None):
     same(set(on_primary(site)), {b"new", b"y"})
 
 
-def unseen_statuses(site):
-    """With redirects the gateway cannot see what is there, and asks the server."""
+def statuses_through_server(site):
+    """With redirects the gateway cannot read the primary, and asks the server."""
     statuses(site, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
 
 
@@ -69,7 +69,7 @@ def make_many(site, count, name):
 
 
 def long_listing(site):
-    """Longer than what is kept in memory."""
+    """The listing is too long for memory, and goes through a file."""
     make_many(site, 100, "%d " + "ü" * 100)
     top = site.path("data/viking/default/resources/many")
     for i in range(1200):
@@ -82,7 +82,7 @@ def long_listing(site):
 # ---- copies --------------------------------------------------------------------------------
 
 
-def notes(site):
+def intents(site):
     return [name for name in os.listdir(site.path("data/.knarr/gateway")) if name.startswith("staging-")]
 
 
@@ -91,7 +91,7 @@ def partial(site):
 
 
 def half_copy(site):
-    """The gateway is killed in the middle of a copy: nothing of the target is there, and the next one cleans up."""
+    """The gateway is killed in the middle of a copy: the target is absent, and the next gateway cleans up."""
     def is_interrupted():
         """A fast machine may finish the copy first.  Then the copy must be complete."""
         connection = connect(site)
@@ -99,7 +99,7 @@ def half_copy(site):
         until(lambda: partial(site) or os.path.exists(copy), "a copy that grows")
         os.kill(gateway_of(site), signal.SIGKILL)
         connection.close()
-        until(lambda: not notes(site) and not partial(site), "the next gateway removes it")
+        until(lambda: not intents(site) and not partial(site), "the next gateway removes it")
         if not os.path.exists(copy):
             return True
         same(on_primary(site, "copy"), on_primary(site, "many"))
@@ -115,21 +115,21 @@ def half_copy(site):
 
 
 def recovery(site):
-    """What is left of a change that a killed gateway had begun: there is a row for each moment."""
+    """A row for each step at which a gateway may be killed during a replacement."""
     rows = (  # source, replaced and target exist: what is at the target afterwards, and what else is there
         ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
         ("partial", "srt", "t", "r"), ("", "sr-", "r", "s"), ("", "-rt", "t", ""), ("", "s-t", "t", "s"))
     serve(site)
-    os.kill(gateway_of(site), signal.SIGSTOP)  # this gateway must not find a half note
+    os.kill(gateway_of(site), signal.SIGSTOP)  # this gateway must not find a half-written intent
     for i, (kind, there, expected, others) in enumerate(rows):
         uris = {letter: "%s%d/%s" % (ROOT, i, letter) for letter in "srt"}
         for letter in there.replace("-", ""):
             site.write(uris[letter] + "/file", letter)
         texts = ("default", "default", uris["t"], uris["s"], uris["r"], kind)
-        with open(site.path("data/.knarr/gateway/staging-%d" % i), "wb") as note:
-            note.write("".join(text + "\0" for text in texts).encode())
+        with open(site.path("data/.knarr/gateway/staging-%d" % i), "wb") as intent:
+            intent.write("".join(text + "\0" for text in texts).encode())
     os.kill(gateway_of(site), signal.SIGKILL)
-    until(lambda: not notes(site), "all notes are gone")
+    until(lambda: not intents(site), "all intents are gone")
     for i, (kind, there, expected, others) in enumerate(rows):
         found = on_primary(site, str(i))
         same(found.get(b"t/file"), expected and expected.encode(), rows[i])
@@ -139,7 +139,7 @@ def recovery(site):
 def forbidden_targets(site):
     """A file goes only where a client could write the file, and nothing replaces a scope."""
     serve(site)
-    for uri in (ROOT + "a", ROOT + "d/a", "viking://user/bob/diary"):
+    for uri in (ROOT + "a", ROOT + "d/a", "viking://user/bob/private"):
         site.write(uri, "stays")
     before = tree(site.path("data/viking/default"))
     for method in ("COPY", "MOVE"):
@@ -147,7 +147,7 @@ def forbidden_targets(site):
             same(dav(site, method, source, Destination="/webdav/" + target).status, status, (method, source, target))
     for target in ("viking://user/b.txt", "viking://agent/skills"):
         ask(site, "POST", "/api/v1/fs/mv", {"from_uri": ROOT + "a", "to_uri": target}).error(403, "PERMISSION_DENIED")
-    same((tree(site.path("data/viking/default")), notes(site)), (before, []))
+    same((tree(site.path("data/viking/default")), intents(site)), (before, []))
 
 
 def conditions(site):
@@ -257,12 +257,12 @@ stories = [
     ("every name that the disk takes can be stored, listed, copied and moved", any_name),
     ("Windows sets the time of a file", windows_times),
     ("each answer has the status that clients expect", statuses),
-    ("the same where only the server sees the files", unseen_statuses),
+    ("the statuses are the same if only the server reads the files", statuses_through_server),
     ("a name with an escape stays as it is", escapes),
     ("a long listing comes whole", long_listing),
     ("a copy that is interrupted leaves no half target", half_copy),
-    ("the next gateway ends what a killed one has begun", recovery),
-    ("a copy or a move does not reach a forbidden place", forbidden_targets),
+    ("the next gateway finishes the replacement of a killed gateway", recovery),
+    ("a copy or a move does not reach a forbidden target", forbidden_targets),
     ("a change with a condition spares a newer file", conditions),
     ("a condition is checked for the right file, or refused", other_conditions),
     ("of uploads with the same condition, exactly one succeeds", one_winner),

@@ -25,7 +25,7 @@ FEW_DESCRIPTORS = ["prlimit", "--nofile=256"]  # a gateway then takes 128 connec
 HELLO = b"\x16\x03\x01\x3f\x00\x01\x00\x3e\xfc\x03\x03"  # of TLS: the beginning of a long greeting
 
 
-def both_doors(site, has_tls=False):
+def both_gateways(site, has_tls=False):
     """A client of S3.  site.url is the address of HTTP."""
     if has_tls:
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
@@ -48,7 +48,7 @@ def written_bytes(site):
 
 
 def no_body_is_stored(site):
-    s3 = both_doors(site)
+    s3 = both_gateways(site)
     piece, before = b"x" * (1 << 20), written_bytes(site)
     forged = s3_api_support.Client(s3.url, {"access_key": "all", "secret_key": "wrong"}).link("PUT", "/photos/a")
     for url, line in ([(site.url, line) for line in ("GET /health", "GET /ready", "GET /", "GET /page/page.js", "POST /absent",
@@ -77,34 +77,34 @@ def drips_end(site):
         same(ask(site, "GET", path, headers=headers, connection=connection).status, 200)
         return connection
 
-    s3 = both_doors(site, has_tls=True)
+    s3 = both_gateways(site, has_tls=True)
     key = site.knarr("key", "ann", name="knarr-gateway").strip()
     upload = dial(site.url, b"PUT /webdav/resources/a HTTP/1.1\r\nX-API-Key: %s\r\nTransfer-Encoding: chunked\r\n\r\n" % key.encode())
-    resting, kept = after(STATUS, {"X-API-Key": key}), [after("/health", {}), after(STATUS, {"X-API-Key": key})]
-    kept[1].sock.sendall(b"GET /health HTTP/1.1\r\nX: ")
+    idle, reused = after(STATUS, {"X-API-Key": key}), [after("/health", {}), after(STATUS, {"X-API-Key": key})]
+    reused[1].sock.sendall(b"GET /health HTTP/1.1\r\nX: ")
     refused = ssl._create_unverified_context().wrap_socket(dial(s3.url))
     refused.sendall(b"PUT /photos/a HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n")
     dripping = {"line": dial(site.url, b"GET /"), "header": dial(site.url, b"GET /health HTTP/1.1\r\nX: "),
                 "body": dial(site.url, b"GET /health HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n"), "TLS": dial(s3.url, HELLO),
-                "refused body": refused, "second request": kept[0].sock, "after a key": kept[1].sock}
+                "refused body": refused, "second request": reused[0].sock, "after a key": reused[1].sock}
     until(drip, "the gateways end all connections without a key", 100)  # before the buffer of a head is full
     upload.sendall(b"0\r\n\r\n")
     same(upload.recv(12), b"HTTP/1.1 201")
-    same(ask(site, "GET", STATUS, headers={"X-API-Key": key}, connection=resting).status, 200)
+    same(ask(site, "GET", STATUS, headers={"X-API-Key": key}, connection=idle).status, 200)
 
 
 def no_address_locks_out(site):
     """The other address sends half a request first, and the rest while the gateway is full."""
     site.wrapper = FEW_DESCRIPTORS
-    s3 = both_doors(site, has_tls=True)
+    s3 = both_gateways(site, has_tls=True)
     for url, first in ((site.url, b"GET /he"), (s3.url, HELLO)):
-        with contextlib.ExitStack() as held:
-            slow = held.enter_context(dial(url, source="127.0.0.2"))
-            crowd = [held.enter_context(dial(url, first)) for _ in range(200)]
-            late = held.enter_context(dial(url, source="127.0.0.3"))
+        with contextlib.ExitStack() as stack:
+            slow = stack.enter_context(dial(url, source="127.0.0.2"))
+            crowd = [stack.enter_context(dial(url, first)) for _ in range(200)]
+            late = stack.enter_context(dial(url, source="127.0.0.3"))
             for connection in (late, slow):
                 if url == s3.url:
-                    connection = held.enter_context(ssl._create_unverified_context().wrap_socket(connection))
+                    connection = stack.enter_context(ssl._create_unverified_context().wrap_socket(connection))
                 connection.sendall(b"GET /health HTTP/1.1\r\n\r\n")
                 same(connection.recv(8), b"HTTP/1.1")
             same(crowd[0].recv(1), b"")
