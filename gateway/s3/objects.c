@@ -29,8 +29,8 @@ is_key(struct view key, struct refusal *refusal)
 }
 
 static bool
-add_names(struct bytes *names, const struct bucket_root *bucket, struct view rest,
-    bool is_alternate, struct refusal *refusal)
+add_names(struct bytes *names, const struct bucket_root *bucket, struct view rest, bool is_shadowed,
+    struct refusal *refusal)
 {
     for (bool is_last = false; !is_last;) {
         const char *slash = memchr(rest.at, '/', rest.length);
@@ -38,7 +38,7 @@ add_names(struct bytes *names, const struct bucket_root *bucket, struct view res
         const size_t before = names->length + 1;
 
         is_last = !slash;
-        bytes_add_text(names, is_last && is_alternate ? "/" OBJECT_ASIDE : "/");
+        bytes_add_text(names, is_last && is_shadowed ? "/" OBJECT_SHADOWED : "/");
         if (bucket->is_mapped)
             bytes_add(names, part);
         else
@@ -65,12 +65,12 @@ is_openviking_name(const char *uri, struct refusal *refusal)
 }
 
 char *
-object_uri(const struct bucket_root *bucket, struct view key, bool is_alternate,
+object_uri(const struct bucket_root *bucket, struct view key, bool is_shadowed,
     struct refusal *refusal)
 {
     struct bytes names = { NULL, 0, 0 }, uri = { NULL, 0, 0 };
 
-    if (is_key(key, refusal) && add_names(&names, bucket, key, is_alternate, refusal)) {
+    if (is_key(key, refusal) && add_names(&names, bucket, key, is_shadowed, refusal)) {
         char *escaped =
             uri_escape(bytes_view(&names), bucket->is_mapped ? ESCAPE_TO_WRITE : ESCAPE_PERCENT);
 
@@ -154,23 +154,23 @@ object_lookup(struct call *call, char *take_uri, struct object *self)
 }
 
 /*
- * Look up the alternate name, after the first name had no file.  A new file gets the alternate name
+ * Look up the shadowed name, after the first name had no file.  A new file gets the shadowed name
  * only if a directory has the first name.
  */
 static bool
-lookup_alternate(struct call *call, const struct bucket_root *bucket, const char *key,
+lookup_shadowed(struct call *call, const struct bucket_root *bucket, const char *key,
     struct object *self)
 {
     struct refusal too_long = { S3_NO_ERROR };
     char *uri = object_uri(bucket, view_of(key), true, &too_long);
-    struct object alternate = { .exists = false };
-    const bool has_succeeded = !uri || object_lookup(call, uri, &alternate);
+    struct object shadowed = { .exists = false };
+    const bool has_succeeded = !uri || object_lookup(call, uri, &shadowed);
 
-    if (uri && (self->exists || alternate.exists)) {
+    if (uri && (self->exists || shadowed.exists)) {
         object_fini(self);
-        *self = alternate;
+        *self = shadowed;
     } else {
-        object_fini(&alternate);
+        object_fini(&shadowed);
     }
     self->exists = self->exists && !self->is_directory;
     return has_succeeded;
@@ -189,7 +189,7 @@ object_find(struct call *call, const struct bucket_root *bucket, const char *key
     if (bucket->is_mapped)
         self->exists = self->exists && self->is_directory == names_directory(bucket, key);
     else if (uri && (!self->exists || self->is_directory) &&
-        !lookup_alternate(call, bucket, key, self))
+        !lookup_shadowed(call, bucket, key, self))
         return false;
     return self->exists || bucket_exists(call, bucket);
 }
@@ -343,22 +343,22 @@ source_put(struct call *call, struct object_source *self, const char *uri,
 
 /* Rename the file of a shorter key, if that file has the name of a needed directory. */
 static bool
-move_to_alternate(struct call *call, struct view key)
+move_to_shadowed(struct call *call, struct view key)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     struct object found = { .exists = false };
     struct key_lock held;
-    char *alternate = NULL;
+    char *shadowed = NULL;
 
     lock(call, &held, key);
     object_lookup(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
     if (found.exists && !found.is_directory)
-        alternate = object_uri(&call->bucket, key, true, &call->refusal);
-    if (alternate)
-        knarr_move(call->knarr, found.uri, alternate, &without_waiting, &result);
+        shadowed = object_uri(&call->bucket, key, true, &call->refusal);
+    if (shadowed)
+        knarr_move(call->knarr, found.uri, shadowed, &without_waiting, &result);
     key_unlock(call->service, &held);
     object_fini(&found);
-    free(alternate);
+    free(shadowed);
     return call_succeeded(call, &result) && !call->refusal.error;
 }
 
@@ -368,7 +368,7 @@ free_parent_names(struct call *call)
     const char *key = call->key;
 
     for (const char *slash = strchr(key, '/'); slash; slash = strchr(slash + 1, '/'))
-        if (!move_to_alternate(call, (struct view){ key, (size_t) (slash - key) }))
+        if (!move_to_shadowed(call, (struct view){ key, (size_t) (slash - key) }))
             return false;
     return true;
 }
@@ -547,21 +547,21 @@ remove_parents(struct call *call, char *uri)
 }
 
 /*
- * Remove the file with the alternate name.  A quick PUT or another client may have hidden that
+ * Remove the file with the shadowed name.  A quick PUT or another client may have hidden that
  * file, which must not come back.
  */
 static void
 remove_hidden(struct call *call, const char *key, const struct object *visible)
 {
     struct refusal impossible = { S3_NO_ERROR };
-    char *alternate = object_uri(&call->bucket, view_of(key), true, &impossible);
+    char *shadowed = object_uri(&call->bucket, view_of(key), true, &impossible);
     struct knarr_result result;
 
-    if (alternate && !call->bucket.is_mapped && strcmp(alternate, visible->uri) != 0) {
-        knarr_remove(call->knarr, alternate, false, &without_waiting, &result);
+    if (shadowed && !call->bucket.is_mapped && strcmp(shadowed, visible->uri) != 0) {
+        knarr_remove(call->knarr, shadowed, false, &without_waiting, &result);
         knarr_result_clear(&result);
     }
-    free(alternate);
+    free(shadowed);
 }
 
 static bool

@@ -5,7 +5,7 @@
  * objects - finds, stores and removes the file of a key.
  *
  * base/names/object.h has the names.  The objects "a" and "a/b" can both exist, but a file and a
- * directory cannot share a name.  So the file moves to its alternate name "%=a", which a lookup
+ * directory cannot share a name.  So the file moves to its shadowed name "%=a", which a lookup
  * tries second.
  *
  * In a bucket that stands for a directory of OpenViking, a key is a path, and "dir/" is a directory.
@@ -37,7 +37,7 @@ void object_fini(struct object *);
  * Return the URI for a key, on the heap.  NULL with a refusal: the key is impossible in this
  * bucket.
  */
-char *object_uri(const struct bucket_root *, struct view key, bool is_alternate, struct refusal *);
+char *object_uri(const struct bucket_root *, struct view key, bool is_shadowed, struct refusal *);
 
 /* Check only the key of the call. */
 bool object_key_fits(struct call *);
