@@ -20,7 +20,7 @@ def small_and_healthy(world, pace):
     size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.image))
     assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
     until(lambda: world.docker("inspect", "server", "-f", "{{.State.Health.Status}}").strip() == "healthy",
-          "Docker finds it healthy")
+          "the health check passes")
     return "%.1f MB, healthy" % (size / 1e6)
 
 

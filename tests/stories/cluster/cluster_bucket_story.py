@@ -106,12 +106,12 @@ def late_requests(rig, service, proxies):
     time.sleep(2)  # a listing has whole seconds
     same([late[name]()[0] // 100 for name in ("removed", "replaced", "segment")], [2] * 3)
     same(("removed" in objects(service), content(service, "replaced")), (False, b"two"))
-    until(lambda: "removed" in objects(service) and content(service, "replaced") == b"new", "the leader mends the files")
+    until(lambda: "removed" in objects(service) and content(service, "replaced") == b"new", "the leader repairs the files")
     same(content(service, "removed"), b"new")
     leader = await_bucket(rig)
     same(json.loads(rig.knarr("drill", "--all", "--json"))["notes"], {})
     same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
-    until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader mends the marker")
+    until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader repairs the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
 
 

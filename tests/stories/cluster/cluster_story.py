@@ -165,7 +165,7 @@ def damage(rig):
     rig.await_complete()  # although no node has a right copy of this file
     assert problems(rig) != ["no_backup"] and not os.path.exists(rig.file("c", "c"))
     rig.write("c", b"new")
-    until(lambda: problems(rig) == ["no_backup"], "a write mends the file")
+    until(lambda: problems(rig) == ["no_backup"], "a write repairs the file")
 
 
 @in_cluster(with_encryption)

@@ -354,7 +354,7 @@ def by_its_server(site):
     finds(site, "Backup b1", "FAIL", "b1 is stalled", "was told to fail")
     site.steer("control", "all down")
     site.write("viking://resources/b", "b")
-    until(lambda: site.status()["state"] == "down", "the server knows it")
+    until(lambda: site.status()["state"] == "down", "the backup is down")
     finds(site, "Backup b1", "FAIL", "b1 is ")
     has(site.knarr("verify", code=1), "b1: not seen: ")
 

@@ -60,7 +60,7 @@ def redirected_files_come_back_first(site):
     site.configure(agfs=ZIP, knarr={"checkpoint_interval_ms": 100})
     site.start()
     site.write(ROOT + "d/a.zip", "the only copy")
-    until(lambda: not os.path.exists(in_primary(site, "default/resources/d/a.zip")), "it is redirected")
+    until(lambda: not os.path.exists(in_primary(site, "default/resources/d/a.zip")), "the file is redirected")
     same(site.stop(), 0)
     site.configure()  # the policy does not matter, only the place of the file
     has(site.refused("export"), ROOT + "d/a.zip is redirected", "1 redirected files", "knarr plan --apply --wait", "export` again")

@@ -162,7 +162,7 @@ def scheduled(site):
     edit(at(site, PRIMARY, "a"), b"mine")
     rot(at(site, PRIMARY, "b"))
     rot(at(site, "b1", "c"))
-    until(lambda: content_of(at(site, PRIMARY, "b")) == content_of(at(site, "b1", "c")) == b"good", "both files are mended")
+    until(lambda: content_of(at(site, PRIMARY, "b")) == content_of(at(site, "b1", "c")) == b"good", "both files are repaired")
     await_check(site, "knarr adopt")
     same((content_of(at(site, PRIMARY, "a")), content_of(at(site, "b1", "a"))), (b"mine", b"good"))
     site.knarr("sync", "pause", "b2")
@@ -189,7 +189,7 @@ def continued(site):
     site.steer("control", "read fail retry io path=/a/1")
     site.configure([slow])
     site.start()
-    until(lambda: site.status()["scanned_s"] and site.status()["is_well"], "the scan ends, and mends")
+    until(lambda: site.status()["scanned_s"] and site.status()["is_well"], "the scan ends, and repairs")
     same([content_of(at(site, "b1", name)) for name in ("b/2", "c")], [b"good"] * 2)
 
 

@@ -277,7 +277,7 @@ def hostile_maps_stop_nothing(site):
         same(site.knarr("read", "viking://resources/%s/a.txt" % name), name)
         site.write("viking://resources/%s/b.zip" % name, "b")
     site.in_sync()
-    until(lambda: not glob.glob(in_primary(site, "default/resources/*/b.zip")), "they leave", 60)
+    until(lambda: not glob.glob(in_primary(site, "default/resources/*/b.zip")), "the files leave the primary", 60)
     same(site.stop(), 0)
     site.start()
     for name in directories:

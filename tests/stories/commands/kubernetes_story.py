@@ -103,7 +103,7 @@ def example(site):
     make_secrets(site)
     server, worker = [Pod(site, manifest, stand_ins) for manifest in ("server", "worker-volume")]
     server.start()
-    until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "it is ready")
+    until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "the server is ready")
     worker.start()
     done = server.run("knarr", "write", "viking://resources/a", "--content", "hello", "--acks", "1")
     same(done.returncode, 0, done.stderr)

@@ -465,7 +465,7 @@ def drill(site):
     site.start()
     served = json.loads(site.knarr("drill", "--all", "--json", code=1))
     same(site.stop(), 0)
-    replace(site.path("b/default/resources/c"), "wrong")  # the server has mended that copy
+    replace(site.path("b/default/resources/c"), "wrong")  # the server has repaired that copy
     dead = site.path("data/viking" if AT_WORKERS else "data")  # the workers' socket is in .knarr
     os.rename(dead, site.path("dead"))
     for result in served, json.loads(site.knarr("drill", "--json", code=1)):

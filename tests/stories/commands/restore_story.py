@@ -205,7 +205,7 @@ def while_serving(site):
     os.remove(site.path("data/viking/default/resources/d/e/large"))
     site.knarr("accept", "b")  # so the next start compares the backup
     site.start()
-    until(lambda: "3 files that the primary has lost" in site.knarr("sync", "status"), "it is noticed")
+    until(lambda: "3 files that the primary has lost" in site.knarr("sync", "status"), "the comparison finds the difference")
     has(site.knarr("restore", "b", "--missing"), "0 left")
     has(site.knarr("restore", "b"), "0 repaired")
     same(tree(site.path("data/viking")), whole)
@@ -310,7 +310,7 @@ def only_the_backup_has(site, *names):
             file.write(name)
     site.knarr("accept", "b")  # so the next start compares the backup
     site.start()
-    until(lambda: site.status("b")["held"] == len(names), "it is noticed")
+    until(lambda: site.status("b")["held"] == len(names), "the comparison finds the difference")
     site.in_sync()
 
 
@@ -363,7 +363,7 @@ def comes_back(site, name):
     os.remove(lost)
     site.knarr("accept", name)  # so the next start compares the backup
     site.start()
-    until(lambda: site.status(name)["missing"] == 1, "it is noticed")
+    until(lambda: site.status(name)["missing"] == 1, "the comparison finds the difference")
     has(site.knarr("restore", name), "0 left")
     same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
     site.in_sync()
@@ -483,7 +483,7 @@ def on_another_backup(site):
     site.write(ROOT + "a", "newer")
     site.write(ROOT + "new", "new")
     site.knarr("rm", "-r", ROOT + "d")
-    until(lambda: site.status("c")["state"] == "idle", "c has them")
+    until(lambda: site.status("c")["state"] == "idle", "c has the changes")
     same(site.stop(), 0)
     lose_primary(site)
     has(site.knarr("restore", "b"), "restored 2 files")
@@ -545,7 +545,7 @@ def long_away(site):
     site.start()
     site.write(ROOT + "a", "newer")
     site.write(ROOT + "new", "new")
-    until(lambda: site.status("c")["state"] == "idle", "c has them")
+    until(lambda: site.status("c")["state"] == "idle", "c has the changes")
     same(site.stop(), 0)
     whole = tree(site.path("c"))
     os.rename(site.path("away"), site.path("b"))

@@ -239,7 +239,7 @@ def swapped(site):
         forge(at(site, "b1", name), content_of(at(site, "b1", "secret-" + name)))
         rot(at(site, PRIMARY, name), 90)
         same(read(site, name, "--offset", "1", "--limit", "5"), content[1:6])
-    until(lambda: site.run("verify", "--repair").returncode == 0 and site.status()["state"] == "idle", "all is mended")
+    until(lambda: site.run("verify", "--repair").returncode == 0 and site.status()["state"] == "idle", "all is repaired")
     site.knarr("verify", "--content")
     rows_are_right(site, encryption_story.key_of(site))
 

@@ -150,7 +150,7 @@ def turned_back_while_stopped(site):
     site.write("viking://resources/bad", "bad")
     until(lambda: site.status()["quarantined"] == 1, "one path in quarantine")
     until(lambda: b"was told to fail" in content_of(site.path("data/.knarr/catalog.db-wal")),
-          "a checkpoint has it, with its reason")
+          "a checkpoint has the failure")
     same(site.stop(), 0)
     start(site, "-10y")
     until(lambda: site.status()["lag_ms"] > 300, "the lag grows")

@@ -222,7 +222,7 @@ def not_copied(site):
         rot(at(site, PRIMARY, name), 500)
     for words in (("write", ROOT + "grows", "--append", "--content", "x"), ("truncate", ROOT + "cut", "600")):
         has(site.refused(*words), "is damaged")
-        until(lambda: site.run(*words).returncode == 0, "the file is mended")
+        until(lambda: site.run(*words).returncode == 0, "the file is repaired")
     site.configure(two(site))
     site.knarr("reload")
     until(lambda: os.path.exists(at(site, "b2", "copied")), "the new backup is filled")
@@ -255,7 +255,7 @@ def wrong_source(site):
         for name, content in files.items():
             with client.open(ROOT + name) as file:
                 same(file.read() == content, True, name)
-    until(lambda: all(content_of(at(site, PRIMARY, name)) == content for name, content in files.items()), "all is mended")
+    until(lambda: all(content_of(at(site, PRIMARY, name)) == content for name, content in files.items()), "all is repaired")
 
 
 def cut_and_compared(site):
@@ -278,7 +278,7 @@ def emptied(site):
         put(site, name, SMALL)
         shorten(at(site, PRIMARY, name), 0)
         has(site.refused(*words), "is damaged")
-        until(lambda: site.run(*words).returncode == 0, "the file is mended")
+        until(lambda: site.run(*words).returncode == 0, "the file is repaired")
     site.in_sync()
     same([content_of(at(site, FIRST, name)) for name in "ac"], [SMALL + b"x", SMALL])
 
@@ -297,7 +297,7 @@ def right_but_pending(site):
     os.rename(site.path("unplugged"), site.path(FIRST))
     site.start()
     same(site.run("cat", ROOT + "a").stdout == LARGE, True)
-    until(lambda: content_of(at(site, PRIMARY, "a")) == LARGE and site.status()["state"] == "idle", "the file is mended")
+    until(lambda: content_of(at(site, PRIMARY, "a")) == LARGE and site.status()["state"] == "idle", "the file is repaired")
     same(content_of(at(site, FIRST, "a")) == LARGE, True)
 
 
@@ -313,7 +313,7 @@ def renamed_and_paused(site):
     site.start()
     same(site.run("cat", ROOT + "new/a").stdout == LARGE, True)
     site.knarr("sync", "resume", FIRST)
-    until(lambda: all(content_if_there(at(site, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is mended")
+    until(lambda: all(content_if_there(at(site, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is repaired")
 
 
 def not_restored(site):

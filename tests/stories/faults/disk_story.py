@@ -101,7 +101,7 @@ def backup_read_only(site):
         site.write("viking://resources/before", "before", "--wait")
         disk.remount("ro")
         site.write("viking://resources/a", "written")
-        until(lambda: "Read-only" in site.status("b1")["reason"], "the reason is told")
+        until(lambda: "Read-only" in site.status("b1")["reason"], "the status has the reason")
         disk.remount("rw")
         site.knarr("sync", "retry")
         site.in_sync()

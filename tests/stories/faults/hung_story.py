@@ -26,7 +26,7 @@ class Hanging:
         self.server = subprocess.Popen(["bindfs", "-f", site.path("behind"), self.disk])
 
     def __enter__(self):
-        until(lambda: os.path.ismount(self.disk), "it is mounted", SOON_SECONDS)
+        until(lambda: os.path.ismount(self.disk), "the disk is mounted", SOON_SECONDS)
         return self
 
     def hang(self):

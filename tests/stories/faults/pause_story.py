@@ -61,7 +61,7 @@ def late_acks(site):
     server = site.start()
     site.steer("control", "change slow 400")
     client = site.start_client("write", "viking://resources/a", "--content", "a", "--json")
-    until(lambda: os.path.exists(site.path("data/viking/default/resources/a")), "it is written")
+    until(lambda: os.path.exists(site.path("data/viking/default/resources/a")), "the file is written")
     pause(server, 1.5)
     out, _ = client.communicate(timeout=TIMEOUT_SECONDS)
     answer = json.loads(out)

@@ -306,7 +306,7 @@ def maps_rotated(site):
     site.start()
     has(site.knarr("key", "audit"), "(retired)")
     site.knarr("plan", "--apply", "--wait")
-    until(lambda: "retired" not in site.knarr("key", "audit"), "what is kept needs the new key only")
+    until(lambda: "retired" not in site.knarr("key", "audit"), "the redirected content has the new key")
     same(site.stop(), 0)
     same(can_decrypt(key_of(site), path, content_of(site.path("data/viking" + path))), True)
 
@@ -342,7 +342,7 @@ def primary_repaired(site, is_encrypted):
         path = site.path("data/viking/default/resources", name)
         for at in (0, 20, 90, os.path.getsize(path) - 1):
             damage(path, at)
-            until(lambda: is_repaired_by_a_read(site, name, size), "it is written again")
+            until(lambda: is_repaired_by_a_read(site, name, size), "the file is repaired")
     same(files(site), sizes)
     has(content_of(site.path("log")).decode(), "mending", "/default/resources/staged")
 
@@ -352,7 +352,7 @@ def backup_repaired(site):
     put(site, "a", 70000, "x", "--wait")
     damage(site.path("one/default/resources/a"), 500)
     same(site.knarr("read", ROOT + "a"), "x" * 70000)
-    until(lambda: stored(site, "one", "a") == stored(site, "primary", "a"), "it is made anew")
+    until(lambda: stored(site, "one", "a") == stored(site, "primary", "a"), "the copy is repaired")
 
 
 def from_openviking(site):
@@ -376,7 +376,7 @@ def from_openviking(site):
     begin(site)
     same(os.listdir(site.path("data/viking/default/temp")), [])
     same(files(site), {"a": 9, "large": 20 * MIB})
-    until(lambda: os.path.exists(site.path("sealed/default/resources/a")), "what was owed arrives")
+    until(lambda: os.path.exists(site.path("sealed/default/resources/a")), "the backup gets the file")
     same(stored(site, "sealed", "a"), stored(site, "primary", "a"))
     site.knarr("get", ROOT + "large", site.path("got"))
     same(content_of(site.path("got")), b"z" * 20 * MIB)

@@ -82,7 +82,7 @@ def killed(site):
     site.start()
     has_only(site, "primary", "c.txt", "e.tmp")
     site.steer("two.control", "")
-    until(lambda: b"arranged moved=" in content_of(site.path("log")), "it ends", 60)
+    until(lambda: b"arranged moved=" in content_of(site.path("log")), "the migration ends", 60)
     await_both_hold(site, 2)
 
 

@@ -35,7 +35,7 @@ def in_the_log(site):
     has(site.logged(), "backup_down backup=b1 reason=", "was told to fail")
     until(lambda: site.status()["failures"] > 5, "more failures")
     site.steer("control", "")
-    until(lambda: "backup_up" in site.logged(), "the log says that it is up")
+    until(lambda: "backup_up" in site.logged(), "the log has backup_up")
     caught_up = re.search(r"backup_up backup=b1 after=\d+s caught_up=(\d+)\n", site.logged())
     assert int(caught_up[1]) >= 5, site.logged()
     same(site.status()["pending"], 0)

@@ -153,7 +153,7 @@ def unreachable(site):
     same((hits(site, "b1"), hits(site, "b2")), (0, 20))
     same(1 <= reads(site)["failures"] < 10, True)
     site.steer("control", "")
-    until(lambda: read(site, "a") and hits(site, "b1") > 0, "it is asked again")
+    until(lambda: read(site, "a") and hits(site, "b1") > 0, "the backup serves reads again")
 
 
 def slow(site):
@@ -170,7 +170,7 @@ def slow(site):
         same(read(site, "a"), "x")
     same((hits(site), reads(site)["failures"]), (0, 1))
     site.steer("control", "")
-    until(lambda: read(site, "a") and hits(site) > 0, "it is asked again")
+    until(lambda: read(site, "a") and hits(site) > 0, "the backup serves reads again")
 
 
 def own_copy(site):
@@ -204,7 +204,7 @@ def half_way(site):
     site.knarr("write", ROOT + "large", "-", "--wait", stdin=bytes)
     site.steer("control", "read slow 10")
     client = site.start_client("get", ROOT + "large", site.path("got"))
-    until(lambda: hits(site) > 8, "it has begun")
+    until(lambda: hits(site) > 8, "the download has begun")
     site.steer("control", "read fail retry io")
     same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
     same(content_of(site.path("got")) == bytes, True)

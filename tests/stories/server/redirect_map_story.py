@@ -55,7 +55,7 @@ def without_the_catalog(site):
     shutil.rmtree(site.path("data/.knarr"))
     site.steer("two.control", "all down")
     site.start()
-    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "it is read again")
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "the file can be read again")
     site.steer("two.control", "")
     site.in_sync()
     clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx", "d/e.zip": "xxx"})
@@ -120,7 +120,7 @@ def from_openviking(site):
         file.write('{"version":1,"entries":{"a.zip":{"targets":["two","one"]},"b.zip":{"targets":["one"]},'
                    '"../c":{"targets":["one"]},"d.zip":{"targets":[7,"nobody"]},"e.zip":null}}')
     redirecting(site, ZIP)
-    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"old", "it can be read")
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"old", "the file can be read")
     clients_see(site, **{"a.zip": "old", "b.zip": "new"})
 
 

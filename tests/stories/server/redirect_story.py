@@ -187,7 +187,7 @@ def only_holder_is_down(site):
     same(sorted(files_in(site.path("got"))), ["a.txt", "b.txt"])
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
     site.steer("one.control", "")
-    until(lambda: site.run("read", ROOT + "b.zip").stdout == b"xxx", "it can be read again")
+    until(lambda: site.run("read", ROOT + "b.zip").stdout == b"xxx", "the file can be read again")
 
 
 def a_target_that_is_not_configured_any_more(site):
@@ -329,7 +329,7 @@ def unused_content_without_rules(site):
     await_both_hold(site, 1)
     site.steer("two.control", "all down")
     site.knarr("rm", "viking://resources/a.zip")
-    until(lambda: content_count(site, "one") == 0, "who is there lets go", 30)
+    until(lambda: content_count(site, "one") == 0, "the reachable target removes the content", 30)
     same(site.stop(), 0)
     site.steer("two.control", "")
     configure(site)
@@ -343,7 +343,7 @@ def unused_content_after_a_lost_answer(site):
     for is_killed in (False, True):
         site.steer("two.control", "link lose retry io")
         put(site, "a.zip", 3)
-        until(lambda: content_count(site, "two") > 0, "it is kept")
+        until(lambda: content_count(site, "two") > 0, "the target holds the content")
         if is_killed:
             site.stop(signal.SIGKILL)
             site.start()
@@ -445,7 +445,7 @@ def rules_change_under_load(site):
         same(site.knarr("read", ROOT + "n%d.zip" % number), "%d" % number)
     put(site, "last.zip", 3)
     until(lambda: not os.path.exists(site.path("data/viking/default/resources/last.zip")),
-          "it leaves")
+          "the file leaves the primary")
 
 
 def read_over_a_reload(site):
@@ -473,7 +473,7 @@ def large(site):
     await_released(site, "large")
     site.in_sync()
     same(len(os.listdir(site.path("one/.knarr-kept"))), 1)
-    until(lambda: os.path.isdir(site.path("two/.knarr-kept")), "both keep it")
+    until(lambda: os.path.isdir(site.path("two/.knarr-kept")), "both targets hold the content")
     shutil.rmtree(site.path("one/.knarr-kept"))
     site.knarr("get", ROOT + "large", site.path("copy"))
     same(content_of(site.path("copy")) == content_of(site.path("source")), True)

@@ -100,7 +100,7 @@ def waits_end(site):
     site.configure([local(site, "b1"), gone])
     site.start()
     client = site.start_client("write", ROOT + "a", "--content", "a", "--wait")
-    until(lambda: names(site, "b1") == ["a"], "it is written")
+    until(lambda: names(site, "b1") == ["a"], "the file is written")
     reload(site, local(site, "b1"))
     same(client.wait(TIMEOUT_SECONDS), 0)
 
@@ -112,7 +112,7 @@ def waits_for_no_removal(site):
     site.configure(backups)
     site.start()
     client = site.start_client("write", ROOT + "a.tmp", "--content", "a", "--wait", "--json")
-    until(lambda: names(site, "b1") == names(site, "b2") == ["a.tmp"], "it is written")
+    until(lambda: names(site, "b1") == names(site, "b2") == ["a.tmp"], "the file is written")
     reload(site, backups[0],
            *[dict(one, excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}]) for one in backups[1:]])
     out, _ = client.communicate(timeout=TIMEOUT_SECONDS)
@@ -133,7 +133,7 @@ def backups_come_and_go(site):
     reload(site, local(site, "b2"))
     site.write(ROOT + "third", "x", "--wait")
     same(names(site, "b1"), ["first", "second"])
-    until(lambda: names(site, "b2") == ["first", "second", "third"], "it has the older files, too")
+    until(lambda: names(site, "b2") == ["first", "second", "third"], "b2 has the older files, too")
     reload(site, local(site, "b1"), local(site, "b2"))  # the returning backup gets all files
     site.in_sync()
     same(names(site, "b1"), ["first", "second", "third"])
@@ -271,7 +271,7 @@ def wrong_files(site):
     has(done.stderr.decode(), "nothing was changed")
     site.write_conf("{")
     server.send_signal(signal.SIGHUP)
-    until(lambda: "not valid JSON" in site.logged(), "the log tells it")
+    until(lambda: "not valid JSON" in site.logged(), "the log has the error")
     site.knarr("--endpoint", site.endpoint(), "write", ROOT + "a", "--content", "x", "--wait")
     same(names(site, "b1"), ["a"])
 
@@ -291,7 +291,7 @@ def needs_a_restart(site):
     site.stop()
     site.start()
     site.write(ROOT + "b", "x", "--wait")
-    until(lambda: names(site, "b2") == ["a", "b"], "it has both")
+    until(lambda: names(site, "b2") == ["a", "b"], "b2 has both files")
 
 
 def another_name(site):
@@ -315,11 +315,11 @@ def another_name_while_down(site):
     site.configure(items, agfs=agfs)
     site.start()
     site.write(ROOT + "a.zip", "x", "--wait")
-    until(lambda: "a.zip" not in site.on_primary(), "it has left the primary")
+    until(lambda: "a.zip" not in site.on_primary(), "the file has left the primary")
     items, agfs = named("new", "open fail retry io")
     same(reload(site, *items, agfs=agfs)["status"], "done")
     site.steer("control", "")
-    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"x", "it can be read again")
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"x", "the file can be read again")
     site.in_sync()
     same(site.knarr("read", ROOT + "a.zip"), "x")
 

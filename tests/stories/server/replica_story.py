@@ -167,7 +167,7 @@ def die_waiting(site, count):
     until(lambda: os.path.isdir(stage) and os.listdir(stage), "the upload has begun")
     for client in clients:
         client.kill()
-    until(lambda: not os.listdir(stage), "it is seen that they have gone")
+    until(lambda: not os.listdir(stage), "the server notices the dead clients")
 
 
 def abandoned_waits(site):
@@ -194,7 +194,7 @@ def dead_backup(site):
     site.start()
     site.steer("control", "change down")
     write_many(site, 200)
-    status = until(lambda: site.status()["state"] == "down" and site.status(), "it is down")
+    status = until(lambda: site.status()["state"] == "down" and site.status(), "the backup is down")
     same((status["quarantined"], status["dead"]), (0, 0))
     assert status["pending"] >= 200, status
     has(status["reason"], "was told to fail")
@@ -375,7 +375,7 @@ def memory_refilled(site):
     site.in_sync()
     same(site.stop(), 0)
     site.start()
-    until(lambda: site.status("cache")["applied"] >= 30, "it is filled again")
+    until(lambda: site.status("cache")["applied"] >= 30, "the cache is filled again")
     until(lambda: site.status("cache")["state"] == "idle", "idle")
 
 

@@ -267,7 +267,7 @@ def error_without_a_body(site, service):
         site.write(ROOT + "a", "x", "--wait")
         proxy.choose_fault = lambda method, path: (lambda ask: (400, [], b"")) if method == "HEAD" else None
         site.run("chmod", "600", ROOT + "a")
-        until(lambda: "answers 400 to HEAD" in site.logged(), "it was told")  # the next try may need no HEAD
+        until(lambda: "answers 400 to HEAD" in site.logged(), "the log has the error")  # the next try may need no HEAD
         same(site.status("store")["dead"], 0)
         proxy.choose_fault = lambda method, path: None
         site.in_sync()
@@ -583,11 +583,11 @@ def abandoned(site, service):
         clock_story.start(site)
         site.write(ROOT + "a", "x", "--wait")
         until(only_new, "only the new one is left")
-        until(lambda: not objects(service, "openviking/.knarr-uploads/"), "nor is there a note")
+        until(lambda: not objects(service, "openviking/.knarr-uploads/"), "the notes are gone")
         begin("old3")
         clock_story.set_clock(site, "+7h")
         site.write(ROOT + "a", "y", "--wait")
-        until(only_new, "it is alone again")
+        until(only_new, "the next cleanup has run")
 
 
 def complete_long_ago(site, service):
@@ -608,7 +608,7 @@ def complete_long_ago(site, service):
         clock_story.start(site)
         proxy.choose_fault = lambda method, path: (lambda ask: (204, [], b"")) if method == "DELETE" and is_note(path) else None
         site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 11 * MIB)
-        until(lambda: any(request.startswith("DELETE") and is_note(request) for request in proxy.asked), "it would have gone")
+        until(lambda: any(request.startswith("DELETE") and is_note(request) for request in proxy.asked), "the removal of the note was dropped")
         same(len(notes()), 1)
         proxy.choose_fault = lambda method, path: long_ago if method == "GET" and (
             "uploadId" in path or "prefix=openviking%2F.knarr-uploads" in path) else None
@@ -637,7 +637,7 @@ def hashes_left(site, service):
             proxy.count()
             clock_story.set_clock(site, "+%dh" % (6 * i))
             site.write(ROOT + "a", str(i), "--wait")
-            until(lambda: any("uploads=" in request for request in proxy.count()), "somebody has looked")
+            until(lambda: any("uploads=" in request for request in proxy.count()), "the cleanup has run")
         until(lambda: len(objects(service, NOTES)) == 1, "one is left")
         same([hashlib.sha256(b"openviking/default/resources/stays").hexdigest()[:32] + "-blocks"],
              list(objects(service, NOTES)))
@@ -660,7 +660,7 @@ def parts_in_pages(site, service):
         site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
         site.start()
         site.knarr("put", "-", ROOT + "large", stdin=b"x" * 28 * MIB)
-        until(lambda: listed, "it is tried again")
+        until(lambda: listed, "the upload is retried")
         proxy.choose_fault = by_twos
         site.in_sync()
         same([times for request, times in proxy.count().items() if "partNumber" in request], [1] * 6)

@@ -141,7 +141,7 @@ def beside_a_backlog(site):
         proxy.choose_fault = choose_fault
         site.configure([{"name": "b1", "backend": "memory"}], agfs=primary)
         site.start()
-        until(lambda: len(fetched) > 1, "it is being filled", TIMEOUT_SECONDS)
+        until(lambda: len(fetched) > 1, "the fill has begun", TIMEOUT_SECONDS)
         same(site.knarr("read", ROOT + "a"), "x")
         same(len(fetched) < BACKLOG / 2, True)
         site.in_sync()
@@ -173,7 +173,7 @@ def only_in_a_bucket(site):
         same(site.stop(), 0)
         shutil.rmtree(site.path("data/.knarr"))
         site.start()
-        until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "it is read again")
+        until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "the file can be read again")
 
 
 def other_on_a_backup(site):

@@ -59,7 +59,7 @@ def hashes(service, name):
     """Wait for the block hashes of the file's present version, and return them. No write waits for these hashes."""
     _, headers, _ = service.ask("HEAD", "/%s/openviking/default/resources/%s" % (service.bucket, name))
     tag = {key.lower(): value for key, value in headers.items()}["etag"].strip('"')
-    until(lambda: tag.encode() in service.ask("GET", hashes_path(service, name))[2], "it has hashes")
+    until(lambda: tag.encode() in service.ask("GET", hashes_path(service, name))[2], "the file has block hashes")
     return service.ask("GET", hashes_path(service, name))[2]
 
 
@@ -123,7 +123,7 @@ def redirected(site, service):
         {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["store"]}]})
     site.start()
     put(site, "a.zip", 3 * MIB, "x")
-    until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "it left the primary")
+    until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
     site.knarr("get", ROOT + "a.zip", site.path("got"))
     same(content_of(site.path("got")), b"x" * 3 * MIB)
     site.write(ROOT + "a.zip", "more", "--mode", "append")
@@ -137,7 +137,7 @@ def gone_and_back(site, service):
     service.kill("client.rgw")
     for i in range(50):
         site.write(ROOT + "f%d" % i, "while it was away")
-    until(lambda: site.status("store")["state"] != "in_sync", "it is told")
+    until(lambda: site.status("store")["state"] != "in_sync", "the status shows the failure")
     service.start_gateway(rgw_max_concurrent_requests=2)  # and refuses most with SlowDown
     site.in_sync()
     same(len(objects(service)), 52)
@@ -174,7 +174,7 @@ def late(site, service):
         site.configure([store(proxy)])
         site.start()
         site.write(ROOT + "a", "old")
-        until(lambda: lost, "it was sent")
+        until(lambda: lost, "the request was sent")
         site.write(ROOT + "a", "newest", "--wait")
         time.sleep(proxy.late_seconds + 1)
         until(lambda: content(service, "a") == b"newest", "the newest is there again")
@@ -189,7 +189,7 @@ def late(site, service):
         site.write(ROOT + "a", "anew", "--wait")
         same(len(lost), 2)
         time.sleep(proxy.late_seconds + 1)
-        until(lambda: objects(service).get("a") == 4, "it is there again")
+        until(lambda: objects(service).get("a") == 4, "the object is back")
 
 
 def much_too_late(site, service):
@@ -207,7 +207,7 @@ def much_too_late(site, service):
         site.configure([store(proxy)])
         site.start()
         site.write(ROOT + "a", "old")
-        until(lambda: lost, "it was sent")
+        until(lambda: lost, "the request was sent")
         site.write(ROOT + "a", "newest", "--wait")
         time.sleep(proxy.late_seconds + 1)
         same(content(service, "a"), b"newest")
@@ -318,7 +318,7 @@ def no_hashes_of_stages(site, service):
     site.configure([], agfs={"backend": "s3", "s3": settings})
     site.start()
     site.knarr("put", "-", ROOT + "a", stdin=os.urandom(12 * MIB))
-    until(lambda: objects(service, "default/resources/") and objects(service, ".knarr-uploads/"), "it has hashes")
+    until(lambda: objects(service, "default/resources/") and objects(service, ".knarr-uploads/"), "the file has block hashes")
     same(site.stop(), 0)
     same(len([name for name in objects(service, ".knarr-uploads/") if name.endswith("-blocks")]), 1)
 
@@ -332,7 +332,7 @@ def half_renamed(site, service):
             site.write(ROOT + "d/" + name, name)
         proxy.choose_fault = lambda method, path: "silence" if method == "POST" and "delete" in path else None
         threading.Thread(target=site.run, args=("mv", ROOT + "d", ROOT + "e")).start()
-        until(lambda: proxy.failed["silence"], "some of it went")
+        until(lambda: proxy.failed["silence"], "some old names are gone")
         site.stop(signal.SIGKILL)
         proxy.choose_fault = lambda method, path: None
         site.start()
@@ -491,7 +491,7 @@ def completed(site, service):
         site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
         site.start()
         site.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
-        until(lambda: proxy.failed["silence"], "all of it is there")
+        until(lambda: proxy.failed["silence"], "the upload is complete")
         site.stop(signal.SIGKILL)
         not_sent_again(site, proxy, service)
 
@@ -573,7 +573,7 @@ def primary(site, service):
     site.stop(signal.SIGKILL)
     site.start()
     site.in_sync()
-    until(lambda: "b.zip" not in objects(service), "it left the primary")
+    until(lambda: "b.zip" not in objects(service), "the file has left the primary")
     same(site.knarr("ls", "-r", ROOT).split(), ["a", "b.zip", "d/", "d/large"])
     same((site.knarr("read", ROOT + "a"), site.knarr("read", ROOT + "b.zip")), ("hello again", "zzz"))
     same(tree(site.path("b1/default/resources")),
@@ -674,7 +674,7 @@ def requests_of(site, proxy, command):
     site.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     site.in_sync()
     if "large" in command:
-        until(lambda: is_over(list(proxy.asked)), "its hashes are beside it, and no stage is left")
+        until(lambda: is_over(list(proxy.asked)), "the hashes are stored, and no stage is left")
         time.sleep(0.5)
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
@@ -811,7 +811,7 @@ def role_of_the_machine(site, service):
         def written():
             site.write(ROOT + "a", "x", "--wait")
             return machine.times
-        until(lambda: written() >= 3, "they are asked for again")
+        until(lambda: written() >= 3, "the keys are renewed")
         same(len(objects(service)), 2)
         machine.shutdown()
 
@@ -836,7 +836,7 @@ def silent_machine(site, service):
         def renewed():
             site.write(ROOT + "a", "new", "--wait")
             return machine.times > before
-        until(renewed, "it is asked again")
+        until(renewed, "the keys are renewed")
         machine.shutdown()
 
 

@@ -180,7 +180,7 @@ def renamed_while_down(site):
     configure("new", "open fail retry io")
     same(site.stop(), 0)
     configure("new", "")
-    until(lambda: tree(site.path("b/default/resources")) == {b"a": b"one"}, "it has all")
+    until(lambda: tree(site.path("b/default/resources")) == {b"a": b"one"}, "the backup has the file")
 
 
 def catalog_moved_away(site):
@@ -215,7 +215,7 @@ def left_out(site):
     site.configure(both)
     site.start()
     until(lambda: tree(site.path("b2/default/resources")) == {b"a": b"two", b"b": b"new"},
-          "it is made equal")
+          "the backup catches up")
 
 
 def rename_mistakes(site):
