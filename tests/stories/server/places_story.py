@@ -254,7 +254,7 @@ def starts_are_killed(site):
 def one_server_for_a_primary(site):
     """A second workspace has a symbolic link to the primary."""
     site.configure()
-    server = site.start()
+    site.start()
     os.makedirs(site.path("other"))
     os.symlink(site.path("data/viking"), site.path("other/viking"))
     conf = content_of(site.path("ov.conf")).decode()
