@@ -137,7 +137,7 @@ def gone_and_back(site, service):
     service.kill("client.rgw")
     for i in range(50):
         site.write(ROOT + "f%d" % i, "while it was away")
-    until(lambda: site.status("store")["state"] != "in_sync", "the status shows the failure")
+    until(lambda: site.status("store")["state"] != "idle", "the backup falls behind")
     service.start_gateway(rgw_max_concurrent_requests=2)  # and refuses most with SlowDown
     site.in_sync()
     same(len(objects(service)), 52)
