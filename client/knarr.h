@@ -353,7 +353,7 @@ enum knarr_outcome knarr_health(struct knarr *, uint64_t max_lag_ms,
 
 /* A number for monitoring. docs/reference/protocol.md lists the names under COUNTER. */
 struct knarr_counter {
-    const char *name, *subject, *outcome; /* valid until the callback returns */
+    const char *name, *subject, *label; /* valid until the callback returns */
     uint64_t value;
 };
 

@@ -378,7 +378,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
         return DONE;
     if (message->tag == LEAVING) {
         self->is_left = true;
-        outcome = ask_again(self, span, message->leaving.heard, "was stopped", report);
+        outcome = ask_again(self, span, message->leaving.last_id, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }
     if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {

@@ -213,7 +213,7 @@ link_beat(struct link *link, void *socket, const struct body *peer)
 }
 
 void
-link_hail(void *socket, const struct body *peer, const struct message *message)
+link_send_control(void *socket, const struct body *peer, const struct message *message)
 {
     const struct link none = { .session = 0 };
     char header[HEADER_BYTES_MAX];

@@ -15,12 +15,12 @@
  *
  * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
  * The server refuses a worker with a different LINK_PROTOCOL. Both sides can report the refusal,
- * because frame 0, the first fields of HAIL, and ADMIT are the same in every version.
+ * because frame 0, the first fields of HELLO, and ADMIT are the same in every version.
  */
 
 #include "transport/message.h"
 
-enum { LINK_PROTOCOL = 10 };
+enum { LINK_PROTOCOL = 11 };
 
 /*
  * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and
@@ -65,7 +65,7 @@ int link_pump(struct link *, void *socket, const struct body *peer);
 /* Send a heartbeat. False: a ROUTER knows that the peer is gone. */
 bool link_beat(struct link *, void *socket, const struct body *peer);
 /* Send a message outside of the session. */
-void link_hail(void *socket, const struct body *peer, const struct message *);
+void link_send_control(void *socket, const struct body *peer, const struct message *);
 
 /* Take a message or a heartbeat. False after a gap: the session must end. */
 bool link_receive(struct link *, struct parcel *);

@@ -232,7 +232,7 @@ message_pack(const struct message *message, void *into, size_t size)
 static bool
 may_have_more(enum message_tag tag)
 {
-    return tag == GREET || tag == HAIL || tag == ADMIT || tag == SEGMENT;
+    return tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT;
 }
 
 /* Find the tag for a name and a number of fields, or MESSAGE_TAGS. */

@@ -32,8 +32,8 @@ answer_prune(struct backup *self, const struct access *access, enum outcome outc
 
     if (m->kind == ACCESS_PRUNE && !self->args.relay)
         host_post(self->host, "router",
-            &(struct message){ .tag = COUNTED,
-                .counted = { .request = m->ticket,
+            &(struct message){ .tag = ADMIN_RESPONSE,
+                .admin_response = { .request = m->ticket,
                     .outcome = outcome,
                     .cause = report->cause,
                     .reason = view_of(report->text),

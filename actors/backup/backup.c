@@ -274,7 +274,7 @@ on_assign(void *arg, struct envelope *envelope)
     self->open_ms = self->outages = 0;
     self->down.text[0] = '\0';
     self->rounds.reported_ms = clock_ms();
-    self->args.backend.skips_syncs = m->careless;
+    self->args.backend.skips_syncs = m->skips_syncs;
     self->args.backend.encrypted = (struct encrypted_args){ .allows_other = m->mixed };
     if (m->session > 0)
         self->claim = claim_new(self, m, body_view(envelope_body(envelope)));
@@ -359,7 +359,7 @@ report_state(struct backup *self)
 }
 
 static void
-backup_settled(void *arg)
+backup_after_batch(void *arg)
 {
     struct backup *self = arg;
     const bool may_open = self->claim && !self->tune.paused;
@@ -441,6 +441,6 @@ const struct actor_kind backup_actor = {
     .size = sizeof(struct backup),
     .open = backup_open,
     .close = backup_close,
-    .settled = backup_settled,
+    .after_batch = backup_after_batch,
     HANDLERS(handlers),
 };

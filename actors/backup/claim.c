@@ -35,7 +35,7 @@ ask_key(struct key_holder *holder, const char *path, struct view header, bool *i
 }
 
 static void
-add_backup(struct claim *self, const struct message_known *m, struct view own_name)
+add_backup(struct claim *self, const struct message_place_fact *m, struct view own_name)
 {
     struct known_place *known = &self->places.backups[self->places.count];
 
@@ -61,15 +61,15 @@ claim_new(struct backup *backup, const struct message_assign *assign, struct vie
     self->holder = (struct key_holder){ ask_key, bytes_view(&self->guard) };
     encrypted->is_plain = assign->guard.length == 0;
     encrypted->holder = !encrypted->is_plain || assign->mixed ? &self->holder : NULL;
-    while (message_next(&knowns, &m) && m.tag == KNOWN) {
-        if (m.known.kind == KNOWN_ACCOUNT) {
-            bytes_add(&self->accounts, m.known.name);
+    while (message_next(&knowns, &m) && m.tag == PLACE_FACT) {
+        if (m.place_fact.kind == KNOWN_ACCOUNT) {
+            bytes_add(&self->accounts, m.place_fact.name);
             bytes_add(&self->accounts, (struct view){ "", 1 });
-        } else if (m.known.kind == KNOWN_DISK) {
+        } else if (m.place_fact.kind == KNOWN_DISK) {
             snprintf(self->places.other_disks[disks++ % OTHER_DISKS_MAX], PLACE_ID_BYTES, "%.*s",
-                VIEW(m.known.place));
+                VIEW(m.place_fact.place));
         } else if (self->places.count < BACKUPS_MAX) {
-            add_backup(self, &m.known, assign->name);
+            add_backup(self, &m.place_fact, assign->name);
         }
     }
     return self;

@@ -66,7 +66,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .whole_seq = self->whole.saved.whole_seq,
                 .whole_ns = self->whole.saved.whole_ns,
                 .has_newer = !self->rounds.is_full && whole_has_news(self),
-                .lacks_room = self->whole.lacks_room } },
+                .was_full = self->whole.lacks_room } },
         &body);
 }
 

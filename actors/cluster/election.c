@@ -298,7 +298,7 @@ run_round(struct election *self)
 }
 
 static void
-election_settled(void *arg)
+election_after_batch(void *arg)
 {
     struct election *self = arg;
 
@@ -347,6 +347,6 @@ const struct actor_kind election_actor = {
     .size = sizeof(struct election),
     .open = election_open,
     .close = election_close,
-    .settled = election_settled,
+    .after_batch = election_after_batch,
     HANDLERS(handlers),
 };

@@ -89,7 +89,7 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->was_ns = m->was_ns;
     op->lacks_base = m->lacks_base;
     op->creates = m->creates;
-    op->has_base = m->base.length > 0 || m->is_proved; /* a proof passes over an edit */
+    op->has_base = m->base.length > 0 || m->is_verified; /* a proof passes over an edit */
     op->base = fingerprint_from(m->base);
     op_set_attributes(op, m->attributes);
     content_hash_from(op->hash, m->hash);

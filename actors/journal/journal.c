@@ -1,7 +1,7 @@
 /*
  * The journal - log changes in batches, and apply them when they are durable.
  *
- * Handlers append records. journal_settled() makes the new records durable together and applies
+ * Handlers append records. journal_after_batch() makes the new records durable together and applies
  * the changes to the primary. Then each backup gets its next rows.
  */
 
@@ -109,7 +109,7 @@ own_work(struct journal *self)
 }
 
 static void
-journal_settled(void *arg)
+journal_after_batch(void *arg)
 {
     struct journal *self = arg;
     uint64_t due, dirty_ms;
@@ -237,7 +237,7 @@ static const struct handler handlers[] = {
     { RECONFIGURED, on_reconfigured },
     { RETRY_PATHS, on_retry_paths },
     { PRUNE_FILES, on_prune_files },
-    { RETURNED, on_returned },
+    { WORKER_CONNECTED, on_worker_connected },
     { ARRANGE, on_migrate },
     { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
@@ -268,6 +268,6 @@ const struct actor_kind journal_actor = {
     .size = sizeof(struct journal),
     .open = journal_open,
     .close = journal_close,
-    .settled = journal_settled,
+    .after_batch = journal_after_batch,
     HANDLERS(handlers),
 };

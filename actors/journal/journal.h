@@ -10,12 +10,12 @@
  *               STAGE DATA UNSTAGE            from the router
  *               FOLLOW PROGRESS RESEND        from the backups
  *               LOCATE INSPECTED, content     from the reader
- *               RETURNED                      from the hub
+ *               WORKER_CONNECTED                      from the hub
  *               RECONFIGURE                   from the supervisor; see reload.c
  *     sends     COMMITTED PAGE_RESPONSE ROUTED     to the router
  *               RELEASE_FILE REWRITE_FILE     to the router
- *               REPAIR_FILE RECALLED COUNTED  to the router
- *               STAGE_ROOM STAGED             to the router
+ *               REPAIR_FILE RECALLED ADMIN_RESPONSE  to the router
+ *               STAGE_CREDIT STAGED             to the router
  *               ASSIGN TUNE FEED OFFER TASK   to the backups; see feed/feed.h
  *               LOCATED INSPECT READ_REQUEST  to the reader
  *               SERVING FATAL FINISHED        to the supervisor

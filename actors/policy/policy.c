@@ -50,7 +50,7 @@ needs_recall(const struct conf *conf, const struct message_commit *m)
     bool needs = m->content_id != 0 &&
         (holders == 0 || holders != rules_redirect_targets(conf, path, m->size));
 
-    for (unsigned b = 0; b < conf->backup_count && m->stage.length > 0 && !m->is_proved; b++)
+    for (unsigned b = 0; b < conf->backup_count && m->stage.length > 0 && !m->is_verified; b++)
         needs |= rules_exclusion(conf, b, to, m->size) && !rules_exclusion(conf, b, path, m->size);
     free(path);
     free(to);

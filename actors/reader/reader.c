@@ -393,7 +393,7 @@ on_inspect(void *state, struct envelope *envelope)
 }
 
 static void
-settled(void *state)
+after_batch(void *state)
 {
     struct reader *self = state;
     struct fibers *const all[] = { &self->reads, &self->fetches, &self->searches,
@@ -402,7 +402,7 @@ settled(void *state)
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (fibers_resume(all[i]))
             host_wake_at(self->host, clock_ms());
-    supplies_settled(self->supplies);
+    supplies_after_batch(self->supplies);
     scanner_work(self->sources.scanner);
 }
 
@@ -497,7 +497,7 @@ const struct actor_kind reader_actor = {
     .size = sizeof(struct reader),
     .open = reader_open,
     .close = reader_close,
-    .settled = settled,
+    .after_batch = after_batch,
     .woken = woken,
     HANDLERS(handlers),
 };

@@ -116,7 +116,7 @@ locate(struct job *job, bool is_damaged)
                 .content_id = job->file.content_id,
                 .path = view_of(job->reading->path),
                 .damaged = is_damaged,
-                .mends = job->mends,
+                .repairs = job->mends,
                 .edited = job->is_edited } },
         NULL);
     return await_answer(job, 0, UINT64_MAX);

@@ -397,7 +397,7 @@ supplies_reconfigure(struct supplies *all)
 }
 
 void
-supplies_settled(struct supplies *all)
+supplies_after_batch(struct supplies *all)
 {
     if (fibers_resume(&all->fibers))
         host_wake_at(all->host, 0);

@@ -24,6 +24,6 @@ struct supplies *supplies_new(const struct conf *, struct sources *);
 void supplies_free(struct supplies **); /* after the handle is closed */
 void supplies_pull(struct supplies *, const struct message_pull *);
 void supplies_reconfigure(struct supplies *);
-void supplies_settled(struct supplies *);
+void supplies_after_batch(struct supplies *);
 
 #endif

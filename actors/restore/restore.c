@@ -319,7 +319,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
 }
 
 static void
-restore_settled(void *arg)
+restore_after_batch(void *arg)
 {
     struct restore *self = arg;
     struct run *run = self->run;
@@ -370,6 +370,6 @@ const struct actor_kind restore_actor = {
     .size = sizeof(struct restore),
     .open = restore_open,
     .close = restore_close,
-    .settled = restore_settled,
+    .after_batch = restore_after_batch,
     HANDLERS(handlers),
 };

@@ -558,7 +558,7 @@ may_free_versions(struct request *r, const struct envelope *envelope, const char
     return false;
 }
 
-/* The backup answers with COUNTED. */
+/* The backup answers with ADMIN_RESPONSE. */
 static void
 prune_versions(struct request *r, const struct envelope *envelope)
 {
@@ -693,9 +693,9 @@ on_wait_sync(void *arg, struct envelope *envelope)
 }
 
 void
-on_counted(void *arg, struct envelope *envelope)
+on_admin_response(void *arg, struct envelope *envelope)
 {
-    const struct message_counted *m = &envelope_message(envelope)->counted;
+    const struct message_admin_response *m = &envelope_message(envelope)->admin_response;
     struct request *r = request_find(arg, m->request);
 
     if (!r)

@@ -299,7 +299,7 @@ router_close(void *arg)
 }
 
 static void
-router_settled(void *arg)
+router_after_batch(void *arg)
 {
     struct router *self = arg;
 
@@ -359,11 +359,11 @@ static const struct handler handlers[] = {
     { COMMITTED, on_committed },
     { PAGE_RESPONSE, on_page_response },
     { STAGED, on_staged },
-    { STAGE_ROOM, on_stage_room },
+    { STAGE_CREDIT, on_stage_credit },
     { READ_RESPONSE, on_read_response },
     { ROUTED, on_routed },
     { BACKUP_RESPONSE, on_backup_response },
-    { COUNTED, on_counted },
+    { ADMIN_RESPONSE, on_admin_response },
     { RELEASE_FILE, on_release_file },
     { REWRITE_FILE, on_rewrite_file },
     { REPAIR_FILE, on_repair_file },
@@ -377,7 +377,7 @@ const struct actor_kind router_actor = {
     .open = router_open,
     .close = router_close,
     .is_busy = router_is_busy,
-    .settled = router_settled,
+    .after_batch = router_after_batch,
     .woken = router_woken,
     HANDLERS(handlers),
 };

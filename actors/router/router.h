@@ -7,7 +7,7 @@
  *     receives  GREET, changes, reads, STATUS ...       from clients
  *               COMMITTED PAGE_RESPONSE ROUTED               from the journal
  *               OFFLOAD RECALLED RECONFIGURE            from the journal
- *               STAGED STAGE_ROOM                       from the journal
+ *               STAGED STAGE_CREDIT                       from the journal
  *               READ_RESPONSE                           from the reader
  *               BACKUP_RESPONSE                         from the verifier
  *               PAGE_RESPONSE                                from the supervisor

@@ -308,7 +308,7 @@ void upload_fini(struct request *);       /* removes a stage that was not commit
 void uploads_expire(struct router *);
 void on_data(void *, struct envelope *);
 void on_staged(void *, struct envelope *);
-void on_stage_room(void *, struct envelope *);
+void on_stage_credit(void *, struct envelope *);
 
 /* validate.c */
 /*
@@ -385,7 +385,7 @@ void on_verify(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_read_response(void *, struct envelope *);
-void on_counted(void *, struct envelope *);
+void on_admin_response(void *, struct envelope *);
 void on_page_response(void *, struct envelope *);
 
 #endif

@@ -2,7 +2,7 @@
  * uploads - bodies that arrive in many pieces, or build on an existing file.
  *
  *     client ──WRITE DATA──▶ router ──STAGE DATA──▶ the journal
- *            ◀──────GO──────        ◀──STAGE_ROOM──
+ *            ◀──────GO──────        ◀──STAGE_CREDIT──
  *
  * The router forwards each piece at once, unless the upload builds on a file. Then the router keeps
  * the pieces until the path is locked and the journal has copied the bytes before them. The client
@@ -187,9 +187,9 @@ on_data(void *arg, struct envelope *envelope)
 }
 
 void
-on_stage_room(void *arg, struct envelope *envelope)
+on_stage_credit(void *arg, struct envelope *envelope)
 {
-    const struct message_stage_room *m = &envelope_message(envelope)->stage_room;
+    const struct message_stage_credit *m = &envelope_message(envelope)->stage_credit;
     struct request *r = request_find(arg, m->request);
 
     if (!r)

@@ -27,7 +27,7 @@
 #include <unistd.h>
 
 enum {
-    TURN_MESSAGES = 512, /* received before settled() is called */
+    TURN_MESSAGES = 512, /* received before after_batch() is called */
     /*
      * Bytes of a frame. libzmq allocates a frame as soon as a peer announces it, and disconnects a
      * peer that announces more. A body that is slightly too long still arrives, and gets an error
@@ -264,8 +264,8 @@ drain(struct host *host, struct ear *ear)
 static void
 settle(struct host *host, int heard)
 {
-    if (heard > 0 && host->kind->settled)
-        host->kind->settled(host->self);
+    if (heard > 0 && host->kind->after_batch)
+        host->kind->after_batch(host->self);
 }
 
 static void

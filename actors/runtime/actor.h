@@ -6,7 +6,7 @@
  *
  *        mailbox ──▶ on_x(self, message)  ─┐
  *     many at once   on_y(self, message)   ├─▶ outbox ──▶ other mailboxes
- *        then once   settled(self)        ─┘
+ *        then once   after_batch(self)        ─┘
  *         or late    woken(self)
  *
  * Every actor runs on the same loop. A struct actor_kind defines the differences: how to open and
@@ -14,7 +14,7 @@
  * lists every message that the actor accepts.
  *
  * A handler only changes the actor's state and posts messages. A handler never waits and never uses
- * a socket. The loop drains the mailbox (up to a limit), then calls settled() once. Use settled()
+ * a socket. The loop drains the mailbox (up to a limit), then calls after_batch() once. Use after_batch()
  * for work that serves many messages, such as one fsync.
  *
  * One batch is a turn. Each actor has its own thread.
@@ -39,9 +39,9 @@ struct actor_kind {
     size_t size;      /* of the state, zeroed before open */
     enum outcome (*open)(void *self, struct host *, const void *args, struct report *);
     void (*close)(void *self);
-    void (*settled)(void *self); /* optional: called after each batch */
-    void (*woken)(void *self);   /* optional: called at the time of host_wake_at() */
-    bool (*is_busy)(void *self); /* optional: true delays close by up to a second */
+    void (*after_batch)(void *self); /* optional: called after each batch */
+    void (*woken)(void *self);       /* optional: called at the time of host_wake_at() */
+    bool (*is_busy)(void *self);     /* optional: true delays close by up to a second */
     const struct handler *handlers;
     size_t handler_count;
 };
@@ -62,7 +62,7 @@ enum reply host_reply(struct host *, struct view peer, const struct message *,
 /* Call woken() at this clock_ms() at the latest. The loop keeps only the earliest time. */
 void host_wake_at(struct host *, uint64_t ms);
 
-/* The loop serves this pool, and calls settled() after a job has continued. */
+/* The loop serves this pool, and calls after_batch() after a job has continued. */
 struct pool *host_pool(struct host *);
 
 /* True after the owner's request to stop. The actor may then drop its remaining messages. */

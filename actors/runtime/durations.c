@@ -35,12 +35,12 @@ durations_add(struct durations *self, uint64_t took_ns)
 }
 
 void
-counter_pack(struct bytes *into, const char *name, const char *subject, const char *outcome,
+counter_pack(struct bytes *into, const char *name, const char *subject, const char *label,
     uint64_t value)
 {
     const struct message counter = {
         .tag = COUNTER,
-        .counter = { view_of(name), view_of(subject), view_of(outcome), value },
+        .counter = { view_of(name), view_of(subject), view_of(label), value },
     };
     char packed[128];
 

@@ -23,7 +23,7 @@ void durations_pack(const struct durations *, const char *name, const char *subj
     struct bytes *into);
 
 /* Appends one packed COUNTER. */
-void counter_pack(struct bytes *into, const char *name, const char *subject, const char *outcome,
+void counter_pack(struct bytes *into, const char *name, const char *subject, const char *label,
     uint64_t value);
 
 #endif

@@ -102,7 +102,8 @@ take_turns(struct scanner *self, struct fiber *fiber)
     if (self->seen.length >= REPORT_BYTES || now_ms >= self->reported_ms + REPORT_EVERY_MS)
         send_report(self, fiber, false);
     if (now_ms >= self->turn_ms + TURN_MS) {
-        const uint64_t rest_ms = self->order.gently ? GENTLE_RESTS * (now_ms - self->turn_ms) : 0;
+        const uint64_t rest_ms =
+            self->order.throttled ? GENTLE_RESTS * (now_ms - self->turn_ms) : 0;
 
         self->turn_ms = now_ms + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
     } else if (now_ms >= self->turn_ms) {

@@ -406,7 +406,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
 }
 
 static void
-verifier_settled(void *arg)
+verifier_after_batch(void *arg)
 {
     struct verifier *self = arg;
 
@@ -460,6 +460,6 @@ const struct actor_kind verifier_actor = {
     .size = sizeof(struct verifier),
     .open = verifier_open,
     .close = verifier_close,
-    .settled = verifier_settled,
+    .after_batch = verifier_after_batch,
     HANDLERS(handlers),
 };

@@ -39,7 +39,7 @@ struct hub *hub_open(const struct hub_args *, struct report *);
  * Set the order of the backups in ov.conf.  If two backups have the same key, the first backup gets
  * the key.  May be called while the hub runs.
  */
-void hub_know(struct hub *, const char *const *backups, size_t count);
+void hub_set_order(struct hub *, const char *const *backups, size_t count);
 /* Close all proxies first. */
 void hub_close(struct hub **);
 

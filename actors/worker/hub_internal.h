@@ -96,7 +96,7 @@ void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
  * report has the reason of a refusal, or an empty text.
  */
 bool invitation_receive(struct hub *, const char *text, const char *address,
-    const struct message_hail *, struct report *);
+    const struct message_hello *, struct report *);
 
 /* hub_visit.c */
 void visits_begin(struct hub *, const struct session *, const char *address, struct view program);

@@ -1,7 +1,7 @@
 /*
  * Invitations (conf/invitation.h): the holder of the line exchanges it for a key of its own.
  *
- *     HAIL backup, program = the new public key  ──▶     encrypted with the invitation's key
+ *     HELLO backup, program = the new public key  ──▶     encrypted with the invitation's key
  *                                                ◀──     ADMIT without a session; or a reason
  *
  * The invitation is removed before the key is written, so no crash allows a second use.
@@ -49,7 +49,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 
 bool
 invitation_receive(struct hub *self, const char *text, const char *address,
-    const struct message_hail *m, struct report *report)
+    const struct message_hello *m, struct report *report)
 {
     const struct roster_key *invitation;
     char *key;

@@ -19,7 +19,7 @@ forget_order(struct hub *self)
 }
 
 void
-hub_know(struct hub *self, const char *const *backups, size_t count)
+hub_set_order(struct hub *self, const char *const *backups, size_t count)
 {
     pthread_mutex_lock(&self->order_mutex);
     forget_order(self);

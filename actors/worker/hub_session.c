@@ -119,10 +119,10 @@ log_joined(const struct session *session, const struct parcel *parcel, struct vi
 }
 
 static void
-answer_hail(struct hub *self, const struct parcel *parcel, const struct session *session,
+answer_hello(struct hub *self, const struct parcel *parcel, const struct session *session,
     const char *reason)
 {
-    link_hail(zsock_resolve(self->workers), &parcel->peer,
+    link_send_control(zsock_resolve(self->workers), &parcel->peer,
         &(struct message){
             .tag = ADMIT,
             .admit = { .protocol = LINK_PROTOCOL,
@@ -144,7 +144,7 @@ draw(void)
 }
 
 static void
-session_new(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
+session_new(struct hub *self, const struct parcel *parcel, const struct message_hello *m)
 {
     struct session *session = memory_new(sizeof *session);
 
@@ -157,10 +157,10 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
     visits_begin(self, session, address_of(parcel), m->program);
-    answer_hail(self, parcel, session, "");
+    answer_hello(self, parcel, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
-        &(struct message){ .tag = RETURNED,
-            .returned = { view_of(session->backup), view_of(address_of(parcel)) } },
+        &(struct message){ .tag = WORKER_CONNECTED,
+            .worker_connected = { view_of(session->backup), view_of(address_of(parcel)) } },
         NULL);
 }
 
@@ -193,7 +193,7 @@ refuse_version(struct hub *self, const struct parcel *parcel, const char *backup
         "same version of knarr on both machines",
         protocol, LINK_PROTOCOL);
     LOG(WARN, "worker_refused", "backup=%s reason=%s", log_quote(backup), log_quote(reason));
-    answer_hail(self, parcel, NULL, reason);
+    answer_hello(self, parcel, NULL, reason);
 }
 
 /* A connection has at most one session; else a single peer could open any number of sessions. */
@@ -212,12 +212,12 @@ has_session(const struct hub *self, const struct parcel *parcel)
 
 /*
  * A new session ends the older session of the backup.  But a session that still answers keeps the
- * backup.  Else two workers would evict each other for ever, and a delayed HAIL from a closed
+ * backup.  Else two workers would evict each other for ever, and a delayed HELLO from a closed
  * connection would evict its own worker.
  */
 static void
 admit(struct hub *self, const struct parcel *parcel, struct session *older,
-    const struct message_hail *m)
+    const struct message_hello *m)
 {
     const bool is_same = older && older->instance == m->instance;
 
@@ -226,7 +226,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     if (older && is_there(self, older)) {
         if (!is_same)
             log_rival(older, parcel);
-        answer_hail(self, parcel, NULL,
+        answer_hello(self, parcel, NULL,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
     }
@@ -237,7 +237,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
 }
 
 static void
-on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
+on_hello(struct hub *self, const struct parcel *parcel, const struct message_hello *m)
 {
     char *backup = view_dup(m->backup);
     char why[REASON_BYTES];
@@ -245,7 +245,7 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     struct report report;
 
     if (!is_allowed && invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
-        answer_hail(self, parcel, NULL, report.text);
+        answer_hello(self, parcel, NULL, report.text);
     else if (!is_allowed)
         LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
             log_quote(why), log_quote(address_of(parcel)));
@@ -272,7 +272,7 @@ session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
 }
 
 static void
-on_farewell(struct hub *self, const struct parcel *parcel, const struct message_farewell *m)
+on_end_session(struct hub *self, const struct parcel *parcel, const struct message_end_session *m)
 {
     struct session *session = session_of(self, parcel, m->session);
 
@@ -290,17 +290,18 @@ session_receive(struct hub *self, struct parcel *parcel)
 
     if (!parcel->session) {
         envelope = parcel_open(parcel);
-        if (envelope && envelope_message(envelope)->tag == HAIL)
-            on_hail(self, parcel, &envelope_message(envelope)->hail);
-        else if (envelope && envelope_message(envelope)->tag == FAREWELL)
-            on_farewell(self, parcel, &envelope_message(envelope)->farewell);
+        if (envelope && envelope_message(envelope)->tag == HELLO)
+            on_hello(self, parcel, &envelope_message(envelope)->hello);
+        else if (envelope && envelope_message(envelope)->tag == END_SESSION)
+            on_end_session(self, parcel, &envelope_message(envelope)->end_session);
         envelope_close(&envelope);
         return;
     }
     if (!session) {
         if (self->strays++ < STRAYS_MAX)
-            link_hail(zsock_resolve(self->workers), &parcel->peer,
-                &(struct message){ .tag = ASTRAY, .astray = { parcel->session } });
+            link_send_control(zsock_resolve(self->workers), &parcel->peer,
+                &(struct message){ .tag = UNKNOWN_SESSION,
+                    .unknown_session = { parcel->session } });
         return;
     }
     session->heard_ms = clock_ms();
@@ -353,8 +354,9 @@ void
 sessions_free(struct hub *self)
 {
     while (self->sessions) { /* the workers close their places at once */
-        link_hail(zsock_resolve(self->workers), &self->sessions->peer,
-            &(struct message){ .tag = ASTRAY, .astray = { self->sessions->link.session } });
+        link_send_control(zsock_resolve(self->workers), &self->sessions->peer,
+            &(struct message){ .tag = UNKNOWN_SESSION,
+                .unknown_session = { self->sessions->link.session } });
         session_free(self, self->sessions);
     }
     while (self->vacancies)

@@ -31,7 +31,7 @@ struct line {
     struct outlet actor, follower; /* the follower is the actor, or the journal of a standby */
     char *endpoints;               /* with commas, the next first; "": no server */
     unsigned attempts;             /* since the last session */
-    struct link link;              /* without a session until the server answers the HAIL */
+    struct link link;              /* without a session until the server answers the HELLO */
     uint64_t heard_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t beat_ms, dial_ms;
     uint64_t complain_ms; /* earliest time to log the next refusal */
@@ -100,12 +100,12 @@ note_heard(struct line *self)
 }
 
 static void
-hail(struct line *self)
+send_hello(struct line *self)
 {
-    link_hail(zsock_resolve(self->server), NULL,
+    link_send_control(zsock_resolve(self->server), NULL,
         &(struct message){
-            .tag = HAIL,
-            .hail = { .protocol = LINK_PROTOCOL,
+            .tag = HELLO,
+            .hello = { .protocol = LINK_PROTOCOL,
                 .program = view_of("knarr-worker " KNARR_VERSION),
                 .backup = view_of(self->args->backup),
                 .instance = self->instance,
@@ -146,7 +146,7 @@ dial(struct line *self)
     }
     self->heard_ms = clock_boot_ms();
     if (zsock_connect(self->server, "%.*s", (int) first_length(self), self->endpoints) == 0)
-        hail(self);
+        send_hello(self);
     else
         hang_up(self);
 }
@@ -170,7 +170,7 @@ on_admit(struct line *self, const struct message_admit *m)
         self->args->backup);
 }
 
-/* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
+/* UNKNOWN_SESSION: libzmq has connected again, or the server has ended the session, perhaps long ago. */
 static void
 on_control(struct line *self, struct parcel *parcel)
 {
@@ -180,9 +180,10 @@ on_control(struct line *self, struct parcel *parcel)
 
     if (message && message->tag == ADMIT && !session && note_heard(self)) {
         on_admit(self, &message->admit);
-    } else if (message && message->tag == ASTRAY && session && message->astray.session == session) {
+    } else if (message && message->tag == UNKNOWN_SESSION && session &&
+        message->unknown_session.session == session) {
         forget_session(self);
-        hail(self);
+        send_hello(self);
     }
     envelope_close(&envelope);
 }
@@ -305,12 +306,12 @@ send_more(struct line *self)
 }
 
 static void
-send_farewell(struct line *self)
+send_end_session(struct line *self)
 {
     if (!self->link.session)
         return;
-    link_hail(zsock_resolve(self->server), NULL,
-        &(struct message){ .tag = FAREWELL, .farewell = { .session = self->link.session } });
+    link_send_control(zsock_resolve(self->server), NULL,
+        &(struct message){ .tag = END_SESSION, .end_session = { .session = self->link.session } });
     zsock_set_linger(self->server, LINGER_MS);
 }
 
@@ -360,7 +361,7 @@ worker_run(const struct worker_args *args, struct report *report)
     run(&self);
     actor_stop(&actor);
     pass_answers(&self);
-    send_farewell(&self);
+    send_end_session(&self);
     link_end(&self.link);
     zsock_destroy(&self.server);
     outlet_close(&self.actor);

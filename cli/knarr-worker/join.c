@@ -168,9 +168,9 @@ dial(struct enrolment *self, const char *public_key)
     if (zsock_connect(self->server, "tcp://%s", invitation->address) != 0)
         self->attempts = ATTEMPTS_MAX;
     else
-        link_hail(zsock_resolve(self->server), NULL,
-            &(struct message){ .tag = HAIL,
-                .hail = { .protocol = LINK_PROTOCOL,
+        link_send_control(zsock_resolve(self->server), NULL,
+            &(struct message){ .tag = HELLO,
+                .hello = { .protocol = LINK_PROTOCOL,
                     .program = view_of(public_key),
                     .backup = view_of(invitation->backup) } });
 }

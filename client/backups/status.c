@@ -149,7 +149,7 @@ on_counter(void *context, const struct message *message, struct texts *texts)
         return READ_GARBLED;
     counter.name = texts_add(texts, message->counter.name);
     counter.subject = texts_add(texts, message->counter.subject);
-    counter.outcome = texts_add(texts, message->counter.outcome);
+    counter.label = texts_add(texts, message->counter.label);
     counter.value = message->counter.value;
     return read_on_if(counting->found(counting->context, &counter));
 }

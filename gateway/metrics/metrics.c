@@ -144,15 +144,15 @@ print_counters(struct bytes *out, const struct counters *counters)
         for (size_t i = 0; i < counters->count; i++) {
             const struct knarr_counter *counter = &counters->at[i];
             const double value = (double) counter->value * counted[n].unit;
-            const char *second = *counter->outcome ? outcome : NULL; /* a NULL ends the labels */
+            const char *second = *counter->label ? outcome : NULL; /* a NULL ends the labels */
 
             if (strcmp(counter->name, counted[n].counter) != 0)
                 continue;
             if (counted[n].label)
                 exposition_sample(out, name, value, counted[n].label, counter->subject, second,
-                    counter->outcome, NULL);
+                    counter->label, NULL);
             else
-                exposition_sample(out, name, value, second, counter->outcome, NULL);
+                exposition_sample(out, name, value, second, counter->label, NULL);
         }
     }
 }

@@ -87,7 +87,7 @@ on_counter(void *context, const struct knarr_counter *counter)
 
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct knarr_counter){ copy_text(counter->name),
-        copy_text(counter->subject), copy_text(counter->outcome), counter->value };
+        copy_text(counter->subject), copy_text(counter->label), counter->value };
     return true;
 }
 
@@ -97,7 +97,7 @@ counters_fini(struct counters *self)
     for (size_t i = 0; i < self->count; i++) {
         free((char *) self->at[i].name);
         free((char *) self->at[i].subject);
-        free((char *) self->at[i].outcome);
+        free((char *) self->at[i].label);
     }
     free(self->at);
 }

@@ -102,7 +102,7 @@ static const struct actor_kind subject_kind = {
     .size = sizeof(struct subject),
     .open = subject_open,
     .close = subject_close,
-    .settled = on_settled,
+    .after_batch = on_settled,
     .woken = on_woken,
     HANDLERS(handlers),
 };

@@ -74,7 +74,7 @@ say(struct end *from)
 
     snprintf(text, sizeof text, "%llu", (unsigned long long) from->link.sent + 1);
     body_copy(&body, view_of(text));
-    link_send(&from->link, from->socket, NULL, &(struct message){ .tag = FAREWELL }, &body);
+    link_send(&from->link, from->socket, NULL, &(struct message){ .tag = END_SESSION }, &body);
     body_clear(&body);
 }
 
@@ -94,7 +94,7 @@ hear(struct end *at)
 
         snprintf(text, sizeof text, "%llu", (unsigned long long) at->next++);
         check(view_is(body_view(&parcel.body), text));
-        check(message_next(&header, &message) && message.tag == FAREWELL);
+        check(message_next(&header, &message) && message.tag == END_SESSION);
     }
     parcel_clear(&parcel);
     return true;

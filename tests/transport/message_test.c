@@ -257,7 +257,7 @@ only_a_greeting_between_versions_may_have_fields_more(void)
         packed[0]++;
         packed[length] = 1;
         check(is_message(packed, length + 1) ==
-            (tag == GREET || tag == HAIL || tag == ADMIT || tag == SEGMENT));
+            (tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT));
     }
 }
 

@@ -134,7 +134,7 @@ void feed_post(struct journal *, unsigned backup, struct message,
 /* The index of the sender of a message. False: an earlier ASSIGN, or a removed backup. */
 bool feed_find(const struct journal *, uint64_t serial, uint64_t session, unsigned *backup);
 void on_follow(void *, struct envelope *);
-void on_returned(void *, struct envelope *);
+void on_worker_connected(void *, struct envelope *);
 
 /* offers.c */
 struct offer *feed_offer_at(const struct feed *, uint64_t position); /* or NULL */

@@ -393,7 +393,8 @@ struct knowns {
 static void
 add_known(struct knowns *knowns, enum known_kind kind, struct view name, const char *place)
 {
-    message_append(&(struct message){ .tag = KNOWN, .known = { kind, name, view_of(place) } },
+    message_append(
+        &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
         &knowns->packed);
 }
 
@@ -499,7 +500,7 @@ feed_assign(struct journal *self, unsigned b)
             .assign = { .session = feed->assignment,
                 .name = view_of(backup->name),
                 .receives = backup->receives,
-                .careless = self->primary.args.skips_syncs,
+                .skips_syncs = self->primary.args.skips_syncs,
                 .guard = bytes_view(&guard),
                 .mixed = self->conf->keys && self->conf->allows_plain,
                 .marker = { marker,
@@ -511,9 +512,9 @@ feed_assign(struct journal *self, unsigned b)
 }
 
 void
-on_returned(void *arg, struct envelope *envelope)
+on_worker_connected(void *arg, struct envelope *envelope)
 {
-    const struct message_returned *m = &envelope_message(envelope)->returned;
+    const struct message_worker_connected *m = &envelope_message(envelope)->worker_connected;
     struct journal *self = arg;
 
     for (unsigned b = 0; b < self->backup_count; b++) {

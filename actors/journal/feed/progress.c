@@ -205,7 +205,7 @@ take_whole_point(struct journal *self, unsigned b, const struct message_progress
     standing->whole_seq = m->whole_seq;
     if (m->whole_ns > 0 || standing->older_files > 0)
         finding_clear(self, 1 + b, "/");
-    else if (m->lacks_room && !self->backups[b].is_fresh)
+    else if (m->was_full && !self->backups[b].is_fresh)
         finding_note(self, 1 + b, "/", FINDING_NOT_WHOLE, 0);
     feed->session.has_newer = m->has_newer;
 }

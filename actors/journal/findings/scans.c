@@ -133,7 +133,7 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .ticket = (self->epoch << 32) + ++self->scans,
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
-            .gently = purpose == SCHEDULED_SCAN,
+            .throttled = purpose == SCHEDULED_SCAN,
             .rewrites = purpose == TAKEOVER_SCAN };
     strcpy(scan->after, after);
     send_order(self, place);

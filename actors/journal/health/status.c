@@ -90,7 +90,8 @@ on_retry_paths(void *arg, struct envelope *envelope)
     }
     free(path);
     host_post(self->host, "router",
-        &(struct message){ .tag = COUNTED, .counted = { .request = m->request, .count = count } },
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = m->request, .count = count } },
         NULL);
 }
 
@@ -104,8 +105,8 @@ on_prune_files(void *arg, struct envelope *envelope)
     const enum outcome outcome = extras_prune(self, m->place, &count, &report);
 
     host_post(self->host, "router",
-        &(struct message){ .tag = COUNTED,
-            .counted = { .request = m->request,
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = m->request,
                 .outcome = outcome,
                 .cause = report.cause,
                 .reason = view_of(report.text),

@@ -49,7 +49,8 @@ send_room(const struct staging *self, uint64_t bytes)
 {
     if (goes_on(self))
         host_post(self->journal->host, "router",
-            &(struct message){ .tag = STAGE_ROOM, .stage_room = { self->asked.request, bytes } },
+            &(struct message){ .tag = STAGE_CREDIT,
+                .stage_credit = { self->asked.request, bytes } },
             NULL);
 }
 

@@ -108,8 +108,8 @@ send_answer(struct journal *self, uint64_t request)
             path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
     host_post(self->host, "router",
         &(struct message){
-            .tag = COUNTED,
-            .counted = { .request = request,
+            .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = request,
                 .outcome = is_partial ? REFUSED : DONE,
                 .cause = report.cause,
                 .reason = view_of(report.text),

@@ -402,7 +402,7 @@ send_located(struct journal *self, const struct message_locate *m)
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
-    if (m->mends || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
+    if (m->repairs || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
         journal_repair_primary(self, path); /* makes the finding, and leaves an edit alone */
     body_init(&paths);
     if (count > 0 && fingerprint_is_known(&wanted))

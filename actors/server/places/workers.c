@@ -17,7 +17,7 @@ set_order(struct hub *hub, const struct conf *conf)
 
     for (size_t i = 0; i < conf->backup_count; i++)
         names[i] = conf->backups[i].name;
-    hub_know(hub, names, conf->backup_count);
+    hub_set_order(hub, names, conf->backup_count);
 }
 
 bool

@@ -116,7 +116,8 @@ start(void)
         &report);
     to_backup = zsock_new_push(">inproc://knarr/backup/0");
     check(backup && to_backup);
-    message_append(&(struct message){ .tag = KNOWN, .known.name = view_of("b1") }, &known);
+    message_append(&(struct message){ .tag = PLACE_FACT, .place_fact.name = view_of("b1") },
+        &known);
     send_to_backup((struct message){ .tag = ASSIGN,
                        .assign = { .session = 1,
                            .name = view_of("b1"),

@@ -484,8 +484,9 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
     check(page_response().held == 1);
     journal_send((struct message){ .tag = PRUNE_FILES,
         .prune_files = { .request = 1, .place = view_of("b1") } });
-    check(journal_receive(to_router)->tag == COUNTED &&
-        envelope_message(journal_heard)->counted.outcome == DONE && page_response().held == 0);
+    check(journal_receive(to_router)->tag == ADMIN_RESPONSE &&
+        envelope_message(journal_heard)->admin_response.outcome == DONE &&
+        page_response().held == 0);
     journal_end();
 }
 

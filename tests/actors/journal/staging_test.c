@@ -190,7 +190,7 @@ what_is_before_new_bytes_is_copied_in_steps(void)
         check(applied(attempt)->outcome == DONE && router_hears_nothing());
     }
     order("");
-    check(router_hears()->tag == STAGE_ROOM && envelope_message(heard)->stage_room.bytes == 0);
+    check(router_hears()->tag == STAGE_CREDIT && envelope_message(heard)->stage_credit.bytes == 0);
     stage_data("x");
     check(router_hears()->tag == STAGED && envelope_message(heard)->staged.outcome == DONE);
     check(envelope_message(heard)->staged.size == 100 * SLICE + 1);
@@ -237,7 +237,7 @@ a_failed_flush_ends_the_server(void)
     order("flush fail retry io\n");
     stage("", 0, 3);
     stage_data("new");
-    while (router_hears()->tag == STAGE_ROOM)
+    while (router_hears()->tag == STAGE_CREDIT)
         ;
     check(
         envelope_message(heard)->tag == STAGED && envelope_message(heard)->staged.outcome == RETRY);

@@ -68,7 +68,7 @@ what_is_asked_too_late_is_told_as_unheard(void)
     end_upload(client, 7);
     check(client_answer(client)->id == 7);
     message = client_receive(client);
-    check(message->tag == LEAVING && message->leaving.heard == 7);
+    check(message->tag == LEAVING && message->leaving.last_id == 7);
     server_end();
 }
 

@@ -49,35 +49,35 @@ end(void)
 }
 
 static void
-hail_as(const char *from, struct message_hail fields)
+hello_as(const char *from, struct message_hello fields)
 {
-    const struct message hail = { .tag = HAIL, .hail = fields };
+    const struct message hello = { .tag = HELLO, .hello = fields };
     struct parcel parcel = { .has_header = true, .connection = -1 };
     char packed[256];
 
     body_copy(&parcel.peer, view_of(from));
-    body_copy(&parcel.header, (struct view){ packed, message_pack(&hail, packed, sizeof packed) });
+    body_copy(&parcel.header, (struct view){ packed, message_pack(&hello, packed, sizeof packed) });
     body_init(&parcel.body);
     session_receive(&hub, &parcel);
     parcel_clear(&parcel);
 }
 
 static void
-hail(const char *from, uint64_t instance)
+hello(const char *from, uint64_t instance)
 {
-    hail_as(from,
-        (struct message_hail){ .protocol = LINK_PROTOCOL,
+    hello_as(from,
+        (struct message_hello){ .protocol = LINK_PROTOCOL,
             .backup = view_of("copy"),
             .instance = instance });
 }
 
-/* The worker has long abandoned the connection of this HAIL, and its request for a new session. */
+/* The worker has long abandoned the connection of this HELLO, and its request for a new session. */
 static void
-a_hail_that_comes_late_ends_no_session(void)
+a_hello_that_comes_late_ends_no_session(void)
 {
     begin();
     add_worker(1);
-    hail("elsewhere", 1);
+    hello("elsewhere", 1);
     check(hub.sessions && hub.sessions->link.session == 1 && !hub.sessions->next);
     end();
 }
@@ -85,15 +85,15 @@ a_hail_that_comes_late_ends_no_session(void)
 static void
 a_connection_has_one_session(void)
 {
-    struct message_hail other = { .protocol = LINK_PROTOCOL,
+    struct message_hello other = { .protocol = LINK_PROTOCOL,
         .backup = view_of("other"),
         .instance = 2 };
 
     begin();
     add_worker(1);
-    hail_as("somewhere", other);
+    hello_as("somewhere", other);
     check(!hub.sessions->next);
-    hail_as("elsewhere", other);
+    hello_as("elsewhere", other);
     check(hub.sessions->next && !hub.sessions->next->next);
     end();
 }
@@ -103,10 +103,10 @@ a_second_worker_gets_the_backup_only_if_the_first_is_silent(void)
 {
     begin();
     add_worker(1);
-    hail("elsewhere", 2);
+    hello("elsewhere", 2);
     check(hub.sessions->instance == 1 && hub.sessions->has_rival && !hub.sessions->next);
     hub.sessions->heard_ms -= 3000;
-    hail("elsewhere", 2);
+    hello("elsewhere", 2);
     check(hub.sessions->instance == 2 && !hub.sessions->next);
     end();
 }
@@ -115,8 +115,8 @@ static void
 a_worker_of_another_version_gets_no_session(void)
 {
     begin();
-    hail_as("somewhere",
-        (struct message_hail){ .protocol = LINK_PROTOCOL - 1, .backup = view_of("copy") });
+    hello_as("somewhere",
+        (struct message_hello){ .protocol = LINK_PROTOCOL - 1, .backup = view_of("copy") });
     check(!hub.sessions);
     end();
 }
@@ -127,7 +127,7 @@ a_new_connection_gets_a_new_session(void)
     begin();
     add_worker(1);
     hub.sessions->heard_ms -= 3000;
-    hail("elsewhere", 1);
+    hello("elsewhere", 1);
     check(hub.sessions && hub.sessions->link.session != 1 && !hub.sessions->next);
     end();
 }
@@ -138,7 +138,7 @@ static const struct test tests[] = {
     { "a second worker gets the backup only if the first is silent",
         a_second_worker_gets_the_backup_only_if_the_first_is_silent },
     { "a worker of another version gets no session", a_worker_of_another_version_gets_no_session },
-    { "a hail that comes late ends no session", a_hail_that_comes_late_ends_no_session },
+    { "a hello that comes late ends no session", a_hello_that_comes_late_ends_no_session },
 };
 
 TEST_MAIN(tests)

@@ -197,8 +197,8 @@ static void
 finish(struct host *host)
 {
     for (int i = 0; i < LAST_TURNS && drain(host, host->mailbox, UINT64_MAX) > 0; i++)
-        if (host->kind->settled)
-            host->kind->settled(host->self);
+        if (host->kind->after_batch)
+            host->kind->after_batch(host->self);
     host->kind->close(host->self);
     pool_free(&host->pool);
     if (host->clients) {
@@ -241,8 +241,8 @@ work(struct host *host)
             host->kind->woken(host->self);
         heard++;
     }
-    if (heard > 0 && host->kind->settled)
-        host->kind->settled(host->self);
+    if (heard > 0 && host->kind->after_batch)
+        host->kind->after_batch(host->self);
     if (heard == 1 && was_woken)
         spin_check(host);
 }

@@ -9,7 +9,7 @@
  * program. While the supervisor waits, the actors take turns:
  *
  *     supervisor ──inbox_wait──▶ pick a random actor with mail or a due timer
- *          ▲                               │ some messages, settled(), woken()
+ *          ▲                               │ some messages, after_batch(), woken()
  *          └──── mail, a signal, a time ◀──┴─ no actor is ready: time advances
  *
  * As with real mailboxes, messages from one actor to another arrive whole and in order. Messages of

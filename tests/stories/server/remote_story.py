@@ -281,7 +281,7 @@ def garbage(site):
     Worker(site)
     site.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    greeting = ["HAIL", LINK_PROTOCOL, "intruder", "far", 5, 1000]
+    greeting = ["HELLO", LINK_PROTOCOL, "intruder", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(site)
     before = memory_of(server)
@@ -290,7 +290,7 @@ def garbage(site):
             socket.linger = 1000  # so that all is sent
             socket.connect("ipc://" + site.path("data/.knarr/workers.sock"))
             for _ in range(250):
-                message = [chance.choice([greeting[0], "FAREWELL", "PROGRESS", "ASSIGN", "COMMIT"]),
+                message = [chance.choice([greeting[0], "END_SESSION", "PROGRESS", "ASSIGN", "COMMIT"]),
                            *(chance.choice([value, chance.choice(number), "x" * 300]) for value in greeting[1:])]
                 head = struct.pack("<4Q", *(chance.choice(number) for _ in range(4)))
                 socket.send_multipart(chance.choice([
@@ -382,7 +382,7 @@ def of_another_version(site):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
             socket.connect("ipc://" + site.path("data/.knarr/workers.sock"))
-            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
+            socket.send_multipart([bytes(32), msgpack.packb(["HELLO", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
         same(answer, ["ADMIT", LINK_PROTOCOL, 0, 2])
         has(reason, "the worker speaks protocol %d, and the server speaks protocol %d" % (version, LINK_PROTOCOL),
@@ -421,10 +421,10 @@ class Server:
         self.socket.close()
 
     def await_greeting(self):
-        """The sender of the next HAIL."""
+        """The sender of the next HELLO."""
         while self.socket.poll(TIMEOUT_SECONDS * 1000):
             peer, head, *header = self.socket.recv_multipart()
-            if header and msgpack.unpackb(header[0])[0] == "HAIL":
+            if header and msgpack.unpackb(header[0])[0] == "HELLO":
                 return peer
         raise AssertionError("the worker says nothing")
 
