@@ -182,8 +182,8 @@ enum knarr_outcome
 knarr_prune_versions(struct knarr *self, const char *backup, uint64_t before_ns, bool is_dry,
     struct knarr_result *result)
 {
-    struct message message = { .tag = PRUNE,
-        .prune = { .backup = view_of(backup),
+    struct message message = { .tag = PRUNE_VERSIONS,
+        .prune_versions = { .backup = view_of(backup),
             .before_ns = before_ns > 0 ? before_ns : 1,
             .is_dry = is_dry } };
 

@@ -88,6 +88,8 @@ struct knarr_result {
     uint64_t stale_ms;
     uint64_t version;  /* of a read: identifies the content for the next knarr_get */
     uint64_t mtime_ns; /* of a read: the modification time of the file */
+    uint64_t count;    /* of an operator's request: see the function */
+    bool is_busy;      /* the work goes on */
 };
 
 struct knarr_write_options { /* options of a change; NULL: all defaults */
@@ -322,9 +324,9 @@ struct knarr_finding {
 enum knarr_outcome knarr_findings(struct knarr *, const char *place,
     bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *);
-/* Remove the held files from the backup. result->acked is the number of files. */
+/* Remove the held files from the backup. result->count is the number of files. */
 enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
-/* Remove the versions that ended up to a time, unless `is_dry`. result->acked is their size. */
+/* Remove the versions that ended up to a time, unless `is_dry`. result->count is their size. */
 enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, uint64_t before_ns,
     bool is_dry, struct knarr_result *);
 
@@ -413,13 +415,13 @@ enum knarr_outcome knarr_accept(struct knarr *, const char *backup, bool forced,
 
 /*
  * Move existing files to the places that the current policies name. Without `begin`, only report
- * the progress. result->required is 1 during the work. result->acked is the number of misplaced
+ * the progress. result->is_busy is 1 during the work. result->count is the number of misplaced
  * files. KNARR_REFUSED with permission_denied: the work has ended, but some directories could not
  * be listed.
  */
 enum knarr_outcome knarr_arrange(struct knarr *, bool begin, struct knarr_result *);
 
-/* Retry failed paths now. result->acked is the number of paths. */
+/* Retry failed paths now. result->count is the number of paths. */
 enum knarr_outcome knarr_sync_retry(struct knarr *, const char *uri, struct knarr_result *);
 /*
  * Wait until backups have a change. seq 0: the latest change of `uri`; uri NULL: all changes so

@@ -88,6 +88,8 @@ result_answer(struct knarr_result *result, struct knarr *knarr, struct envelope 
     result->size = answer->size;
     result->required = answer->required;
     result->acked = answer->acked;
+    result->count = answer->count;
+    result->is_busy = answer->is_busy;
     if (!add_copies(result, body_view(envelope_body(envelope))))
         return session_garbled(knarr, "what it says about the backups has no known form", report);
     return DONE;

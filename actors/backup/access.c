@@ -16,7 +16,7 @@ enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_M
 struct access {
     struct access *prev, *next;
     struct envelope *envelope;
-    char *path, *after;
+    char *path, *to, *after;
     bool is_running;
     uint64_t session, round; /* the request waits for this round */
     struct message_accessed answer;
@@ -49,6 +49,7 @@ access_free(struct backup *self, struct access *access)
     bytes_free(&access->found);
     bytes_free(&access->body);
     free(access->path);
+    free(access->to);
     free(access->after);
     free(access);
 }
@@ -246,7 +247,7 @@ change(struct backup *self, struct access *access, const struct message_access *
     const struct view content = body_view(envelope_body(access->envelope));
     const struct change change = { .kind = (enum change_kind) m->kind,
         .path = access->path,
-        .to = m->after.length > 0 ? access->after : NULL,
+        .to = m->to.length > 0 ? access->to : NULL,
         .seq = ++self->number,
         .size = content.length,
         .mode = m->kind == MKDIR ? 0700 : 0600,
@@ -255,7 +256,7 @@ change(struct backup *self, struct access *access, const struct message_access *
     struct backend *backend;
     enum outcome outcome;
 
-    if (m->kind > RENAME || !may_change(m->path) || (m->kind == RENAME && !may_change(m->after)))
+    if (m->kind > RENAME || !may_change(m->path) || (m->kind == RENAME && !may_change(m->to)))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s: only rows change the files of a worker", args.name);
     args.is_trial = true;
@@ -307,7 +308,7 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 
     access->found.length = access->body.length = 0;
     access->pruned =
-        (struct old_versions){ m->offset, m->limit > 0, m->limit > 0 ? access->pruned.bytes : 0 };
+        (struct old_versions){ m->before_ns, m->removes, m->removes ? access->pruned.bytes : 0 };
     if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
         outcome = open_for_now(self, fiber, m, report);
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
@@ -344,6 +345,7 @@ on_access(void *arg, struct envelope *envelope)
         backup_fail(self, &report); /* `accept` must see the new disk */
     access->envelope = envelope_make(envelope_message(envelope), envelope_body(envelope));
     access->path = view_dup(m->path);
+    access->to = view_dup(m->to);
     access->after = view_dup(m->after);
     if (m->for_restore && view_begins(m->path, MANIFEST_DIRECTORY))
         self->manifest.read_until_ms = clock_ms() + BOOKMARK_MS;

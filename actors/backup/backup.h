@@ -111,7 +111,7 @@ enum access_kind {
     ACCESS_READ,
     ACCESS_LIST,
     ACCESS_SPACE,
-    ACCESS_PRUNE, /* measure the versions up to the time `offset`; with a `limit`, remove them */
+    ACCESS_PRUNE, /* measure the versions up to `before_ns`; with `removes`, remove them */
 };
 
 /* Advice for the places whose versions a server must not be able to destroy. */

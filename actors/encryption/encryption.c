@@ -33,7 +33,7 @@ send_encrypted(const struct encryption *self, struct message message, struct bod
         cipher_encrypt(self->keys, m->kind == RENAME ? to : path, body_view(take), &encrypted);
         body_clear(take);
         body_take(take, &encrypted);
-        m->kind |= BODY_IS_ENCRYPTED;
+        m->is_encrypted = true;
     }
     host_post(self->host, "journal", &message, take);
     free(path);

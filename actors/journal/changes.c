@@ -70,9 +70,9 @@ op_of(const struct message_commit *m, struct body *take_body)
     struct op *op = memory_new(sizeof *op);
 
     op->request = m->request;
-    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
-    op->is_tail = m->kind & IS_TAIL;
-    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
+    op->kind = (enum change_kind) m->kind;
+    op->is_tail = m->is_tail;
+    op->is_encrypted = m->is_encrypted;
     op->path = view_dup(m->path);
     op->to = dup_or_null(m->to);
     op->stage = dup_or_null(m->stage);

@@ -69,21 +69,6 @@ journal_answer(struct journal *self, uint64_t request, enum outcome outcome,
         NULL);
 }
 
-bool
-journal_find_receiver(struct journal *self, uint64_t request, struct view name, unsigned *backup)
-{
-    struct report report;
-
-    for (*backup = 0; *backup < self->backup_count; ++*backup)
-        if ((conf_receivers(self->conf) >> *backup & 1) &&
-            view_is(name, self->backups[*backup].name))
-            return true;
-    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-        "there is no backup '%.*s' that receives changes", VIEW(name));
-    journal_answer(self, request, REFUSED, &report);
-    return false;
-}
-
 uint64_t
 journal_done_seq(const struct journal *self)
 {

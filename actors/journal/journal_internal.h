@@ -224,8 +224,6 @@ void journal_repair_primary(struct journal *, const char *path);
 uint64_t journal_done_seq(const struct journal *);
 /* Answer a request that is no change. The report's text goes to the client, also after DONE. */
 void journal_answer(struct journal *, uint64_t request, enum outcome, const struct report *);
-/* Find a backup that receives changes. False: the request is refused and answered. */
-bool journal_find_receiver(struct journal *, uint64_t request, struct view name, unsigned *backup);
 
 /* limits.c */
 void limits_load(struct journal *, unsigned backup);

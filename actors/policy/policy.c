@@ -15,7 +15,7 @@ static uint64_t
 targets_of(const struct conf *conf, const struct message_commit *m)
 {
     char *path = view_dup(m->path), *to = view_dup(m->to);
-    const struct subject subject = { .kind = (enum change_kind)(m->kind & ~KIND_FLAGS),
+    const struct subject subject = { .kind = (enum change_kind) m->kind,
         .path = path,
         .to = to,
         .size = m->size,

@@ -45,7 +45,8 @@ change_commit(struct request *r, enum change_kind kind)
         .tag = COMMIT,
         .commit = {
             .request = r->number,
-            .kind = kind | (r->is_tail ? IS_TAIL : 0),
+            .kind = kind,
+            .is_tail = r->is_tail,
             .path = view_of(r->path),
             .to = view_of(r->to ? r->to : ""),
             .stage = view_of(r->is_staged ? r->stage : ""),

@@ -412,7 +412,7 @@ move_file(struct request *r, const struct entry *from)
     } else if (is_small(r, from->size)) {
         commit_rebuilt(r, RENAME, 0, from->size);
     } else {
-        upload_begin(r, r->path, UINT64_MAX, 0, false);
+        upload_link(r);
     }
 }
 

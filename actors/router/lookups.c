@@ -559,15 +559,17 @@ may_free_versions(struct request *r, const struct envelope *envelope, const char
 }
 
 /* The backup answers with ADMIN_RESPONSE. */
-static void
-prune_versions(struct request *r, const struct envelope *envelope)
+void
+on_prune_versions(void *arg, struct envelope *envelope)
 {
-    const struct message_prune *m = &envelope_message(envelope)->prune;
-    const struct conf_backend *backup = r->router->conf->backups;
+    const struct message_prune_versions *m = &envelope_message(envelope)->prune_versions;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+    const struct conf_backend *backup = self->conf->backups;
     char mailbox[MAILBOX_NAME_BYTES];
     struct report report;
 
-    if (!is_backup(r, m->backup))
+    if (!r || !is_backup(r, m->backup))
         return;
     while (!view_is(m->backup, backup->name))
         backup++;
@@ -578,8 +580,8 @@ prune_versions(struct request *r, const struct envelope *envelope)
             &(struct message){ .tag = ACCESS,
                 .access = { .ticket = r->number,
                     .kind = ACCESS_PRUNE,
-                    .offset = m->before_ns,
-                    .limit = !m->is_dry } },
+                    .before_ns = m->before_ns,
+                    .removes = !m->is_dry } },
             NULL);
         return;
     }
@@ -595,9 +597,7 @@ on_prune(void *arg, struct envelope *envelope)
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && m->before_ns > 0)
-        prune_versions(r, envelope);
-    else if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
+    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
                 .tag = PRUNE_FILES,
@@ -706,7 +706,7 @@ on_admin_response(void *arg, struct envelope *envelope)
                 .outcome = m->outcome,
                 .cause = m->cause,
                 .reason = m->reason,
-                .required = m->is_busy,
-                .acked = m->count } },
+                .is_busy = m->is_busy,
+                .count = m->count } },
         NULL);
 }

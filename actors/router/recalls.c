@@ -151,26 +151,24 @@ void
 on_recalled(void *arg, struct envelope *envelope)
 {
     const struct message_recalled *m = &envelope_message(envelope)->recalled;
-    const bool was_right = m->cause == CAUSE_ALREADY_EXISTS;
-    const enum outcome outcome = was_right ? DONE : m->outcome;
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
-    ((struct router *) arg)->has_recalled |= !was_right;
+    ((struct router *) arg)->has_recalled |= !m->was_right;
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     r->is_damaged = false;
-    r->was_recalled |= !was_right;
+    r->was_recalled |= !m->was_right;
     if (r->is_committed) { /* the policy has sent the RECALL instead */
         r->is_committed = false;
         r->is_base_proved = r->is_staged;
         upload_drop_stage(r);
     }
     if (r->is_internal)
-        request_answer(r, outcome, &report);
-    else if (outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
+        request_answer(r, m->outcome, &report);
+    else if (m->outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);
     else
-        request_failed(r, outcome, &report);
+        request_failed(r, m->outcome, &report);
 }

@@ -47,7 +47,8 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
-    else if ((tag == PRUNE || tag == ACCEPT) && sender_may_be_gateway(envelope))
+    else if ((tag == PRUNE || tag == PRUNE_VERSIONS || tag == ACCEPT) &&
+        sender_may_be_gateway(envelope))
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "a program that the server has started may not prune or accept");
     else if (tag != RELOAD && self->conf->cluster.role != AS_SINGLE)
@@ -347,6 +348,7 @@ static const struct handler handlers[] = {
     { RETRY_SYNC, on_retry_sync },
     { FINDINGS, on_findings },
     { PRUNE, on_prune },
+    { PRUNE_VERSIONS, on_prune_versions },
     { LIMIT, on_limit },
     { FOLDER, on_folder },
     { VERIFY, on_verify },

@@ -298,7 +298,9 @@ void request_set_attributes(struct request *, struct view);
 enum outcome conditions_hold(struct request *, const struct entry *old, struct report *);
 
 /* uploads.c */
-/* base: the file whose bytes surround the new bytes, or NULL. head UINT64_MAX: link base. */
+/* Stage a hard link to the file at the path. */
+void upload_link(struct request *);
+/* Begin a stage. `base` is the file whose bytes surround the new bytes, or NULL. */
 void upload_begin(struct request *, const char *base, uint64_t head, uint64_t size,
     bool keeps_tail);
 /* Add the next bytes. Pieces may arrive before upload_begin. */
@@ -379,6 +381,7 @@ void on_retry_sync(void *, struct envelope *);
 void on_assess_request(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
+void on_prune_versions(void *, struct envelope *);
 void on_limit(void *, struct envelope *);
 void on_folder(void *, struct envelope *);
 void on_verify(void *, struct envelope *);

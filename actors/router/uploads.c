@@ -54,38 +54,48 @@ forward_kept(struct request *r)
 static uint64_t
 whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tail)
 {
-    if (size == SIZE_UNKNOWN || head == UINT64_MAX)
+    if (size == SIZE_UNKNOWN)
         return 0;
     return keeps_tail && r->old.size > head + size ? r->old.size : head + size;
 }
 
-void
-upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, bool keeps_tail)
+/* Name a new stage, and send the STAGE. `m` says where the bytes come from. */
+static void
+send_stage(struct request *r, struct message_stage m)
 {
     snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->router->next_number++);
     if (r->mtime_ns == 0)
         r->mtime_ns = clock_wall_ns();
     r->is_staging = true;
-    r->base.size = base ? head : SIZE_UNKNOWN;
     r->heard_ms = clock_ms();
-    host_post(r->router->host, "journal",
-        &(struct message){
-            .tag = STAGE,
-            .stage = { .request = r->number,
-                .path = view_of(r->stage),
-                .base = view_of(base ? base : ""),
-                .head = head,
-                .size = size,
-                .tail = keeps_tail,
-                .mode = r->mode,
-                .owner = view_of(r->to ? r->to : r->path),
-                .whole = whole_size(r, head, size, keeps_tail),
-                .mtime_ns = r->mtime_ns,
-                .is_tail = r->is_tail },
-        },
-        NULL);
+    m.request = r->number;
+    m.path = view_of(r->stage);
+    m.mode = r->mode;
+    m.owner = view_of(r->to ? r->to : r->path);
+    m.mtime_ns = r->mtime_ns;
+    send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, NULL);
+}
+
+void
+upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, bool keeps_tail)
+{
+    r->base.size = base ? head : SIZE_UNKNOWN;
+    send_stage(r,
+        (struct message_stage){ .base = view_of(base ? base : ""),
+            .head = head,
+            .size = size,
+            .tail = keeps_tail,
+            .whole = whole_size(r, head, size, keeps_tail),
+            .is_tail = r->is_tail });
     if (head == 0)
         forward_kept(r);
+}
+
+void
+upload_link(struct request *r)
+{
+    r->base.size = SIZE_UNKNOWN;
+    send_stage(r, (struct message_stage){ .base = view_of(r->path), .links = true });
 }
 
 void

@@ -288,7 +288,7 @@ access_for(const struct change *change)
 {
     return (struct message_access){ .kind = change->kind,
         .path = view_of(change->path),
-        .after = view_of(change->to ? change->to : ""),
+        .to = view_of(change->to ? change->to : ""),
         .written = change->attributes };
 }
 

@@ -82,6 +82,7 @@ void sessions_tick(struct hub *);
 int sessions_pump(struct hub *, int timeout_ms);
 
 enum { REASON_BYTES = 512 };
+#define WRONG_KEY "its key is not that backup's"
 
 /* hub_keys.c */
 void keys_begin(struct hub *, const char *directory);
@@ -96,7 +97,7 @@ void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
  * report has the reason of a refusal, or an empty text.
  */
 bool invitation_receive(struct hub *, const char *text, const char *address,
-    const struct message_hello *, struct report *);
+    const struct message_join *, struct report *);
 
 /* hub_visit.c */
 void visits_begin(struct hub *, const struct session *, const char *address, struct view program);

@@ -1,7 +1,7 @@
 /*
  * Invitations (conf/invitation.h): the holder of the line exchanges it for a key of its own.
  *
- *     HELLO backup, program = the new public key  ──▶     encrypted with the invitation's key
+ *     JOIN backup, the new public key            ──▶     encrypted with the invitation's key
  *                                                ◀──     ADMIT without a session; or a reason
  *
  * The invitation is removed before the key is written, so no crash allows a second use.
@@ -49,7 +49,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 
 bool
 invitation_receive(struct hub *self, const char *text, const char *address,
-    const struct message_hello *m, struct report *report)
+    const struct message_join *m, struct report *report)
 {
     const struct roster_key *invitation;
     char *key;
@@ -60,7 +60,7 @@ invitation_receive(struct hub *self, const char *text, const char *address,
     invitation = find_invitation(&self->keys, text);
     if (!invitation || !view_is(m->backup, invitation->backup))
         return false;
-    key = view_dup(m->program);
+    key = view_dup(m->key);
     *report = (struct report){ .cause = CAUSE_NONE };
     if (exchange(self, invitation, key, report) == DONE)
         LOG(INFO, "invitation_used", "backup=%s address=%s key=%s", invitation->backup,

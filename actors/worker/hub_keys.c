@@ -105,7 +105,7 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
     const struct roster *keys = keys_now(self);
     const struct roster_key *key, *first;
 
-    snprintf(reason, REASON_BYTES, "its key is not that backup's");
+    snprintf(reason, REASON_BYTES, WRONG_KEY);
     if (is_node(self, backup))
         return text && streq(text, CURVE_NODE);
     if (!self->curve_dir)

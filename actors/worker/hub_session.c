@@ -119,7 +119,7 @@ log_joined(const struct session *session, const struct parcel *parcel, struct vi
 }
 
 static void
-answer_hello(struct hub *self, const struct parcel *parcel, const struct session *session,
+send_admit(struct hub *self, const struct parcel *parcel, const struct session *session,
     const char *reason)
 {
     link_send_control(zsock_resolve(self->workers), &parcel->peer,
@@ -157,7 +157,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
     visits_begin(self, session, address_of(parcel), m->program);
-    answer_hello(self, parcel, session, "");
+    send_admit(self, parcel, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = WORKER_CONNECTED,
             .worker_connected = { view_of(session->backup), view_of(address_of(parcel)) } },
@@ -193,7 +193,7 @@ refuse_version(struct hub *self, const struct parcel *parcel, const char *backup
         "same version of knarr on both machines",
         protocol, LINK_PROTOCOL);
     LOG(WARN, "worker_refused", "backup=%s reason=%s", log_quote(backup), log_quote(reason));
-    answer_hello(self, parcel, NULL, reason);
+    send_admit(self, parcel, NULL, reason);
 }
 
 /* A connection has at most one session; else a single peer could open any number of sessions. */
@@ -226,7 +226,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     if (older && is_there(self, older)) {
         if (!is_same)
             log_rival(older, parcel);
-        answer_hello(self, parcel, NULL,
+        send_admit(self, parcel, NULL,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
     }
@@ -236,19 +236,31 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     session_new(self, parcel, m);
 }
 
+/* Answer a peer whose key is an invitation for the backup. Otherwise, only log `refusal`. */
+static void
+try_invitation(struct hub *self, const struct parcel *parcel, const struct message_join *m,
+    const char *refusal)
+{
+    char *backup = view_dup(m->backup);
+    struct report report;
+
+    if (invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
+        send_admit(self, parcel, NULL, report.text);
+    else
+        LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
+            log_quote(refusal), log_quote(address_of(parcel)));
+    free(backup);
+}
+
+/* Admit or refuse a worker. A worker that uses an invitation as its key gets advice. */
 static void
 on_hello(struct hub *self, const struct parcel *parcel, const struct message_hello *m)
 {
     char *backup = view_dup(m->backup);
     char why[REASON_BYTES];
-    const bool is_allowed = keys_allow(self, key_of(parcel), backup, why);
-    struct report report;
 
-    if (!is_allowed && invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
-        answer_hello(self, parcel, NULL, report.text);
-    else if (!is_allowed)
-        LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
-            log_quote(why), log_quote(address_of(parcel)));
+    if (!keys_allow(self, key_of(parcel), backup, why))
+        try_invitation(self, parcel, &(struct message_join){ m->backup, .key = view_of("") }, why);
     else if (m->protocol != LINK_PROTOCOL)
         refuse_version(self, parcel, backup, m->protocol);
     else
@@ -292,6 +304,8 @@ session_receive(struct hub *self, struct parcel *parcel)
         envelope = parcel_open(parcel);
         if (envelope && envelope_message(envelope)->tag == HELLO)
             on_hello(self, parcel, &envelope_message(envelope)->hello);
+        else if (envelope && envelope_message(envelope)->tag == JOIN)
+            try_invitation(self, parcel, &envelope_message(envelope)->join, WRONG_KEY);
         else if (envelope && envelope_message(envelope)->tag == END_SESSION)
             on_end_session(self, parcel, &envelope_message(envelope)->end_session);
         envelope_close(&envelope);

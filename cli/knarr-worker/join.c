@@ -169,10 +169,8 @@ dial(struct enrolment *self, const char *public_key)
         self->attempts = ATTEMPTS_MAX;
     else
         link_send_control(zsock_resolve(self->server), NULL,
-            &(struct message){ .tag = HELLO,
-                .hello = { .protocol = LINK_PROTOCOL,
-                    .program = view_of(public_key),
-                    .backup = view_of(invitation->backup) } });
+            &(struct message){ .tag = JOIN,
+                .join = { .backup = view_of(invitation->backup), .key = view_of(public_key) } });
 }
 
 static void

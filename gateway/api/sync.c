@@ -157,7 +157,7 @@ retry(struct request *request, const char *uri)
     knarr_sync_retry(request->knarr, uri, &result);
     answer_outcome(request, &result, uri,
         json_pack("{s:o, s:I, s:i, s:i, s:[]}", "path", path_json(request, uri), "retried",
-            (json_int_t) result.acked, "failed", 0, "skipped", 0, "results"));
+            (json_int_t) result.count, "failed", 0, "skipped", 0, "results"));
 }
 
 void

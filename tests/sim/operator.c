@@ -347,9 +347,9 @@ may_kill(void)
 static void
 hear_arranged(const struct message_answer *m)
 {
-    if (m->required > 0)
+    if (m->is_busy)
         may_kill();
-    if (m->outcome == DONE && m->required == 0) {
+    if (m->outcome == DONE && !m->is_busy) {
         is_arranged = true;
         turn_to(AWAITING);
     } else if (sim_now_ns() - since_ns > REST_MS * (uint64_t) MS_NS) {

@@ -340,8 +340,8 @@ mirror_row(struct fiber *fiber, void *owner, void *arg, struct report *report)
 
     self->place = (struct blocking){ journal->primary.kind, journal->primary.backend, fiber };
     self->moved_ms = clock_ms();
-    outcome = self->offer.awaited && self->other ? prepare_move(self, op, report)
-                                                 : prepare(self, op, &is_needed, report);
+    outcome = self->offer.moves_to.length > 0 ? prepare_move(self, op, report)
+                                              : prepare(self, op, &is_needed, report);
     self->place.fiber = NULL;
     if (outcome == DONE && is_needed && !fiber_is_cancelled(fiber)) {
         changes_submit(journal, op);

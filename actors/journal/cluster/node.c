@@ -149,8 +149,8 @@ visit_number(void *context, const char *rest)
 
     if (self->facts)
         message_append(
-            &(struct message){ .tag = FACT,
-                .fact = { view_of(name), .number = catalog_number(self->catalog, name) } },
+            &(struct message){ .tag = SHARED_NUMBER,
+                .shared_number = { view_of(name), catalog_number(self->catalog, name) } },
             self->facts);
     else
         catalog_note_number(self->catalog, name, 0);
@@ -168,9 +168,9 @@ visit_numbers(struct catalog *catalog, struct bytes *facts)
 static void
 pack_backup(void *facts, const struct catalog_backup *row)
 {
-    message_append(
-        &(struct message){ .tag = FACT,
-            .fact = { view_of(row->name), row->id, true, view_of(row->place_id), row->retired } },
+    message_append(&(struct message){ .tag = SHARED_BACKUP,
+                       .shared_backup = { view_of(row->name), row->id, view_of(row->place_id),
+                           row->retired } },
         facts);
 }
 
@@ -204,20 +204,23 @@ node_share(struct journal *self, unsigned b)
 }
 
 static void
-take_fact(struct catalog *catalog, const struct message_fact *m)
+take_shared_number(struct catalog *catalog, const struct message_shared_number *m)
 {
-    struct catalog_backup row = { .id = (uint32_t) m->number, .retired = m->retired };
     char *name = view_dup(m->name);
 
-    snprintf(row.name, sizeof row.name, "%s", name);
-    snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
-    if (m->is_backup) {
-        catalog_backup_put(catalog, &row);
-        catalog_failed_keep(catalog, row.id, 0); /* from a time as the leader */
-    } else {
-        catalog_note_number(catalog, name, m->number);
-    }
+    catalog_note_number(catalog, name, m->value);
     free(name);
+}
+
+static void
+take_shared_backup(struct catalog *catalog, const struct message_shared_backup *m)
+{
+    struct catalog_backup row = { .id = (uint32_t) m->id, .retired = m->retired };
+
+    snprintf(row.name, sizeof row.name, "%.*s", VIEW(m->name));
+    snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
+    catalog_backup_put(catalog, &row);
+    catalog_failed_keep(catalog, row.id, 0); /* from a time as the leader */
 }
 
 void
@@ -228,8 +231,12 @@ node_take_shared(struct journal *self, const struct message_shared *m, struct vi
 
     self->node.left = m->left;
     visit_numbers(self->catalog, NULL);
-    while (message_next(&facts, &message) && message.tag == FACT)
-        take_fact(self->catalog, &message.fact);
+    while (message_next(&facts, &message)) {
+        if (message.tag == SHARED_NUMBER)
+            take_shared_number(self->catalog, &message.shared_number);
+        else if (message.tag == SHARED_BACKUP)
+            take_shared_backup(self->catalog, &message.shared_backup);
+    }
     if (catalog_number(self->catalog, CLUSTER_ID) != cluster)
         catalog_note_number(self->catalog, VERSION, 0);
     if (m->counter > catalog_counter(self->catalog))

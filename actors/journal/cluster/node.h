@@ -94,7 +94,7 @@ struct mirror {
     struct journal *journal;
     struct item item;
     struct message_offer offer; /* without its views */
-    char *other;                /* as in OFFER; or NULL */
+    char *other;                /* `moves_to` or `former_path` of the OFFER; or NULL */
     struct body body;
     struct message_progress floor; /* the cursor stays here until the end */
     uint64_t moved_ms;             /* the last progress on the disk; 0: not begun */

@@ -262,10 +262,11 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
 {
     struct standby *self = journal->node.standby;
     struct item item = { .path = NULL };
+    const struct view other = m->moves_to.length > 0 ? m->moves_to : m->former_path;
     struct view packed = m->item;
     struct mirror *mirror;
 
-    if ((m->other.length > 0 && path_flaw(m->other)) || !item_next(&packed, &item)) {
+    if ((other.length > 0 && path_flaw(other)) || !item_next(&packed, &item)) {
         fail(journal,
             &(struct report){ CAUSE_INVALID_ARGUMENT, "the leader has sent an invalid row" });
         return;
@@ -277,7 +278,7 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
         .item = item,
         .offer = *m,
         .floor = self->read,
-        .other = m->other.length > 0 ? view_dup(m->other) : NULL };
+        .other = other.length > 0 ? view_dup(other) : NULL };
     body_move(&mirror->body, take);
     HASH_ADD(hh, self->mirrors, number, sizeof mirror->number, mirror);
     path_lock_request(self->locks, &mirror->lock, item.path, mirror->other);

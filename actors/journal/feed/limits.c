@@ -181,12 +181,39 @@ describe(const struct journal *self, unsigned backup, struct report *report)
 }
 
 static void
+send_response(struct journal *self, uint64_t request, enum outcome outcome,
+    const struct report *report)
+{
+    host_post(self->host, "router",
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { request, outcome, report->cause,
+                .reason = view_of(report->text) } },
+        NULL);
+}
+
+/* Find a backup that receives changes. False: the request is refused and answered. */
+static bool
+find_receiver(struct journal *self, uint64_t request, struct view name, unsigned *backup)
+{
+    struct report report;
+
+    for (*backup = 0; *backup < self->backup_count; ++*backup)
+        if ((conf_receivers(self->conf) >> *backup & 1) &&
+            view_is(name, self->backups[*backup].name))
+            return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "there is no backup '%.*s' that receives changes", VIEW(name));
+    send_response(self, request, REFUSED, &report);
+    return false;
+}
+
+static void
 answer(struct journal *self, uint64_t request, unsigned backup)
 {
     struct report report;
 
     describe(self, backup, &report);
-    journal_answer(self, request, DONE, &report);
+    send_response(self, request, DONE, &report);
 }
 
 static void
@@ -212,7 +239,7 @@ on_set_limit(void *arg, struct envelope *envelope)
     struct report report;
     unsigned backup;
 
-    if (!journal_find_receiver(self, m->id, m->backup, &backup))
+    if (!find_receiver(self, m->id, m->backup, &backup))
         return;
     if (m->action == LIMIT_DESCRIBE) {
         answer(self, m->id, backup);
@@ -250,7 +277,7 @@ limits_answer(struct journal *self)
         if (b < self->backup_count && limits_is_paused(self, b) &&
             self->feeds[b].session.number > 0 && clock_ms() < asked->until_ms)
             return asked->until_ms;
-        journal_answer(self, asked->request, DONE, &asked->answer);
+        send_response(self, asked->request, DONE, &asked->answer);
         self->limit_requests = asked->next;
         free(asked);
     }

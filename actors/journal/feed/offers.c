@@ -119,7 +119,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     if (self->conf->backups[b].is_standby && !m.awaited &&
         row->size > self->conf->settings.journal_body_bytes &&
         catalog_former_path(self->catalog, strcpy(former, row->path), &(uint64_t){ row->seq + 1 }))
-        m.other = view_of(former);
+        m.former_path = view_of(former);
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.checks |= row->kind != REMOVE && !m.inlined &&
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
@@ -250,7 +250,8 @@ send_to_standbys(struct journal *self, const struct catalog_row *row, const stru
 {
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct form form = form_of(self->conf, b);
-        struct message_offer m = { .awaited = true, .other = view_of(op && op->to ? op->to : "") };
+        struct message_offer m = { .awaited = true,
+            .moves_to = view_of(op && op->to ? op->to : "") };
         struct body content;
 
         if (!leader_awaits(self, b))

@@ -221,7 +221,7 @@ void
 on_stage(void *arg, struct envelope *envelope)
 {
     const struct message_stage *m = &envelope_message(envelope)->stage;
-    const bool links = m->head == UINT64_MAX;
+    const bool links = m->links;
     struct staging *self = memory_new(sizeof *self);
     struct journal *journal = arg;
 

@@ -349,12 +349,15 @@ static void
 send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
     struct view reason)
 {
+    const bool was_right = cause == CAUSE_ALREADY_EXISTS; /* see step_repair() */
+
     host_post(self->host, "router",
         &(struct message){
             .tag = RECALLED,
             .recalled = { .request = request,
-                .outcome = outcome,
-                .cause = cause,
+                .was_right = was_right,
+                .outcome = was_right ? DONE : outcome,
+                .cause = was_right ? CAUSE_NONE : cause,
                 .reason = reason },
         },
         NULL);

@@ -111,7 +111,7 @@ remove_extras(struct call *call, const char *name)
 {
     enum { LOOK_MS = 50, STUCK_MS = 15000 };
     struct knarr_result result;
-    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.acked : 0;
+    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
     uint64_t left = files, moved_ms = clock_ms();
 
     while (result.outcome == KNARR_DONE && left > 0 && clock_ms() < moved_ms + STUCK_MS) {
@@ -147,11 +147,11 @@ prune_versions(struct call *call, const char *name)
     if (knarr_prune_versions(call->knarr, name, before_ns, !options.yes, &result) != KNARR_DONE)
         return call_end(&result);
     if (options.json)
-        printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.acked,
+        printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
             options.yes ? "true" : "false");
     else
         text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
-            options.yes ? "removed" : "would remove", size_text(result.acked, size),
+            options.yes ? "removed" : "would remove", size_text(result.count, size),
             text_time(before_ns, time), name, options.yes ? "" : "; add --yes");
     return call_end(&result);
 }

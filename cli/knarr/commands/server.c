@@ -244,13 +244,13 @@ print_arranged(const struct knarr_result *result)
     struct json json = { stdout, false };
 
     if (!options.json) {
-        printf("%" PRIu64 " files and copies were not where the rules put them%s\n", result->acked,
-            result->required ? " so far; they are moved in the background" : ", and are moved");
+        printf("%" PRIu64 " files and copies were not where the rules put them%s\n", result->count,
+            result->is_busy ? " so far; they are moved in the background" : ", and are moved");
         return;
     }
     json_open(&json, NULL, '{');
-    json_text(&json, "status", result->required ? "moving" : "done");
-    json_number(&json, "moved", result->acked);
+    json_text(&json, "status", result->is_busy ? "moving" : "done");
+    json_number(&json, "moved", result->count);
     json_close(&json, '}');
     json_end(&json);
 }
@@ -264,7 +264,7 @@ run_arrange(struct call *call)
     if (!call_connect(call))
         return call->status;
     knarr_arrange(call->knarr, true, &result);
-    while (result.outcome == KNARR_DONE && result.required && options.wait) {
+    while (result.outcome == KNARR_DONE && result.is_busy && options.wait) {
         knarr_result_clear(&result);
         nanosleep(&pause, NULL);
         knarr_arrange(call->knarr, false, &result);

@@ -293,7 +293,7 @@ run_retry(struct call *call)
     if (!call_connect(call))
         return call->status;
     if (knarr_sync_retry(call->knarr, first_argument(call), &result) == KNARR_DONE) {
-        print_retried(call, result.acked);
+        print_retried(call, result.count);
         fflush(stdout);
         if (options.wait) {
             knarr_result_clear(&result);

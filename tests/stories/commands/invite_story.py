@@ -113,8 +113,8 @@ def thief_with_a_program(site):
         socket.curve_publickey = zmq.curve_public(z85.encode(keys[32:]))
         socket.connect("tcp://127.0.0.1:%d" % port)
 
-        def hello(name, program):
-            socket.send_multipart([bytes(32), msgpack.packb(["HELLO", LINK_PROTOCOL, program, name, 1, 0])])
+        def send(*message):
+            socket.send_multipart([bytes(32), msgpack.packb(message)])
 
         def refusal():
             tag, _, session, _, reason = msgpack.unpackb(socket.recv_multipart()[1])
@@ -124,14 +124,14 @@ def thief_with_a_program(site):
         def new_key():
             return zmq.curve_keypair()[0].decode()
 
-        hello("near", new_key())
-        hello("far", "knarr-worker 1.0.0")
+        send("JOIN", "near", new_key())
+        send("HELLO", LINK_PROTOCOL, "knarr-worker 1.0.0", "far", 1, 0)
         has(refusal(), "an invitation is not a key of a worker")
-        hello("far", listed(site, "near")[0]["key"])
+        send("JOIN", "far", listed(site, "near")[0]["key"])
         same(refusal(), "the key is in use")
         first = new_key()
-        hello("far", first)
-        hello("far", new_key())  # the connection is still open
+        send("JOIN", "far", first)
+        send("JOIN", "far", new_key())  # the connection is still open
         same(refusal(), "")
         until(lambda: site.logged().count("worker_refused") == 2, "the second use is refused")
     same([row["key"] for row in listed(site)], [first])

@@ -188,7 +188,7 @@ def hostile_server(site):
         peer = server.hailed()
         server.admit(peer, 7)
         for number, kind in (1, 11), (2, 1):
-            server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", time.time_ns(), 1, 0, 0, 0, b"", 0)
+            server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", 0, 0, 0, 0, 0, b"", 0, "", time.time_ns(), 1)
         until(lambda: os.path.isdir(site.path("far/.knarr-doctor7")), "the worker has handled both messages")
     same(content_of(kept), b"1")
 
