@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <msgpack.h>
 #include <string.h>
+#include <strings.h>
 
 const char not_greeted[] = "GREET must come first";
 
@@ -192,6 +193,19 @@ const char *
 message_receiver(enum message_tag tag)
 {
     return tag < MESSAGE_TAGS ? table[tag].receiver : "?";
+}
+
+bool
+message_is_for(enum message_tag tag, const char *party)
+{
+    for (const char *name = message_receiver(tag); *name; name += *name == '|') {
+        const size_t length = strcspn(name, "|");
+
+        if (length == strlen(party) && strncasecmp(name, party, length) == 0)
+            return true;
+        name += length;
+    }
+    return false;
 }
 
 struct room {

@@ -60,8 +60,10 @@ struct message {
 extern const char not_greeted[];
 
 const char *message_name(enum message_tag);
-const char *message_sender(enum message_tag);   /* the sender: "CLIENT" */
-const char *message_receiver(enum message_tag); /* the kind of the receiving actor: "ROUTER" */
+const char *message_sender(enum message_tag);   /* FROM in the table: "CLIENT" */
+const char *message_receiver(enum message_tag); /* TO in the table: "ROUTER|READER" */
+/* Return true if `party`, in upper or lower case, is among the receivers. */
+bool message_is_for(enum message_tag, const char *party);
 
 /* Write a message to `into`. Returns the length, or 0 if the message is too long. */
 size_t message_pack(const struct message *, void *into, size_t room);

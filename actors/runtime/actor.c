@@ -22,7 +22,6 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -376,16 +375,18 @@ run(void *arg)
     mutex_unlock(&actor->mutex);
 }
 
-/* The handler table and the protocol must agree on the receiver of each message. */
+/* Return true if the protocol allows every handler. The router may pass a client's request on. */
 static bool
 handles_only_its_own(const struct actor_kind *kind)
 {
-    for (size_t i = 0; i < kind->handler_count; i++)
-        if (strcasecmp(message_receiver(kind->handlers[i].tag), kind->name) != 0 &&
-            strcmp(message_receiver(kind->handlers[i].tag), "ANY") != 0 &&
-            strcmp(message_receiver(kind->handlers[i].tag), "FOLLOWER") != 0 &&
-            strcmp(message_sender(kind->handlers[i].tag), "CLIENT") != 0)
+    for (size_t i = 0; i < kind->handler_count; i++) {
+        const enum message_tag tag = kind->handlers[i].tag;
+        const bool is_request = streq(message_sender(tag), "CLIENT");
+        const bool is_for_standby = streq(kind->name, "journal") && message_is_for(tag, "standby");
+
+        if (!message_is_for(tag, kind->name) && !is_request && !is_for_standby)
             return false;
+    }
     return true;
 }
 

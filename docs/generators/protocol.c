@@ -3,13 +3,11 @@
  *
  *     protocol docs/generators/protocol-intro.md > docs/reference/protocol.md
  *
- * Messages between CLIENT and ROUTER are printed with their fields.  Clients never see
- * the internal messages, so a list without fields is enough.
+ * Messages that leave the process are printed with their fields. Internal messages are only listed.
  */
 
 #include <stdbool.h>
 #include <stdio.h>
-#include <string.h>
 
 struct field {
     const char *type, *name, *doc;
@@ -23,12 +21,29 @@ struct row {
 };
 
 /* clang-format off */
-static const struct row rows[] = {
 #define MESSAGE(TAG, name, from, to, doc) { #TAG, #from, #to, doc, {
 #define FIELD(TYPE, name, doc)                { #TYPE, #name, doc },
 #define OPTIONAL(TYPE, name, doc)             { #TYPE, #name, "optional: " doc },
 #define END                                  { NULL, NULL, NULL } } },
-#include "transport/messages.def"
+
+static const struct row client[] = {
+#include "transport/messages/client.def"
+    { .tag = NULL }
+};
+
+static const struct row worker[] = {
+#include "transport/messages/worker.def"
+    { .tag = NULL }
+};
+
+static const struct row stored[] = {
+#include "transport/messages/stored.def"
+    { .tag = NULL }
+};
+
+static const struct row internal[] = {
+#include "transport/messages/internal.def"
+    { .tag = NULL }
 };
 
 static const struct field causes[] = {
@@ -37,36 +52,50 @@ static const struct field causes[] = {
 };
 /* clang-format on */
 
-enum { ROWS = sizeof rows / sizeof *rows, CAUSES = sizeof causes / sizeof *causes };
+enum { CAUSES = sizeof causes / sizeof *causes };
 
-static bool
-is_public(const struct row *row)
+static void
+print_parties(const char *parties)
 {
-    return strcmp(row->from, "CLIENT") == 0 || strcmp(row->to, "CLIENT") == 0;
+    for (; *parties; parties++) {
+        if (*parties == '|')
+            printf(", ");
+        else
+            putchar(*parties);
+    }
 }
 
 static void
-print_row(const struct row *row)
+print_direction(const struct row *row)
 {
-    printf("### %s\n\n", row->tag);
-    printf("%s → %s. %s\n\n", row->from, row->to, row->doc);
-    printf("| # | field | type | content |\n|---|---|---|---|\n");
-    for (int i = 0; row->fields[i].type; i++)
-        printf("| %d | `%s` | %s | %s |\n", i + 1, row->fields[i].name, row->fields[i].type,
-            row->fields[i].doc);
-    printf("\n");
+    print_parties(row->from);
+    printf(" → ");
+    print_parties(row->to);
 }
 
 static void
-print_internal(void)
+print_with_fields(const struct row *rows)
 {
-    printf("## Internal messages\n\n");
-    printf("Messages within the server, and between the server and workers. Clients may not send "
-           "these messages, and any release may change them.\n\n");
-    printf("| message | from | to | meaning |\n|---|---|---|---|\n");
-    for (int i = 0; i < ROWS; i++)
-        if (!is_public(&rows[i]))
-            printf("| %s | %s | %s | %s |\n", rows[i].tag, rows[i].from, rows[i].to, rows[i].doc);
+    for (const struct row *row = rows; row->tag; row++) {
+        printf("### %s\n\n", row->tag);
+        print_direction(row);
+        printf(". %s\n\n| # | field | type | content |\n|---|---|---|---|\n", row->doc);
+        for (int i = 0; row->fields[i].type; i++)
+            printf("| %d | `%s` | %s | %s |\n", i + 1, row->fields[i].name, row->fields[i].type,
+                row->fields[i].doc);
+        printf("\n");
+    }
+}
+
+static void
+print_list(const struct row *rows)
+{
+    printf("| message | direction | meaning |\n|---|---|---|\n");
+    for (const struct row *row = rows; row->tag; row++) {
+        printf("| %s | ", row->tag);
+        print_direction(row);
+        printf(" | %s |\n", row->doc);
+    }
 }
 
 static bool
@@ -89,16 +118,20 @@ main(int argc, char **argv)
 {
     if (argc != 2 || !print_intro(argv[1]))
         return 1;
-    printf("\n## Messages\n\n");
-    for (int i = 0; i < ROWS; i++)
-        if (is_public(&rows[i]))
-            print_row(&rows[i]);
+    printf("\n## Client messages\n\n");
+    print_with_fields(client);
     printf("## Causes\n\nThe values of a CAUSE field, with the error code and the HTTP status in "
            "OpenViking's API.\n\n");
     printf("| cause | code | status |\n|---|---|---|\n");
     for (int i = 0; i < CAUSES; i++)
         printf("| `%s` | %s | %s |\n", causes[i].type, causes[i].name, causes[i].doc);
-    printf("\n");
-    print_internal();
+    printf("\n## Worker and cluster messages\n\nBetween a server and its workers and standbys. "
+           "Clients may not send these messages.\n\n");
+    print_with_fields(worker);
+    printf("## Stored messages\n\nThe records in journals, intake logs and manifests.\n\n");
+    print_with_fields(stored);
+    printf("## Internal messages\n\nThese messages never leave the process, and any release may "
+           "change them.\n\n");
+    print_list(internal);
     return 0;
 }

@@ -196,33 +196,33 @@ static const struct {
         "\x94\xa4"
         "DATA\x01\x00\xc3"),
     ROW("an outcome of three",
-        "\x95\xa8"
-        "RECALLED\x00\x03\xa4none\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x03\xa4none\xa0\x00"),
     ROW("an outcome of 2^64-1",
-        "\x95\xa8"
-        "RECALLED\x00\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xa4none\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xa4none\xa0\x00"),
     ROW("an unknown cause",
-        "\x95\xa8"
+        "\x96\xa8"
         "RECALLED\x00\x00\xa4"
-        "fate\xa0"),
+        "fake\xa0\x00"),
     ROW("a cause by its code",
-        "\x95\xa8"
-        "RECALLED\x00\x00\xa9NOT_FOUND\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\xa9NOT_FOUND\xa0\x00"),
     ROW("a cause as a number",
-        "\x95\xa8"
-        "RECALLED\x00\x00\x01\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\x01\xa0\x00"),
     ROW("an empty cause",
-        "\x95\xa8"
-        "RECALLED\x00\x00\xa0\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\xa0\xa0\x00"),
     ROW("a cause longer than any",
-        "\x95\xa8"
-        "RECALLED\x00\x00\xbfnonenonenonenonenonenonenonenon\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\xbfnonenonenonenonenonenonenonenon\xa0\x00"),
     ROW("a cause much longer",
-        "\x95\xa8"
-        "RECALLED\x00\x00\xd9\x28nonenonenonenonenonenonenonenonenonenone\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\xd9\x28nonenonenonenonenonenonenonenonenonenone\xa0\x00"),
     ROW("a cause with a NUL behind it",
-        "\x95\xa8"
-        "RECALLED\x00\x00\xa5none\0\xa0"),
+        "\x96\xa8"
+        "RECALLED\x00\x00\xa5none\0\xa0\x00"),
     ROW("a text that is bytes",
         "\x92\xa5"
         "FATAL\xc4\x01x"),
@@ -234,9 +234,9 @@ what_is_no_message_is_refused(void)
     check(is_message("\x92\xa4PING\x01", 7));
     check(is_message("\x92\xd9\x04PING\x01", 8)); /* wider than necessary, but valid */
     check(is_message("\xdc\x00\x02\xa4PING\xcf\0\0\0\0\0\0\0\1", 17));
-    check(is_message("\x95\xa8"
-                     "RECALLED\x00\x02\xa4none\xa0",
-        18));
+    check(is_message("\x96\xa8"
+                     "RECALLED\x00\x02\xa4none\xa0\x00",
+        19));
     for (size_t i = 0; i < sizeof junk / sizeof *junk; i++)
         if (is_message(junk[i].bytes, junk[i].length))
             fprintf(stderr, "taken for a message: %s\n", junk[i].why), exit(1);
@@ -286,6 +286,14 @@ every_message_has_a_name_a_speaker_and_a_hearer(void)
     check(strcmp(message_receiver(MESSAGE_TAGS), "?") == 0);
 }
 
+static void
+a_message_is_only_for_its_listed_receivers(void)
+{
+    check(message_is_for(COMMIT, "policy") && message_is_for(COMMIT, "encryption"));
+    check(message_is_for(COMMIT, "JOURNAL") && !message_is_for(COMMIT, "router"));
+    check(!message_is_for(COMMIT, "pol") && !message_is_for(COMMIT, "journals"));
+}
+
 /* To write the seed of a new row, set KNARR_SEEDS=1 in the environment. */
 static void
 every_message_has_a_seed_for_the_fuzzer(void)
@@ -310,6 +318,7 @@ every_message_has_a_seed_for_the_fuzzer(void)
 }
 
 static const struct test tests[] = {
+    { "a message is only for its listed receivers", a_message_is_only_for_its_listed_receivers },
     { "every message comes back as it was", every_message_comes_back_as_it_was },
     { "messages behind each other are told apart", messages_behind_each_other_are_told_apart },
     { "a part of a message is none", a_part_of_a_message_is_none },

@@ -23,7 +23,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = "viking://resources/"
 FILES = {"kept.txt": "second", "moved/größe.txt": "renamed", "far.pdf": "redirected"}
 LATE = {"late.txt": "not on the paused backup"}
-OUTSIDE = {"ANY", "BACKUP", "CLIENT", "FOLLOWER", "HUB", "LOG", "WORKER"}  # parties in other processes, or on disk
+OUTSIDE = ("client", "worker", "stored")  # the messages that leave the process
 
 
 def source(name):
@@ -33,8 +33,8 @@ def source(name):
 def messages():
     """Each tag with its fields; a '?' marks an optional field."""
     found = {"LINK_PROTOCOL": re.findall(r"LINK_PROTOCOL = (\d+)", source("transport/link.h"))}
-    for tag, sender, receiver, body in re.findall(r"(?ms)^MESSAGE\((\w+), \w+, (\w+), (\w+),(.*?)^END", source("transport/messages.def")):
-        if OUTSIDE & {sender, receiver}:
+    for part in OUTSIDE:
+        for tag, body in re.findall(r"(?ms)^MESSAGE\((\w+),(.*?)^END", source("transport/messages/%s.def" % part)):
             found[tag] = ["%s:%s%s" % (name, kind, "?" * (word == "OPTIONAL"))
                           for word, kind, name in re.findall(r"(FIELD|OPTIONAL)\((\w+), *(\w+)", body)]
     return found
