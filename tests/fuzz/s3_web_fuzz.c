@@ -74,7 +74,7 @@ try_rules_and_tags(const char *text)
 {
     struct policy policy = { view_of("photos"), "open/a.jpg", 0 };
     char attributes[ATTRIBUTES_BYTES + 1] = "s3-tags: {}\netag: 1\n";
-    struct form form = { .least = 0 };
+    struct form form = { .min = 0 };
     struct call call = { .form = &form };
     struct report report;
 
