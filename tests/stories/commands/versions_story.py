@@ -185,7 +185,7 @@ def hostile_server(site):
     replace(kept, "1")
     with Server(site) as server:
         Worker(site, server.endpoint, backup=backup("far", site.path("far"), keep_days=7))
-        peer = server.hailed()
+        peer = server.await_greeting()
         server.admit(peer, 7)
         for number, kind in (1, 11), (2, 1):
             server.order(peer, 7, number, "ACCESS", 0, 1, "far", 1, kind, "/.knarr-doctor7", "", 0, 0, 0, 0, 0, b"", 0, "", time.time_ns(), 1)
