@@ -11,9 +11,18 @@
 
 enum { THREADS_MAX = 256, DESCRIPTORS_MAX = 16, NAP_MAX_MS = 3600000 };
 
+/* The threads for one kind of call, and the calls that wait for such a thread. */
+struct queue {
+    struct call *calls;
+    struct helper *idle;
+    size_t helper_count, helpers_max;
+};
+
 struct call {
     struct call *prev, *next;
     enum { QUEUED, RUNNING, RETURNED, COLLECTED } state;
+    struct queue *queue;
+    const char *thread_name;
     void (*run)(void *);
     void *arg;
     struct waiter waiter;
@@ -22,6 +31,8 @@ struct call {
 struct helper {
     struct helper *next, *next_idle;
     struct pool *pool;
+    struct queue *queue;
+    const char *name;
     struct thread *thread;
     struct condition *woken;
     bool is_idle;
@@ -30,11 +41,11 @@ struct helper {
 struct pool {
     struct waiter *waiting, *watching, *ready; /* watching: with a deadline or a descriptor */
     struct helper *helpers;
-    size_t helper_count;
+    struct waiter *computing_jobs; /* in the order of their calls */
 
     struct mutex mutex; /* for the rest, and for the state of each call */
-    struct call *queued, *returned;
-    struct helper *idle;
+    struct queue blocking, computing;
+    struct call *returned;
     struct condition *has_returned;
     struct wakeup *wakeup; /* NULL before the first call */
     bool is_wakeup_set, is_stopping;
@@ -98,7 +109,7 @@ pool_unlock(struct waiter **lock, struct waiter *waiter)
 static void
 execute(struct pool *self, struct call *call)
 {
-    DL_DELETE(self->queued, call);
+    DL_DELETE(call->queue->calls, call);
     call->state = RUNNING;
     mutex_unlock(&self->mutex);
     call->run(call->arg);
@@ -117,29 +128,31 @@ help(void *arg)
     struct helper *helper = arg;
     struct pool *self = helper->pool;
 
-    prctl(PR_SET_NAME, "helper"); /* for top and perf */
+    prctl(PR_SET_NAME, helper->name); /* for top and perf */
     mutex_lock(&self->mutex);
     while (!self->is_stopping) {
         if (helper->is_idle) {
             condition_wait(helper->woken, &self->mutex, NO_DEADLINE);
-        } else if (self->queued) {
-            execute(self, self->queued);
+        } else if (helper->queue->calls) {
+            execute(self, helper->queue->calls);
         } else {
             helper->is_idle = true;
-            LL_PREPEND2(self->idle, helper, next_idle);
+            LL_PREPEND2(helper->queue->idle, helper, next_idle);
         }
     }
     mutex_unlock(&self->mutex);
 }
 
 static void
-add_helper(struct pool *self)
+add_helper(struct pool *self, const struct call *call)
 {
     struct helper *helper = memory_new(sizeof *helper);
 
     if (!self->wakeup)
         self->wakeup = wakeup_new();
     helper->pool = self;
+    helper->queue = call->queue;
+    helper->name = call->thread_name;
     helper->woken = condition_new();
     helper->thread = self->wakeup ? thread_start(help, helper) : NULL;
     if (!helper->thread) {
@@ -148,7 +161,7 @@ add_helper(struct pool *self)
         return;
     }
     LL_PREPEND(self->helpers, helper);
-    self->helper_count++;
+    call->queue->helper_count++;
 }
 
 /* False: the system refuses even one thread. */
@@ -158,19 +171,19 @@ submit(struct pool *self, struct call *call)
     struct helper *idle;
 
     mutex_lock(&self->mutex);
-    idle = self->idle;
+    idle = call->queue->idle;
     if (idle) {
-        self->idle = idle->next_idle;
+        call->queue->idle = idle->next_idle;
         idle->is_idle = false;
-    } else if (self->helper_count < THREADS_MAX) {
-        add_helper(self);
+    } else if (call->queue->helper_count < call->queue->helpers_max) {
+        add_helper(self, call);
     }
-    if (self->helpers)
-        DL_APPEND(self->queued, call);
+    if (call->queue->helper_count > 0)
+        DL_APPEND(call->queue->calls, call);
     mutex_unlock(&self->mutex);
     if (idle)
         condition_wake(idle->woken);
-    return self->helpers != NULL;
+    return call->queue->helper_count > 0;
 }
 
 /* The call uses the stack of its job, so the job cannot end earlier. */
@@ -183,27 +196,53 @@ withdraw(struct pool *self, struct call *call, void (*interrupt)(void *))
     while (call->state == RUNNING)
         condition_wait(self->has_returned, &self->mutex, NO_DEADLINE);
     if (call->state == QUEUED)
-        DL_DELETE(self->queued, call);
+        DL_DELETE(call->queue->calls, call);
     if (call->state == RETURNED)
         DL_DELETE(self->returned, call);
     mutex_unlock(&self->mutex);
+}
+
+/* Make the call, and wait for its return. False: the job was cancelled before the call began. */
+static bool
+await_call(struct pool *self, struct fiber *fiber, struct call *call, void (*interrupt)(void *))
+{
+    call->waiter = (struct waiter){ .pool = self, .fiber = fiber };
+    if (fiber_is_cancelled(fiber))
+        return false;
+    if (!submit(self, call)) {
+        call->run(call->arg);
+        return true;
+    }
+    if (!pool_wait(&call->waiter, NO_DEADLINE))
+        withdraw(self, call, interrupt);
+    return call->state != QUEUED;
 }
 
 bool
 pool_call(struct pool *self, struct fiber *fiber, void (*run)(void *), void (*interrupt)(void *),
     void *arg)
 {
-    struct call call = { .run = run, .arg = arg, .waiter = { .pool = self, .fiber = fiber } };
+    struct call call = { .queue = &self->blocking,
+        .thread_name = "helper",
+        .run = run,
+        .arg = arg };
 
-    if (fiber_is_cancelled(fiber))
-        return false;
-    if (!submit(self, &call)) {
-        run(arg);
-        return true;
-    }
-    if (!pool_wait(&call.waiter, NO_DEADLINE))
-        withdraw(self, &call, interrupt);
-    return call.state != QUEUED;
+    return await_call(self, fiber, &call, interrupt);
+}
+
+bool
+pool_compute(struct pool *self, struct fiber *fiber, const char *name, void (*run)(void *),
+    void *arg)
+{
+    struct call call = { .queue = &self->computing, .thread_name = name, .run = run, .arg = arg };
+    struct waiter turn = { .pool = self, .fiber = fiber };
+
+    DL_APPEND2(self->computing_jobs, &turn, ahead, behind);
+    await_call(self, fiber, &call, NULL);
+    while (self->computing_jobs != &turn && pool_wait(&turn, NO_DEADLINE))
+        continue;
+    pool_unlock(&self->computing_jobs, &turn);
+    return !fiber_is_cancelled(fiber);
 }
 
 /* ---- a loop in several jobs ----------------------------------------------------------------- */
@@ -331,6 +370,8 @@ pool_new(void)
 {
     struct pool *self = memory_new(sizeof *self);
 
+    self->blocking.helpers_max = THREADS_MAX;
+    self->computing.helpers_max = thread_core_count();
     mutex_init(&self->mutex);
     self->has_returned = condition_new();
     return self;

@@ -5,6 +5,7 @@
  * pool - helper threads and timers for the jobs of one thread.
  *
  *     job ──pool_call──▶ a helper thread makes one blocking call ──pool_turn──▶ the job continues
+ *     job ──pool_compute──▶ a thread for each core computes ─────pool_turn──▶ the job continues
  *     job ──pool_wait──▶ pool_wake, or the deadline ───────────────pool_turn──▶ the job continues
  *
  * Only the owner's thread uses a pool, and all jobs run in that thread. So jobs need no mutex.
@@ -36,6 +37,13 @@ void pool_serve(struct pool *);
  */
 bool pool_call(struct pool *, struct fiber *, void (*run)(void *), void (*interrupt)(void *),
     void *arg);
+
+/*
+ * Like pool_call(), for work that keeps a core busy. Such calls have threads of their own, at most
+ * one for each core; a new thread gets the static `name`. The jobs continue in the order of their
+ * calls. False: the job is cancelled, and `run` has returned or never begins.
+ */
+bool pool_compute(struct pool *, struct fiber *, const char *name, void (*run)(void *), void *arg);
 
 /* Start with the first fields, and zeros. */
 struct waiter {

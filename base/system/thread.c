@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -62,6 +63,14 @@ thread_join(struct thread **thread)
         pthread_join((*thread)->posix, NULL);
     free(*thread);
     *thread = NULL;
+}
+
+unsigned
+thread_core_count(void)
+{
+    cpu_set_t cores;
+
+    return sched_getaffinity(0, sizeof cores, &cores) == 0 ? (unsigned) CPU_COUNT(&cores) : 1;
 }
 
 /* ---- conditions ----------------------------------------------------------------------------- */

@@ -16,6 +16,8 @@
 /* Start a thread that receives no signals. NULL: the system refuses another thread. */
 struct thread *thread_start(void (*run)(void *), void *arg);
 void thread_join(struct thread **);
+/* Return the number of cores that the process may use. */
+unsigned thread_core_count(void);
 
 /* A static mutex starts as { PTHREAD_MUTEX_INITIALIZER }. A mutex needs no cleanup. */
 struct mutex {

@@ -120,12 +120,52 @@ a_thread_that_waits_continues_the_jobs(void)
     pool_free(&pool);
 }
 
+static unsigned continued;
+
+static enum outcome
+compute_job(struct fiber *fiber, void *owner, void *semaphore, struct report *report)
+{
+    (void) owner, (void) report;
+    check(pool_compute(pool, fiber, "test", block, semaphore));
+    check(semaphore == &may_return[continued++]);
+    return DONE;
+}
+
+static void
+computing_jobs_share_the_cores_and_continue_in_order(void)
+{
+    size_t threads;
+
+    pool = pool_new();
+    returned = 0;
+    sem_init(&has_begun, 0, 0);
+    check(pool_call(pool, NULL, release, NULL, &has_begun)); /* a sanitizer starts its thread now */
+    threads = count_threads();
+    for (unsigned i = 0; i < JOBS; i++) {
+        sem_init(&may_return[i], 0, 0);
+        fiber_start(&jobs, compute_job, NULL, &may_return[i]);
+    }
+    check(count_threads() <= threads + thread_core_count());
+    for (unsigned i = 1; i < JOBS; i++) /* busy cores delay no blocking call */
+        check(pool_call(pool, NULL, release, NULL, &may_return[i]));
+    while (thread_core_count() > 1 && returned < JOBS - 1)
+        pool_serve(pool);
+    check(continued == 0);
+    release(&may_return[0]);
+    while (continued < JOBS)
+        pool_serve(pool);
+    fibers_cancel(&jobs);
+    pool_free(&pool);
+}
+
 static const struct test tests[] = {
     { "calls run side by side", calls_run_side_by_side },
     { "later calls need no new threads", later_calls_need_no_new_threads },
     { "a cancel interrupts calls and waits for them",
         a_cancel_interrupts_calls_and_waits_for_them },
     { "a thread that waits continues the jobs", a_thread_that_waits_continues_the_jobs },
+    { "computing jobs share the cores and continue in order",
+        computing_jobs_share_the_cores_and_continue_in_order },
 };
 
 TEST_MAIN(tests)

@@ -84,6 +84,13 @@ thread_join(struct thread **thread)
     *thread = NULL;
 }
 
+/* Return a fixed number, so that a run is the same on every machine. */
+unsigned
+thread_core_count(void)
+{
+    return 2;
+}
+
 /* ---- conditions ----------------------------------------------------------------------------- */
 
 struct condition *
