@@ -175,6 +175,7 @@ struct reading {
     uint64_t if_version; /* another version is a CONFLICT; 0: any version */
     bool shows_damage;   /* compare no checksums */
     bool wants_stored;   /* the bytes as stored, without decoding */
+    bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */
     bool is_bounded;     /* ELSEWHERE if the place would have to read much more than `length` */
 
     /* Results. */
@@ -248,7 +249,7 @@ enum backend_trait {
     RENAMES_ATOMICALLY = 1 << 0, /* a RENAME is one atomic step, for directories too */
     STORES_MODES = 1 << 1,       /* modes and directories are stored */
     IS_PERSISTENT = 1 << 2,      /* flushed changes survive a restart */
-    HAS_NO_NETWORK = 1 << 3,     /* no network: other jobs run only during a sync */
+    HAS_NO_NETWORK = 1 << 3,     /* other jobs run only during a sync or a cipher */
     EXTENDS = 1 << 4,            /* see change.whole */
 };
 

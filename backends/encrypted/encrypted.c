@@ -203,6 +203,7 @@ encrypted_open(struct backend **backend, const struct backend_args *args, struct
     self->name = memory_copy(args->name, strlen(args->name));
     self->how = args->encrypted;
     self->pool = args->pool;
+    self->is_reader = args->is_reader;
     keys_hold(self->how.keys);
     outcome = self->how.kind->open(&self->inner, args, report);
     if (outcome == DONE)

@@ -13,6 +13,10 @@
  * same bytes. A place without encryption (`is_plain`) is wrapped, too. There, encrypted bytes are
  * decrypted on arrival, and a file that fails authentication does not appear.
  *
+ * Large pieces run in the encryption pool (base/crypto/cipher_pool.h), so other jobs may run during
+ * a write or a read, also on a disk. But a handle that also changes a disk decrypts in its own
+ * thread, unless the read `may_yield`: its owner decides about a file from what a read has found.
+ *
  * With `allows_other`, a place may contain both encrypted and plain files. The file itself shows
  * its form.
  *

@@ -12,8 +12,10 @@
 #include "backends/backend.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
+#include "base/crypto/cipher_pool.h"
 
 enum {
+    SPARES_MAX = 8,
     VERIFIED_MAX = 1024,
     ENCRYPTED_TRIES = 16, /* the limit if a file is replaced continually */
 };
@@ -24,8 +26,11 @@ struct backend {
     struct backend *inner;
     struct pool *pool;     /* or NULL */
     struct waiter *wholes; /* a lock for reads that need a whole large file */
-    struct bytes scratch;  /* a spare buffer for the next read */
-    struct bytes opened;   /* a decrypted file that is read in pieces, or empty */
+    bool is_reader;
+    unsigned pooled_reads;           /* that wait for the encryption pool */
+    struct bytes spares[SPARES_MAX]; /* buffers for the next reads */
+    unsigned spare_count;
+    struct bytes opened; /* a decrypted file that is read in pieces, or empty */
     uint64_t opened_name;
     /* Large files that are encrypted as a whole and were authenticated to the end. */
     uint64_t verified[VERIFIED_MAX];

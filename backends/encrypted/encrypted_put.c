@@ -64,14 +64,53 @@ inner_size(const struct backend *self, const struct change *change)
     return cipher_encrypted_size(layout_of(self, change->size), change->size);
 }
 
+/* One piece for the cipher of a draft. */
+struct conversion {
+    struct draft *draft;
+    struct view bytes;
+    enum outcome outcome;
+    struct report *report;
+};
+
 static void
-begin_encrypting(const struct backend *self, struct draft *draft, enum cipher_layout layout)
+run_cipher(void *conversion)
 {
-    draft->encryptor =
-        encryptor_new(self->how.keys, owner_of(self, &draft->inner.change), layout, &draft->out);
-    encryptor_add(draft->encryptor, (struct view){ draft->early.at, draft->early.length },
-        &draft->out);
+    struct conversion *call = conversion;
+    struct draft *draft = call->draft;
+
+    if (draft->decryptor)
+        call->outcome = decryptor_add(draft->decryptor, call->bytes, &draft->out, call->report);
+    else
+        encryptor_add(draft->encryptor, call->bytes, &draft->out);
+}
+
+/* Append the stored form of the bytes to `out`. A large piece runs in the encryption pool. */
+static enum outcome
+convert(const struct backend *self, const struct upload *upload, struct view bytes,
+    struct report *report)
+{
+    struct conversion call = { upload->draft, bytes, DONE, report };
+
+    if (bytes.length < CIPHER_POOL_MIN_BYTES)
+        run_cipher(&call);
+    else if (!cipher_pool_run(self->pool, upload->place.fiber, run_cipher, &call))
+        return report_cancelled(report);
+    return call.outcome;
+}
+
+/* Begin to encrypt in the layout for a file of this size, with the bytes that have waited. */
+static enum outcome
+begin_encrypting(const struct backend *self, const struct upload *upload, uint64_t size,
+    struct report *report)
+{
+    struct draft *draft = upload->draft;
+    enum outcome outcome;
+
+    draft->encryptor = encryptor_new(self->how.keys, owner_of(self, &upload->change),
+        layout_of(self, size), &draft->out);
+    outcome = convert(self, upload, bytes_view(&draft->early), report);
     encrypted_wipe(&draft->early);
+    return outcome;
 }
 
 enum outcome
@@ -96,29 +135,28 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
     if (self->how.is_plain)
         draft->decryptor = decryptor_new(self->how.keys, owner_of(self, change));
     else if (expected > 0 || self->how.segments_from == UINT64_MAX)
-        begin_encrypting(self, draft, layout_of(self, expected));
+        return begin_encrypting(self, upload, expected, report);
     return DONE;
 }
 
+/* Convert the next bytes, or keep the bytes until the layout is clear. */
 static enum outcome
-convert(const struct backend *self, const struct upload *upload, struct view bytes,
+take_bytes(const struct backend *self, const struct upload *upload, struct view bytes,
     struct report *report)
 {
     struct draft *draft = upload->draft;
 
     if (draft->decryptor)
-        return decryptor_add(draft->decryptor, bytes, &draft->out, report);
+        return convert(self, upload, bytes, report);
     if (self->how.segments_from == UINT64_MAX && upload->written + bytes.length > LAYOUT_WHOLE_MAX)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%s: %s is larger than what OpenViking can encrypt; see \"envelope\" in ov.conf",
             self->name, path_excerpt(upload->change.path).text);
-    if (draft->encryptor) {
-        encryptor_add(draft->encryptor, bytes, &draft->out);
-        return DONE;
-    }
+    if (draft->encryptor)
+        return convert(self, upload, bytes, report);
     bytes_add(&draft->early, bytes);
     if (layout_of(self, draft->early.length) == LAYOUT_SEGMENTS)
-        begin_encrypting(self, draft, LAYOUT_SEGMENTS);
+        return begin_encrypting(self, upload, draft->early.length, report);
     return DONE;
 }
 
@@ -127,7 +165,7 @@ encrypted_write(struct backend *self, struct upload *upload, struct view bytes,
     struct report *report)
 {
     struct draft *draft = upload->draft;
-    const enum outcome outcome = draft->converts ? convert(self, upload, bytes, report) : DONE;
+    const enum outcome outcome = draft->converts ? take_bytes(self, upload, bytes, report) : DONE;
 
     if (outcome != DONE)
         return outcome;
@@ -147,7 +185,7 @@ encrypted_finish(struct backend *self, struct upload *upload, struct report *rep
     if (draft->decryptor)
         outcome = decryptor_end(draft->decryptor, &draft->out, report);
     else if (draft->converts && !draft->encryptor)
-        begin_encrypting(self, draft, LAYOUT_WHOLE);
+        outcome = begin_encrypting(self, upload, draft->early.length, report);
     if (draft->encryptor)
         encryptor_end(&draft->encryptor, &draft->out);
     if (outcome == DONE)

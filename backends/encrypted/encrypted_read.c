@@ -13,6 +13,7 @@
 #include "base/memory.h"
 
 #include <openssl/crypto.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 enum { FIRST_MAX = 64 << 10, WHOLE_MAX = 16 << 20, STEP_BYTES = 1 << 20 };
@@ -74,8 +75,10 @@ struct content {
     struct reading *reading;
     struct bytes scratch;
     struct file_key key;
-    uint64_t stored;  /* total stored size */
-    uint64_t version; /* every read must see this version */
+    uint64_t stored;             /* total stored size */
+    uint64_t version;            /* every read must see this version */
+    uint64_t fetched_from;       /* the offset of `scratch` in the stored file */
+    struct decryptor *decryptor; /* during verify() */
 };
 
 static enum outcome
@@ -104,6 +107,7 @@ fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s became another while it was read",
             c->place->name, path_excerpt(c->reading->path).text);
     scratch->length = length;
+    c->fetched_from = offset;
     return outcome;
 }
 
@@ -120,50 +124,133 @@ hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
     memcpy(reading->into, plain + skipped, reading->got);
 }
 
-/* The whole file is in the scratch buffer. */
+/* ---- the cipher, in any thread ------------------------------------------------------------- */
+
+/* Decrypts the scratch buffer, and must not use the handle. */
+typedef enum outcome decryption(struct content *, struct report *);
+
 static enum outcome
-open_whole(struct content *c, struct report *report)
+decrypt_whole(struct content *c, struct report *report)
 {
-    char *behind = c->scratch.at + CIPHER_HEADER;
+    char *body = c->scratch.at + CIPHER_HEADER;
     const size_t length = (size_t) c->stored - CIPHER_HEADER;
 
-    if (cipher_decrypt_part(&c->key, 0, true, behind, length, report) != DONE)
-        return damaged(c, report);
-    hand_over(c, behind, 0, length - CIPHER_TAG);
+    if (cipher_decrypt_part(&c->key, 0, true, body, length, report) != DONE)
+        return REFUSED;
+    hand_over(c, body, 0, length - CIPHER_TAG);
     return DONE;
 }
+
+static enum outcome
+decrypt_segments(struct content *c, struct report *report)
+{
+    const uint64_t first = c->reading->offset / c->key.segment;
+    size_t done = 0, plain_bytes = 0;
+
+    for (uint64_t number = first; done < c->scratch.length; number++) {
+        const size_t length = MIN(c->scratch.length - done, (size_t) c->key.segment + CIPHER_TAG);
+        const bool is_last = c->fetched_from + done + length == c->stored;
+        char *segment = c->scratch.at + done;
+
+        if (cipher_decrypt_part(&c->key, number, is_last, segment, length, report) != DONE)
+            return REFUSED;
+        memmove(c->scratch.at + plain_bytes, segment, length - CIPHER_TAG);
+        plain_bytes += length - CIPHER_TAG;
+        done += length;
+    }
+    hand_over(c, c->scratch.at, first * c->key.segment, plain_bytes);
+    return DONE;
+}
+
+/* Authenticate the next piece of a file, and drop the content. */
+static enum outcome
+decrypt_to_verify(struct content *c, struct report *report)
+{
+    struct bytes plain = { 0 };
+    enum outcome outcome = decryptor_add(c->decryptor, bytes_view(&c->scratch), &plain, report);
+
+    if (outcome == DONE && c->fetched_from + c->scratch.length == c->stored)
+        outcome = decryptor_end(c->decryptor, &plain, report);
+    encrypted_wipe(&plain);
+    return outcome;
+}
+
+/* Decrypt a range of a file that verify() has authenticated. */
+static enum outcome
+decrypt_verified(struct content *c, struct report *report)
+{
+    (void) report;
+    cipher_decrypt_some(&c->key, c->reading->offset, c->scratch.at, c->scratch.length);
+    hand_over(c, c->scratch.at, c->reading->offset, c->scratch.length);
+    return DONE;
+}
+
+struct decryption_call {
+    decryption *method;
+    struct content *content;
+    struct report *report;
+    enum outcome outcome;
+};
+
+static void
+run_decryption(void *arg)
+{
+    struct decryption_call *call = arg;
+
+    call->outcome = call->method(call->content, call->report);
+}
+
+/* Return true if other jobs may run during the read. With a network, they always do. */
+static bool
+may_wait(const struct content *c)
+{
+    const bool is_allowed = c->place->is_reader || c->reading->may_yield;
+
+    return !(c->place->how.kind->traits & HAS_NO_NETWORK) || (c->fiber && is_allowed);
+}
+
+/*
+ * Return true if the scratch buffer is work for the encryption pool. The short last piece of a
+ * download must not overtake the pieces in the pool, because the caller may hash all pieces in order.
+ */
+static bool
+needs_pool(const struct content *c)
+{
+    const bool is_large = c->scratch.length >= CIPHER_POOL_MIN_BYTES;
+    const bool would_overtake = c->reading->offset > 0 && c->place->pooled_reads > 0;
+
+    return may_wait(c) && (is_large || would_overtake);
+}
+
+static enum outcome
+decrypt(struct content *c, decryption *method, struct report *report)
+{
+    struct decryption_call call = { method, c, report, DONE };
+
+    if (needs_pool(c)) {
+        c->place->pooled_reads++;
+        cipher_pool_run(c->place->pool, c->fiber, run_decryption, &call);
+        c->place->pooled_reads--;
+    } else {
+        run_decryption(&call);
+    }
+    if (fiber_is_cancelled(c->fiber))
+        return report_cancelled(report);
+    return call.outcome == DONE ? DONE : damaged(c, report);
+}
+
+/* ---- a file in segments -------------------------------------------------------------------- */
 
 static enum outcome
 open_segments(struct content *c, struct report *report)
 {
     const uint64_t plain = c->key.segment, stored = plain + CIPHER_TAG;
-    const uint64_t size = c->reading->entry.size, end = c->reading->offset + c->reading->length;
-    const uint64_t first = c->reading->offset / plain;
-    const uint64_t behind = ((end < size ? end : size) + plain - 1) / plain;
+    const uint64_t end = MIN(c->reading->offset + c->reading->length, c->reading->entry.size);
+    const uint64_t first = c->reading->offset / plain, count = (end + plain - 1) / plain - first;
     const uint64_t begin = CIPHER_HEADER + first * stored;
-    uint64_t length = (behind - first) * stored, opened = 0;
-    enum outcome outcome;
-    char *at;
+    const enum outcome outcome = fetch(c, begin, MIN(count * stored, c->stored - begin), report);
 
-    if (length > c->stored - begin)
-        length = c->stored - begin;
-    outcome = fetch(c, begin, length, report);
-    at = c->scratch.at;
-    for (uint64_t i = first; i < behind && outcome == DONE; i++) {
-        const uint64_t part =
-            length - (i - first) * stored < stored ? length - (i - first) * stored : stored;
-        char *segment = at + (i - first) * stored;
-
-        outcome = cipher_decrypt_part(&c->key, i, begin + (i - first) * stored + part == c->stored,
-            segment, (size_t) part, report);
-        if (outcome != DONE)
-            return damaged(c, report);
-        memmove(at + opened, segment, (size_t) part - CIPHER_TAG);
-        opened += part - CIPHER_TAG;
-    }
-    if (outcome == DONE)
-        hand_over(c, at, first * plain, opened);
-    return outcome;
+    return outcome == DONE ? decrypt(c, decrypt_segments, report) : outcome;
 }
 
 /* ---- a file that is read in pieces ---------------------------------------------------------- */
@@ -187,7 +274,8 @@ void
 encrypted_forget(struct backend *self)
 {
     forget_opened(self);
-    encrypted_wipe(&self->scratch);
+    while (self->spare_count > 0)
+        encrypted_wipe(&self->spares[--self->spare_count]);
 }
 
 /* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
@@ -220,7 +308,7 @@ open_for_pieces(struct content *c, struct report *report)
     enum outcome outcome = fetch(c, 0, c->stored, report);
 
     if (outcome == DONE)
-        outcome = open_whole(c, report);
+        outcome = decrypt(c, decrypt_whole, report);
     if (outcome != DONE || c->reading->offset + c->reading->got == c->reading->entry.size)
         return outcome;
     forget_opened(c->place);
@@ -247,22 +335,15 @@ static enum outcome
 verify(struct content *c, struct report *report)
 {
     const char *owner = encrypted_owner(c->place, c->reading->path, c->reading->owner);
-    struct decryptor *decryptor = decryptor_new(c->place->how.keys, owner);
-    struct bytes plain = { 0 };
     enum outcome outcome = DONE;
 
+    c->decryptor = decryptor_new(c->place->how.keys, owner);
     for (uint64_t at = 0; at < c->stored && outcome == DONE; at += STEP_BYTES) {
-        outcome = fetch(c, at, c->stored - at < STEP_BYTES ? c->stored - at : STEP_BYTES, report);
-        plain.length = 0;
-        if (outcome == DONE &&
-            decryptor_add(decryptor, (struct view){ c->scratch.at, c->scratch.length }, &plain,
-                report) != DONE)
-            outcome = damaged(c, report);
+        outcome = fetch(c, at, MIN(c->stored - at, STEP_BYTES), report);
+        if (outcome == DONE)
+            outcome = decrypt(c, decrypt_to_verify, report);
     }
-    if (outcome == DONE && decryptor_end(decryptor, &plain, report) != DONE)
-        outcome = damaged(c, report);
-    encrypted_wipe(&plain);
-    decryptor_free(&decryptor);
+    decryptor_free(&c->decryptor);
     if (outcome == DONE)
         c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = name_of(c);
     return outcome;
@@ -274,30 +355,26 @@ open_verified(struct content *c, struct report *report)
     struct reading *reading = c->reading;
     const uint64_t left = reading->entry.size - reading->offset;
     const size_t length = reading->length < left ? reading->length : (size_t) left;
-    enum outcome outcome = is_verified(c) ? DONE : verify(c, report);
+    const enum outcome outcome = fetch(c, CIPHER_HEADER + reading->offset, length, report);
 
-    if (outcome == DONE)
-        outcome = fetch(c, CIPHER_HEADER + reading->offset, length, report);
-    if (outcome != DONE)
-        return outcome;
-    cipher_decrypt_some(&c->key, reading->offset, c->scratch.at, length);
-    hand_over(c, c->scratch.at, reading->offset, length);
-    return DONE;
+    return outcome == DONE ? decrypt(c, decrypt_verified, report) : outcome;
 }
 
 /* ---- choice of the method ------------------------------------------------------------------ */
 
+/* Go through the whole file, unless an earlier piece has done that. Up to WHOLE_MAX, that answers the read. */
 static enum outcome
-open_large(struct content *c, struct report *report)
+pass_once(struct content *c, struct report *report)
 {
-    if (hand_over_opened(c))
-        return DONE;
-    return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);
+    if (c->stored > WHOLE_MAX)
+        return is_verified(c) ? DONE : verify(c, report);
+    return hand_over_opened(c) ? DONE : open_for_pieces(c, report);
 }
 
 /*
- * Pieces of a whole file take turns, so the first piece fetches the file for all others. A read of
- * the whole file, or of a verified file, has nothing to share.
+ * Read from a large file that is encrypted as a whole. Its pieces take turns, so the first piece
+ * fetches the file for all others. A read of the whole file, or of a verified file, has nothing to
+ * share.
  */
 static enum outcome
 open_in_turn(struct content *c, struct report *report)
@@ -306,12 +383,15 @@ open_in_turn(struct content *c, struct report *report)
     struct waiter waiter = { .pool = c->place->pool, .fiber = c->fiber };
     enum outcome outcome;
 
-    if ((reading->offset == 0 && reading->length >= reading->entry.size) || is_verified(c))
-        return open_large(c, report);
-    outcome =
-        pool_lock(&c->place->wholes, &waiter) ? open_large(c, report) : report_cancelled(report);
-    pool_unlock(&c->place->wholes, &waiter);
-    return outcome;
+    if ((reading->offset == 0 && reading->length >= reading->entry.size) || is_verified(c) ||
+        !may_wait(c)) {
+        outcome = pass_once(c, report);
+    } else {
+        outcome =
+            pool_lock(&c->place->wholes, &waiter) ? pass_once(c, report) : report_cancelled(report);
+        pool_unlock(&c->place->wholes, &waiter);
+    }
+    return outcome == DONE && c->stored > WHOLE_MAX ? open_verified(c, report) : outcome;
 }
 
 static enum outcome
@@ -330,13 +410,13 @@ open_content(struct content *c, struct report *report)
             "%s: %s is too large for its encryption format", c->place->name,
             path_excerpt(reading->path).text);
     if (c->stored == CIPHER_OVERHEAD && got == c->stored && reading->offset == 0)
-        return open_whole(c, report); /* even an empty file may be damaged */
+        return decrypt(c, decrypt_whole, report); /* even an empty file may be damaged */
     if (reading->offset >= reading->entry.size || reading->length == 0)
         return DONE;
     if (c->key.segment > 0)
         return open_segments(c, report);
     if (got == c->stored)
-        return open_whole(c, report);
+        return decrypt(c, decrypt_whole, report);
     if (hand_over_opened(c))
         return DONE;
     if (reading->is_bounded)
@@ -403,7 +483,17 @@ read_current(struct content *c, struct report *report)
     return outcome;
 }
 
-/* The read borrows the place's spare buffer, and leaves its own buffer as the next spare buffer. */
+/* Keep a buffer for a later read, or erase the buffer. Only the first spare may be large. */
+static void
+keep_spare(struct backend *self, struct bytes *buffer)
+{
+    if (self->spare_count == 0 ||
+        (self->spare_count < SPARES_MAX && buffer->room <= 2 * STEP_BYTES))
+        self->spares[self->spare_count++] = *buffer;
+    else
+        encrypted_wipe(buffer);
+}
+
 static enum outcome
 read_plain(struct content c, struct report *report)
 {
@@ -411,11 +501,10 @@ read_plain(struct content c, struct report *report)
     struct reading *reading = c.reading;
     enum outcome outcome;
 
-    c.scratch = self->scratch;
-    self->scratch = (struct bytes){ 0 };
+    if (self->spare_count > 0)
+        c.scratch = self->spares[--self->spare_count];
     outcome = read_current(&c, report);
-    encrypted_wipe(&self->scratch);
-    self->scratch = c.scratch;
+    keep_spare(self, &c.scratch);
     if (outcome != DONE) /* the stored size may be a part of the damage */
         reading->entry.size = 0;
     encrypted_present(self, encrypted_owner(self, reading->path, reading->owner),

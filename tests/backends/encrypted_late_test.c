@@ -85,8 +85,9 @@ begin(size_t piece)
 static void
 end(size_t piece)
 {
-    while (ended < PIECES)
-        check(pool_turn(pool));
+    while (jobs.running)
+        pool_serve(pool);
+    check(ended == PIECES);
     check(memcmp(copy, content, PIECES * piece) == 0);
     stop();
 }

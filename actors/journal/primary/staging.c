@@ -79,7 +79,8 @@ copy_base(struct staging *self, uint64_t end, struct report *report)
         struct reading slice = { .path = self->base,
             .offset = self->size,
             .into = memory_new(length),
-            .length = length };
+            .length = length,
+            .may_yield = true };
         struct body body;
 
         if (self->base[0])
