@@ -7,8 +7,19 @@
  *     policy ──COMMIT──▶ encryption ──COMMIT, encrypted──▶ journal
  *
  * Content is encrypted once: the journal, the primary and every encrypted backup get the same
- * bytes. Other messages pass unchanged, and so does every message for a plain primary. The
- * journal's handle encrypts a large file while staging the file (backends/encrypted/encrypted.h).
+ * bytes. Other messages pass unchanged, and so does every message for a plain primary.
+ *
+ * Large content is not a part of a COMMIT. Its pieces run in the encryption pool, for a stream or
+ * for the handle of a place (backends/encrypted/encrypted.h).
+ *
+ * Among the actors, only this folder uses keys and ciphers. Other actors pass the keys on to
+ *
+ *     stream.h       content of any size, for backups and from backups
+ *     form.h         hashes, attributes and small content, as one place stores them
+ *     file_header.h  which key a stored file needs
+ *     secrets.h      hashes and attributes in the catalog
+ *     root_keys.h    which keys the workspace has
+ *     key_store.h    the key file, or Vault
  */
 
 #include "actors/runtime/actor.h"

@@ -1,5 +1,7 @@
 #include "actors/encryption/file_header.h"
 
+#include "backends/place/place.h"
+
 enum outcome
 file_header_read(struct file_header *self, struct blocking place, const char *path,
     struct report *report)
@@ -29,4 +31,12 @@ file_header_root(struct keys *keys, const char *owner, struct view header)
     root = file_key_unwrap(keys, owner, header.at, &key, &ignored) == DONE ? key.root : KEY_UNKNOWN;
     file_key_erase(&key);
     return root;
+}
+
+enum outcome
+file_header_check(struct keys *keys, const char *owner, struct view header, bool *is_retired,
+    struct report *report)
+{
+    return place_try_keys(&(struct encrypted_args){ .keys = keys }, owner, header, is_retired,
+        report);
 }

@@ -26,5 +26,8 @@ enum outcome file_header_read(struct file_header *, struct blocking, const char 
  * KEY_NONE. `owner` is the client's path of the content.
  */
 unsigned file_header_root(struct keys *, const char *owner, struct view header);
+/* Like file_header_root(), with the reason for a backup. REFUSED: no key decrypts the file. */
+enum outcome file_header_check(struct keys *, const char *owner, struct view header,
+    bool *is_retired, struct report *);
 
 #endif

@@ -68,6 +68,17 @@ form_may_be_outdated(const struct conf *conf)
 }
 
 bool
+form_examine_copy(const struct conf *conf, const struct conf_backend *backup, struct view first,
+    bool *is_encrypted, uint64_t *size)
+{
+    struct report ignored;
+
+    *is_encrypted =
+        conf->keys && (conf->allows_plain ? cipher_is_encrypted(first) : backup->is_encrypted);
+    return !*is_encrypted || cipher_plain_size(first, *size, size, &ignored) == DONE;
+}
+
+bool
 form_content(const struct form *self, const char *path, const struct body *content,
     bool is_encrypted, struct body *stored)
 {

@@ -14,6 +14,7 @@
 #include "transport/body.h"
 
 struct conf;
+struct conf_backend;
 
 struct form {
     struct keys *keys; /* of the workspace, not held; or NULL */
@@ -34,6 +35,12 @@ uint64_t form_size_max(uint64_t plain_bytes);
 bool form_fits(const struct form *, const char *path, struct view header);
 /* Return true if files may have a retired key, or a layout that the configuration now forbids. */
 bool form_may_be_outdated(const struct conf *);
+/*
+ * Find the form of a backup's copy from its first bytes, and change the stored `size` to the size of
+ * the content. False: the copy should be encrypted, but its header or its size is wrong.
+ */
+bool form_examine_copy(const struct conf *, const struct conf_backend *, struct view first,
+    bool *is_encrypted, uint64_t *size);
 /* Convert the content of a small file. False: no key decrypts the bytes, and `stored` is empty. */
 bool form_content(const struct form *, const char *path, const struct body *, bool is_encrypted,
     struct body *stored);

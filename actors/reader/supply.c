@@ -2,13 +2,12 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
-#include "actors/encryption/form.h"
+#include "actors/encryption/stream.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/content.h"
 #include "actors/reader/source.h"
 #include "backends/backend.h"
 #include "backends/request.h"
-#include "base/crypto/cipher.h"
 #include "transport/link.h"
 
 #include <uthash.h>
@@ -34,9 +33,8 @@ struct supply {
     uint64_t credit;
     bool has_news, is_cancelled, may_read, is_pinned;
     struct entry entry;
-    struct content_hash *plain, *stored; /* or NULL */
-    struct decryptor *decryptor;         /* if the primary's bytes pass */
-    struct encryptor *encryptor;
+    bool passes_stored;    /* the primary's encrypted bytes pass unchanged */
+    struct stream *stream; /* NULL: plain bytes pass, and the backup checks them */
 };
 
 struct supplies {
@@ -49,12 +47,6 @@ struct supplies {
     uint64_t reads;             /* under way */
     size_t counts[BACKUPS_MAX]; /* by slot */
 };
-
-static enum cipher_layout
-layout_of(const struct form *form, uint64_t size)
-{
-    return size >= form->segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
-}
 
 /* ---- sending ------------------------------------------------------------------------------- */
 
@@ -184,7 +176,7 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     if (outcome != DONE)
         return outcome;
     if (self->entry.version != 0 && reading->entry.version != self->entry.version &&
-        (self->decryptor || reading->entry.size <= self->entry.size))
+        (self->passes_stored || reading->entry.size <= self->entry.size))
         return report_set(report, RETRY, CAUSE_BUSY, "%s was replaced during its transfer",
             path_excerpt(reading->path).text);
     self->entry = reading->entry;
@@ -200,7 +192,7 @@ read_first(struct supply *self, struct reading *reading, struct bytes *read, str
 
     reading->wants_stored =
         self->form.encrypts && self->kind == PULL_CONTENT && self->conf->primary.is_encrypted;
-    self->end = reading->wants_stored ? cipher_encrypted_size(LAYOUT_SEGMENTS, size)
+    self->end = reading->wants_stored ? form_size_max(size)
         : self->kind == PULL_PRESENCE ? 0
                                       : size;
     outcome = read_next(self, reading, read, report);
@@ -208,7 +200,7 @@ read_first(struct supply *self, struct reading *reading, struct bytes *read, str
         return outcome;
     if (reading->stored_size > 0 && reading->stored_size <= self->end &&
         reading->entry.size == size && form_fits(&self->form, reading->path, bytes_view(read))) {
-        self->decryptor = decryptor_new(self->form.keys, reading->path);
+        self->passes_stored = true;
         self->end = reading->stored_size;
         return DONE;
     }
@@ -217,51 +209,47 @@ read_first(struct supply *self, struct reading *reading, struct bytes *read, str
     return read_next(self, reading, read, report);
 }
 
-/* Hash the plain content, and leave the stored form in `bytes`. False: not the wanted version. */
-static bool
-convert(struct supply *self, struct bytes *bytes, bool is_last)
+static void
+open_stream(struct supply *self)
 {
-    struct fingerprint found = { .size = self->wanted.row.size };
-    struct bytes other = { NULL, 0, 0 }, *plain = self->decryptor ? &other : bytes;
-    struct report untold;
-    bool is_right = !self->decryptor ||
-        (decryptor_add(self->decryptor, bytes_view(bytes), &other, &untold) == DONE &&
-            (!is_last || decryptor_end(self->decryptor, &other, &untold) == DONE));
-
-    content_hash_add(self->plain, plain->at, plain->length);
-    if (is_last) {
-        content_hash_result(self->plain, found.hash);
-        form_hash(&self->form, self->wanted.path, &found);
-        is_right &= view_equal(content_hash_view(found.hash), self->wanted.row.hash);
-    }
-    if (self->stored && !self->decryptor) {
-        if (!self->encryptor)
-            self->encryptor = encryptor_new(self->form.keys, self->wanted.path,
-                layout_of(&self->form, found.size), &other);
-        encryptor_add(self->encryptor, bytes_view(bytes), &other);
-        if (is_last)
-            encryptor_end(&self->encryptor, &other);
-    }
-    if (plain->at)
-        explicit_bzero(plain->at, plain->length);
-    bytes_free(plain);
-    if (!self->decryptor)
-        *bytes = other;
-    return is_right;
+    self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->all->host),
+        .fiber = self->fiber,
+        .path = self->wanted.path,
+        .size = self->wanted.row.size,
+        .is_encrypted = self->passes_stored,
+        .form = self->kind == PULL_CONTENT ? self->form : form_plain(NULL) });
 }
 
+static bool
+has_wanted_hash(const struct supply *self)
+{
+    struct fingerprint found = { .size = self->wanted.row.size };
+
+    stream_plain_hash(self->stream, found.hash);
+    form_hash(&self->form, self->wanted.path, &found);
+    return view_equal(content_hash_view(found.hash), self->wanted.row.hash);
+}
+
+/* Convert a piece, and send it. A wrong version never gets its last piece. */
 static enum outcome
 pass_on(struct supply *self, struct bytes *read, struct report *report)
 {
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
     const bool is_last = (self->offset += read->length) >= self->end;
+    enum outcome outcome;
 
-    if ((read->length == 0 && !is_last) || (self->plain && !convert(self, read, is_last)))
+    if (read->length == 0 && !is_last)
         return refuse(self, report);
-    if (self->stored)
-        content_hash_add(self->stored, read->at, read->length);
-    if (self->stored && is_last)
-        content_hash_result(self->stored, hash);
+    outcome = self->stream ? stream_convert(self->stream, read, is_last, report) : DONE;
+    if (outcome != DONE)
+        return outcome == REFUSED ? refuse(self, report) : outcome;
+    if (self->kind != PULL_CONTENT)
+        explicit_bzero(read->at, read->length);
+    if (self->stream && is_last) {
+        if (!has_wanted_hash(self))
+            return refuse(self, report);
+        stream_output_hash(self->stream, hash);
+    }
     if (self->kind == PULL_CONTENT && (read->length > 0 || is_last))
         send_bytes(self, read, content_hash_view(hash));
     return DONE;
@@ -283,11 +271,9 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     if (self->entry.size < row->size || (!is_content && self->entry.size != row->size) ||
         (is_content && rules_exclusion(self->conf, self->backup, reading.path, self->entry.size)))
         return refuse(self, report);
-    self->plain = self->form.encrypts || !is_content ? content_hash_new() : NULL;
-    self->stored = self->form.encrypts && is_content ? content_hash_new() : NULL;
-    self->size = self->stored && !self->decryptor
-        ? cipher_encrypted_size(layout_of(&self->form, row->size), row->size)
-        : self->end;
+    if (self->form.encrypts || !is_content)
+        open_stream(self);
+    self->size = self->stream ? stream_output_size(self->stream, self->end) : self->end;
     outcome = pass_on(self, read, report);
     while (outcome == DONE && self->offset < self->end && !self->is_cancelled) {
         fiber_pause(self->fiber);
@@ -324,10 +310,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     all->counts[self->key.backup % BACKUPS_MAX]--;
     HASH_DEL(all->by_key, self);
     bytes_free(&read);
-    content_hash_free(&self->plain);
-    content_hash_free(&self->stored);
-    decryptor_free(&self->decryptor);
-    encryptor_drop(&self->encryptor);
+    stream_free(&self->stream);
     item_fini(&self->wanted);
     conf_free(&self->conf);
     free(self);

@@ -8,9 +8,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
-#include "actors/encryption/form.h"
-#include "backends/encrypted/encrypted.h"
-#include "base/crypto/cipher.h"
+#include "actors/encryption/stream.h"
 #include "base/mtime.h"
 #include "base/names/past.h"
 
@@ -23,9 +21,8 @@ struct transfer {
     struct source *source;
     struct reading reading;
     struct attributes attributes; /* of the copy */
-    struct decryptor *decryptor;  /* or NULL */
-    struct bytes plain;
-    struct content_hash *hash;
+    struct bytes piece;           /* as it was read, and then plain */
+    struct stream *stream;
     uint64_t left; /* plain bytes */
     struct upload upload;
 };
@@ -33,9 +30,9 @@ struct transfer {
 static void
 take_attributes(struct wish *wish, struct view stored)
 {
-    attributes_fill(&wish->attributes, stored);
-    if (wish->run->conf->keys)
-        attributes_decrypt(wish->run->conf->keys, wish->path, &wish->attributes);
+    const struct form plain = form_plain(wish->run->conf->keys);
+
+    form_attributes(&plain, wish->path, stored, &wish->attributes);
     wish->row.attributes = attributes_if_valid(&wish->attributes);
 }
 
@@ -73,11 +70,14 @@ read_piece(struct transfer *self, struct report *report)
     enum outcome outcome;
 
     reading->offset += reading->got;
+    self->piece.length = 0;
+    reading->into = bytes_more(&self->piece, reading->length);
     do
         outcome = blocking_read(source_place(self->source, self->wish->fiber), reading, report);
     while (outcome != DONE &&
         source_may_return(self->wish->run, self->source, self->wish->fiber, &until_ms, report));
     reading->attributes = NULL;
+    self->piece.length = reading->got;
     return outcome == DONE && reading->got == 0 && (reading->offset > 0 || reading->entry.size > 0)
         ? refuse(self, report)
         : outcome;
@@ -89,18 +89,13 @@ open_copy(struct transfer *self, struct report *report)
 {
     const struct conf *conf = self->wish->run->conf;
     const struct conf_backend *backup = self->source->backup;
-    const struct view first = { self->reading.into, self->reading.got };
     const struct entry *entry = &self->reading.entry;
     struct catalog_row *row = &self->wish->row;
     uint64_t size = entry->size;
+    bool is_encrypted = false;
 
-    if (backup && conf->keys &&
-        (conf->allows_plain ? cipher_is_encrypted(first) : backup->is_encrypted)) {
-        self->decryptor = decryptor_new(conf->keys, row->path);
-        if (!cipher_is_encrypted(first) ||
-            cipher_plain_size(first, entry->size, &size, report) != DONE)
-            return refuse(self, report);
-    }
+    if (backup && !form_examine_copy(conf, backup, bytes_view(&self->piece), &is_encrypted, &size))
+        return refuse(self, report);
     if (self->wish->version->hash.length == 0 && row->size == SIZE_UNKNOWN) {
         row->mtime_ns = entry->mtime_ns;
         row->mode = entry->has_no_mode ? 0644 : entry->mode & 0777;
@@ -112,6 +107,12 @@ open_copy(struct transfer *self, struct report *report)
         return refuse(self, report);
     if (self->wish->version->excluded)
         take_attributes(self->wish, attributes_view(&self->attributes));
+    self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->wish->run->host),
+        .fiber = self->wish->fiber,
+        .path = row->path,
+        .size = row->size,
+        .is_encrypted = is_encrypted,
+        .form = form_plain(conf->keys) });
     return DONE;
 }
 
@@ -130,22 +131,17 @@ static enum outcome
 pass_piece(struct transfer *self, struct report *report)
 {
     const struct reading *reading = &self->reading;
-    struct view bytes = { reading->into, reading->got };
+    const bool is_last = reading->offset + reading->got >= reading->entry.size;
+    const enum outcome outcome = stream_convert(self->stream, &self->piece, is_last, report);
 
-    if (self->decryptor) {
-        self->plain.length = 0;
-        if (decryptor_add(self->decryptor, bytes, &self->plain, report) != DONE ||
-            (reading->offset + reading->got >= reading->entry.size &&
-                decryptor_end(self->decryptor, &self->plain, report) != DONE))
-            return refuse(self, report);
-        bytes = bytes_view(&self->plain);
-    }
-    bytes.length = (size_t) MIN(bytes.length, self->left);
-    self->left -= bytes.length;
-    self->wish->run->summary.done.bytes += bytes.length;
-    content_hash_add(self->hash, bytes.at, bytes.length);
+    if (outcome != DONE)
+        return outcome == REFUSED ? refuse(self, report) : outcome;
+    self->left -= self->piece.length;
+    self->wish->run->summary.done.bytes += self->piece.length;
+    if (is_last && self->left > 0) /* a shorter file has replaced the copy */
+        return refuse(self, report);
     if (self->wish->writes)
-        upload_write(&self->upload, bytes);
+        upload_write(&self->upload, bytes_view(&self->piece));
     return DONE;
 }
 
@@ -165,7 +161,7 @@ pass_all(struct transfer *self, struct report *report)
     }
     if (outcome != DONE || self->upload.outcome != DONE)
         return outcome;
-    content_hash_result(self->hash, wish->row.hash);
+    stream_plain_hash(self->stream, wish->row.hash);
     return wish->version->hash.length == 0 ||
             form_recognizes(wish->run->conf->keys, wish->path, wish->row.hash, wish->version->hash)
         ? DONE
@@ -224,9 +220,8 @@ bool
 fetch_from(struct wish *wish, const struct copy_location *location)
 {
     const bool has_hash = wish->version->hash.length > 0;
-    const size_t length = wish->version->size < PIECE_BYTES - CIPHER_OVERHEAD
-        ? (size_t) wish->version->size + CIPHER_OVERHEAD
-        : PIECE_BYTES;
+    const size_t length =
+        (size_t) MIN(form_size_max(MIN(wish->version->size, PIECE_BYTES)), PIECE_BYTES);
     struct transfer self = { .wish = wish, .source = &wish->run->sources[location->source] };
     struct report report;
     enum outcome outcome;
@@ -237,11 +232,9 @@ fetch_from(struct wish *wish, const struct copy_location *location)
         return false;
     self.reading = (struct reading){ .path = location->path,
         .owner = wish->path,
-        .into = memory_resize(NULL, length),
         .length = length,
         .shows_damage = has_hash,
         .attributes = wish->version->excluded ? &self.attributes : NULL };
-    self.hash = content_hash_new();
     wish_describe(wish);
     outcome = read_piece(&self, &report);
     if (outcome == DONE)
@@ -253,10 +246,8 @@ fetch_from(struct wish *wish, const struct copy_location *location)
     else if (!has_hash && self.source->backup)
         summary_note(wish->run, NOTE_UNPROVED, wish->path, self.source->name);
     self.source->has_given |= outcome == DONE;
-    decryptor_free(&self.decryptor);
-    content_hash_free(&self.hash);
-    bytes_free(&self.plain);
-    free(self.reading.into);
+    stream_free(&self.stream);
+    bytes_free(&self.piece);
     return outcome == DONE;
 }
 

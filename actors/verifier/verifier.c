@@ -378,8 +378,7 @@ on_verify_copy(void *self, struct envelope *envelope)
         fiber_start(&source->proofs, prove_job, NULL, memory_copy(&question, sizeof question));
         return;
     }
-    outcome = place_try_keys(&(struct encrypted_args){ .keys = source->form.keys }, question.path,
-        m->header, &is_retired, &report);
+    outcome = file_header_check(source->form.keys, question.path, m->header, &is_retired, &report);
     send_verdict(source, m->ticket, is_retired, outcome, &report);
     free(question.path);
 }

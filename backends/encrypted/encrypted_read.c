@@ -488,7 +488,7 @@ static void
 keep_spare(struct backend *self, struct bytes *buffer)
 {
     if (self->spare_count == 0 ||
-        (self->spare_count < SPARES_MAX && buffer->room <= 2 * STEP_BYTES))
+        (self->spare_count < SPARES_MAX && buffer->capacity <= 2 * STEP_BYTES))
         self->spares[self->spare_count++] = *buffer;
     else
         encrypted_wipe(buffer);

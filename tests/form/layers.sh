@@ -28,6 +28,12 @@ only cli client transport actors conf backends base
 ! grep -rn 'policies_match' actors cli gateway | grep -v '^actors/policy/' || status=1
 ! grep -rn '#include "actors/policy/' actors/router || status=1
 
+# Among the actors, only encryption uses keys and ciphers. The others may pass a handle on.
+ciphers=$(grep -ohE '\b(keys|file_key|cipher|encryptor|decryptor)_[a-z_]+\(' base/crypto/*.h |
+    tr -d '(' | sort -u | paste -sd '|')
+ciphers="$ciphers|attributes_(en|de)crypt|place_try_keys|HMAC|EVP_(Cipher|Encrypt|Decrypt)\w+"
+! grep -rnE "#include \"base/crypto/|\b($ciphers)\b" actors --exclude-dir=encryption || status=1
+
 # The folders of actors/ include each other without a cycle; tsort names a cycle.
 grep -r '^#include "actors/' actors |
     sed -E 's,^actors/([a-z]+)/.*#include "actors/([a-z]+)/.*,\1 \2,' | tsort >/dev/null || status=1

@@ -3,6 +3,7 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
 #include "actors/encryption/form.h"
+#include "base/crypto/cipher.h"
 #include "conf/conf.h"
 #include "tests/actors/support/reader_place.h"
 #include "tests/check.h"
