@@ -10,7 +10,7 @@
  * etcd has no file name and no content, and no write passes through etcd. Three rules keep every
  * acknowledged change, whatever the clocks do:
  *
- *     1. A change waits for every member.                    actors/journal/cluster/leader.c
+ *     1. A change waits for every member.                    actors/journal/feed/leader.h
  *     2. Only a member can lead.                             role.c
  *     3. A node stops following before the node leads.       actors/server/node.c
  *

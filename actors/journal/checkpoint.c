@@ -1,56 +1,77 @@
-/*
- * checkpoint - let the journal release old records.
- *
- *     rotate ──▶ flush the primary ────────▶ save the cursors, commit the catalog,
- *                          ▲          │      release the segments before
- *                          └─ maps ◀──┘
- *
- * The flush follows all earlier steps on the primary. So after the flush, all changes logged before
- * the flush are durable there. Only then is the content of
- * OpenViking's redirect maps known (maps.c). The maps are also made durable before the catalog
- * commits. One transaction saves the rows, the cursors and the checkpoint's seq. A crash
- * before the commit leaves the old checkpoint and all later records.
- *
- * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
- * clients, some rename always waits.
- *
- * When the router ends, a last checkpoint follows the router's last change.
- */
+#include "actors/journal/checkpoint.h"
 
-#include "actors/journal/journal_internal.h"
-
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/cluster/node.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/health/health.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/reload.h"
+#include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
-#include "base/log.h"
+#include "base/memory.h"
 
-#include <inttypes.h>
-#include <utlist.h>
+#include <stdlib.h>
 
-enum {
-    CHECKPOINT_CHANGES = 32768, /* begin a checkpoint */
-    OVERDUE_SEGMENTS = 8,       /* of records during one checkpoint */
+enum { CHECKPOINT_CHANGES = 32768 }; /* begin a checkpoint */
+
+/* The checkpoint in progress. Its numbers are in struct journal. */
+struct checkpoint {
+    uint64_t began_ns;
+    bool has_maps;                   /* its maps are written */
+    void (*ended)(struct journal *); /* or NULL */
 };
 
-/* A flush also waits for other programs' data, and a recovery keeps all later records in memory. */
-bool
-checkpoint_is_overdue(const struct journal *self)
+void
+checkpoint_open(struct journal *self)
 {
-    return self->is_checkpointing &&
-        wal_segment(self->wal) >= self->pending_segment + OVERDUE_SEGMENTS;
+    self->checkpoint = memory_new(sizeof *self->checkpoint);
+}
+
+void
+checkpoint_close(struct journal *self)
+{
+    free(self->checkpoint);
+}
+
+/* Return true if a client, the supervisor or another part waits for the next checkpoint. */
+static bool
+is_awaited(const struct journal *self)
+{
+    const bool by_supervisor = self->is_finishing || reload_awaits_checkpoint(self);
+    const bool by_client = migrate_awaits_checkpoint(self) || limits_are_unsaved(self);
+
+    return by_supervisor || by_client || self->awaits_commit;
+}
+
+static bool
+is_log_long(const struct journal *self)
+{
+    return self->next_seq - 1 - self->checkpoint_seq >= CHECKPOINT_CHANGES ||
+        wal_segment(self->wal) > self->pending_segment + 1;
 }
 
 static bool
 is_due(const struct journal *self)
 {
-    uint64_t changes = self->next_seq - 1 - self->checkpoint_seq;
-
-    if (self->dirty_ms == 0 || self->is_checkpointing || self->redo || self->group)
+    if (self->dirty_ms == 0 || self->is_checkpointing || self->recovery || changes_await_sync(self))
         return false;
-    return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
-        self->has_new_limits || self->awaits_commit || self->migration.is_over ||
-        changes >= CHECKPOINT_CHANGES || wal_segment(self->wal) > self->pending_segment + 1 ||
-        self->full_until_ms > 0 ||
+    return is_awaited(self) || is_log_long(self) || changes_log_is_full(self) ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
+}
+
+/* The cursors may have moved since the last checkpoint. */
+static void
+note_clean_stop(struct journal *self)
+{
+    struct report report;
+
+    feeds_save(self);
+    if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
+        catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
+        journal_break(self, &report);
 }
 
 void
@@ -65,12 +86,13 @@ on_finish(void *arg, struct envelope *envelope)
 void
 checkpoint_consider(struct journal *self)
 {
-    bool is_clean = self->dirty_ms == 0 && !self->is_checkpointing && !self->redo &&
-        !self->renaming && !self->examined && !self->primary.steps && self->offload.recalls == 0;
+    const bool is_saved = self->dirty_ms == 0 && !self->is_checkpointing && !self->recovery;
+    const bool has_work =
+        changes_await_record(self) || primary_has_steps(self) || recalls_are_running(self);
 
-    if (self->is_finishing && (self->is_broken || is_clean)) {
+    if (self->is_finishing && (self->is_broken || (is_saved && !has_work))) {
         if (!self->is_broken)
-            recovery_note_stop(self);
+            note_clean_stop(self);
         self->is_finishing = false;
         host_post(self->host, "supervisor",
             &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1 } }, NULL);
@@ -78,21 +100,9 @@ checkpoint_consider(struct journal *self)
     if (self->is_broken)
         return;
     if (is_due(self))
-        checkpoint_begin(self);
-    else if (self->dirty_ms > 0 && !self->is_checkpointing && !self->redo)
+        checkpoint_begin(self, NULL);
+    else if (self->dirty_ms > 0 && !self->is_checkpointing && !self->recovery)
         host_wake_at(self->host, self->dirty_ms + self->conf->settings.checkpoint_interval_ms);
-}
-
-static void
-drop_stages(struct journal *self)
-{
-    while (self->stages && self->stages->seq <= self->checkpoint_seq) {
-        struct stage_left *left = self->stages;
-
-        DL_DELETE(self->stages, left);
-        primary_remove(self, left->path);
-        free(left);
-    }
 }
 
 static enum outcome
@@ -101,8 +111,7 @@ complete(struct journal *self, struct report *report)
     enum outcome outcome;
 
     feeds_save(self);
-    if (self->node.leader)
-        leader_share(self);
+    node_save(self);
     migrate_commits(self);
     maps_commit(self);
     outcome = rollback_commit(self, report);
@@ -111,7 +120,8 @@ complete(struct journal *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     fault_point("checkpointed");
-    self->awaits_commit = self->has_new_findings = false;
+    self->awaits_commit = false;
+    findings_committed(self);
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
     return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
@@ -123,8 +133,8 @@ on_flushed(struct journal *self, struct step *flush)
     struct report report = flush->report;
     enum outcome outcome = flush->outcome;
 
-    if (outcome == DONE && !self->has_maps && maps_write(self)) {
-        self->has_maps = true;
+    if (outcome == DONE && !self->checkpoint->has_maps && maps_write(self)) {
+        self->checkpoint->has_maps = true;
         primary_flush(self, on_flushed);
         return;
     }
@@ -136,8 +146,8 @@ on_flushed(struct journal *self, struct step *flush)
         journal_break(self, &report);
         return;
     }
-    durations_add(&self->checkpoint_times, clock_ns() - self->checkpoint_began_ns);
-    drop_stages(self);
+    metrics_note_checkpoint(self, clock_ns() - self->checkpoint->began_ns);
+    changes_drop_stages(self);
     garbage_committed(self);
     migrate_committed(self);
     maps_committed(self);
@@ -145,18 +155,18 @@ on_flushed(struct journal *self, struct step *flush)
     reload_committed(self);
     redirected_catch_up(self);
     changes_resume(self);
-    if (self->node.standby)
+    if (self->standby)
         standby_committed(self);
-    if (self->redo)
-        recovery_checkpointed(self);
+    if (self->checkpoint->ended)
+        self->checkpoint->ended(self);
 }
 
 void
-checkpoint_begin(struct journal *self)
+checkpoint_begin(struct journal *self, void (*ended)(struct journal *))
 {
     struct report report;
 
-    self->checkpoint_began_ns = clock_ns();
+    *self->checkpoint = (struct checkpoint){ .began_ns = clock_ns(), .ended = ended };
     if (wal_rotate(self->wal, &report) != DONE) {
         journal_break(self, &report);
         return;
@@ -165,8 +175,7 @@ checkpoint_begin(struct journal *self)
     self->is_checkpointing = true;
     self->pending_seq = self->next_seq - 1;
     self->dirty_ms = 0;
-    self->has_maps = false;
-    self->pending_position = catalog_head(self->catalog);
+    feeds_begin_checkpoint(self);
     rollback_note_primary(self);
     primary_flush(self, on_flushed);
 }

@@ -5,75 +5,25 @@
  * the changes to the primary. Then each backup gets its next rows.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/journal.h"
 
-#include "actors/policy/rules.h"
-#include "backends/place/marker.h"
-#include "base/clock.h"
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/checkpoint.h"
+#include "actors/journal/cluster/node.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/waits.h"
+#include "actors/journal/health/health.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/recovery/recovery.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/reload.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/journal/scans/scans.h"
+#include "actors/journal/sessions.h"
 #include "base/disk.h"
-#include "base/log.h"
 
-#include <inttypes.h>
 #include <string.h>
-#include <utlist.h>
-
-void
-journal_break(struct journal *self, const struct report *report)
-{
-    if (self->is_broken)
-        return;
-    self->is_broken = true;
-    LOG(ERROR, "journal_broken", "reason=%s", log_quote(report->text));
-    host_post(self->host, "supervisor",
-        &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(report->text) } }, NULL);
-}
-
-void
-journal_touch(struct journal *self)
-{
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
-}
-
-void
-journal_commit_soon(struct journal *self)
-{
-    self->awaits_commit = true;
-    journal_touch(self);
-}
-
-void
-journal_repair_primary(struct journal *self, const char *path)
-{
-    host_post(self->host, "router",
-        &(struct message){ .tag = REPAIR_FILE, .repair_file.path = view_of(path) }, NULL);
-}
-
-void
-journal_answer(struct journal *self, uint64_t request, enum outcome outcome,
-    const struct report *report)
-{
-    if (self->node.standby) {
-        standby_end_row(self, request, outcome, report);
-        return;
-    }
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = request,
-                .outcome = outcome,
-                .cause = report->cause,
-                .reason = view_of(report->text),
-                .is_final = true },
-        },
-        NULL);
-}
-
-uint64_t
-journal_done_seq(const struct journal *self)
-{
-    return self->ops ? self->ops->seq - 1 : self->next_seq - 1;
-}
 
 static uint64_t
 earlier(uint64_t one, uint64_t other)
@@ -99,7 +49,7 @@ journal_after_batch(void *arg)
     struct journal *self = arg;
     uint64_t due, dirty_ms;
 
-    if (self->node.standby)
+    if (self->standby)
         standby_start_rows(self);
     primary_work(self);
     group_commit(self);
@@ -108,69 +58,76 @@ journal_after_batch(void *arg)
     locates_answer(self);
     due = node_work(self);
     due = earlier(due, assessments_answer(self));
-    if (!self->node.standby)
+    if (!self->standby)
         due = earlier(due, own_work(self));
-    feeds_work(self);
+    feeds_work(self, changes_lack_space(self));
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
     dirty_ms = self->dirty_ms; /* a job may ask for a checkpoint */
-    if (primary_resume(self) || self->rename_asks || self->dirty_ms != dirty_ms)
+    if (primary_resume(self) || changes_rename_is_due(self) || self->dirty_ms != dirty_ms)
         due = 0;
     if (due != UINT64_MAX)
         host_wake_at(self->host, due);
 }
 
-/* ---- the actor -------------------------------------------------------------------- */
+/* ---- messages for more than one part --------------------------------------------------------- */
 
 static void
-free_ops(struct op **list)
+on_commit(void *arg, struct envelope *envelope)
 {
-    struct op *op, *next;
+    struct op *op = op_of_commit(&envelope_message(envelope)->commit, envelope_body(envelope));
 
-    DL_FOREACH_SAFE(*list, op, next)
-    {
-        DL_DELETE(*list, op);
-        op_free(&op);
-    }
+    reload_translate(arg, op);
+    changes_submit(arg, op);
 }
+
+/* Complete the rows, and wake the parts that have waited for these rows. */
+static void
+on_inspected(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    settle_take_answer(self, &envelope_message(envelope)->inspected,
+        body_view(envelope_body(envelope)));
+    for (unsigned b = 0; b < self->backup_count; b++)
+        waits_review(self, b);
+    offload_soon(self);
+}
+
+static void
+on_scanned(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    if (self->standby) /* the leader has ordered the scan */
+        standby_post(self, *envelope_message(envelope), envelope_body(envelope));
+    scans_take_report(self, &envelope_message(envelope)->scanned,
+        body_view(envelope_body(envelope)));
+}
+
+/* ---- the actor -------------------------------------------------------------------- */
 
 static void
 journal_close(void *arg)
 {
     struct journal *self = arg;
-    struct op *op, *next_op;
     struct report report;
 
+    /* The jobs of these two parts use the other parts until the jobs are cancelled. */
     node_close(self);
     primary_close(self);
-    locates_free(self);
-    free_ops(&self->examined);
-    HASH_ITER(hh, self->ops, op, next_op)
-    {
-        HASH_DEL(self->ops, op);
-        op_free(&op);
-    }
-    free_ops(&self->aborted);
-    free_ops(&self->deferred);
-    free_ops(&self->offload.later);
-    op_free(&self->renaming);
-    waits_free(self);
-    for (unsigned b = 0; b < self->backup_count; b++)
-        feed_fini(&self->feeds[b]);
-    while (self->stages) {
-        struct stage_left *left = self->stages;
 
-        self->stages = left->next;
-        free(left);
-    }
     recovery_close(self);
-    offload_free(self);
+    checkpoint_close(self);
+    reload_close(self);
+    journal_health_close(self);
+    scans_close(self);
+    changes_close(self);
     migrate_close(self);
-    limits_close(self);
-    remedies_close(self);
-    folders_close(self);
-    assessments_free(self);
-    maps_free(self);
+    redirects_close(self);
+    feeds_close(self);
+    settle_close(self);
+    findings_close(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
     wal_close(&self->wal);
@@ -187,17 +144,22 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->host = host;
     self->conf = a->conf;
     self->marker = a->marker;
-    self->health.primary_directory = a->primary_directory;
-    self->primary.kind = a->primary_kind;
-    self->primary.args = a->primary;
+    self->primary_kind = a->primary_kind;
+    self->primary_args = a->primary;
     self->catalog = a->catalog;
-    /* With skips_syncs, a power cut may shorten the journal. */
-    self->rollback.is_on = a->marker && a->marker->id[0] && !a->primary.skips_syncs;
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
-    self->reload = (struct reload){ .describe = a->describe, .context = a->context };
     if (primary_open(self, report) != DONE)
         return REFUSED;
+    findings_open(self);
+    settle_open(self);
+    feeds_open(self);
+    redirects_open(self);
+    changes_open(self);
+    scans_open(self);
+    journal_health_open(self, a->primary_directory);
+    reload_open(self, a->describe, a->context);
+    checkpoint_open(self);
     host_wake_at(host, 0); /* for the steps of the recovery */
     if (recovery_open(self, a, report) == DONE)
         return DONE;

@@ -11,7 +11,7 @@
  *               FOLLOW PROGRESS RESEND        from the backups
  *               LOCATE INSPECTED, content     from the reader
  *               WORKER_CONNECTED                      from the hub
- *               RECONFIGURE                   from the supervisor; see reload.c
+ *               RECONFIGURE                   from the supervisor; see reload.h
  *     sends     COMMITTED PAGE_RESPONSE ROUTED     to the router
  *               RELEASE_FILE REWRITE_FILE     to the router
  *               REPAIR_FILE RECALLED ADMIN_RESPONSE  to the router
@@ -36,6 +36,24 @@
  * which carries no content. All earlier changes are made durable before such a rename. Recovery
  * begins with the last directory rename, and repeats the rename only if the directory still has its
  * old name.
+ *
+ * The journal is one actor, because its parts share one transaction. Each part has private state, and
+ * calls only the parts below it. core/upward.h has the one exception; tests/form/layers.sh checks.
+ *
+ *     journal.c      the table of messages, and the order of the work in each turn
+ *     recovery/      a start: repeats changes, and imports unknown files
+ *     checkpoint.c   flushes the primary, commits the catalog, releases old records
+ *     reload.c       changes to the next configuration
+ *     health/        the status, and the facts for the verdict
+ *     cluster/       a node of a cluster; the standby
+ *     sessions.c     passes the events of a backup to the parts below
+ *     scans/         looks for faults, and orders their remedies
+ *     changes/       examines, logs and applies each change
+ *     redirect/      moves content to backups and back
+ *     feed/          offers rows to backups; their cursors; waiting clients
+ *     primary/       runs steps on the primary's files
+ *     rows/          the row of each path, and the findings
+ *     core/          the shared context; a change and its record
  */
 
 #include "actors/runtime/actor.h"

@@ -1,34 +1,53 @@
-/*
- * reload - the journal changes to the next configuration, while changes continue.
- *
- *     RECONFIGURE ──▶ a checkpoint ──▶ the change ──RECONFIGURE──▶ verifier ▶ reader ▶ router
- *                  the supervisor ◀── the journal ◀──RECONFIGURED──────────────────────┘
- *
- * The catalog must know of a new or removed backup before the first record that relies on this. The
- * catalog may only commit with a checkpoint, so the change happens directly after a checkpoint.
- *
- *     a backup                                 its actor    its waiting clients
- *     -------------------------------------    ---------    -------------------
- *     same place, with any index and policy    continues    stay
- *     other settings of the place, or down     is new       stay
- *     new, or begins empty                     is new       none
- *     removed                                  ends         end
- *
- * A new actor gets a new serial number, so the journal ignores late messages of the old actor. The
- * supervisor starts the new actor later; until then, messages wait in its mailbox.
- */
-
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/reload.h"
 
 #include "actors/encryption/root_keys.h"
-#include "actors/policy/rules.h"
-#include "base/clock.h"
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/waits.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/scans/scans.h"
+#include "actors/journal/sessions.h"
 #include "base/memory.h"
 #include "conf/changes.h"
 #include "conf/policy.h"
 
+#include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
+
+struct reload {
+    journal_describe *describe;
+    void *context;
+    bool is_asked;                   /* waits for the end of a checkpoint */
+    bool is_router_behind;           /* COMMITs still follow the old configuration */
+    unsigned old_index[BACKUPS_MAX]; /* of each backup; BACKUPS_MAX: a new backup */
+};
+
+void
+reload_open(struct journal *self, journal_describe *describe, void *context)
+{
+    self->reload = memory_new(sizeof *self->reload);
+    *self->reload = (struct reload){ .describe = describe, .context = context };
+}
+
+void
+reload_close(struct journal *self)
+{
+    free(self->reload);
+}
+
+bool
+reload_awaits_checkpoint(const struct journal *self)
+{
+    return self->reload->is_asked;
+}
+
+void
+reload_translate(struct journal *self, struct op *op)
+{
+    if (self->reload->is_router_behind)
+        change_replan(self, self->reload->old_index, op);
+}
 
 static void
 send_supervisor(struct journal *self, enum outcome outcome, const struct report *report)
@@ -53,7 +72,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
         send_supervisor(self, REFUSED, &report);
         return;
     }
-    self->reload.is_asked = true;
+    self->reload->is_asked = true;
     journal_touch(self);
 }
 
@@ -63,9 +82,9 @@ on_reconfigured(void *arg, struct envelope *envelope)
     struct journal *self = arg;
 
     (void) envelope;
-    self->reload.is_router_behind = false;
+    self->reload->is_router_behind = false;
     for (unsigned b = 0; b < self->backup_count; b++)
-        (self->feeds[b].assignment > 0 ? limits_send : feed_assign)(self, b);
+        (feed_of(self, b)->assignment > 0 ? limits_send : session_restart)(self, b);
     send_supervisor(self, DONE, &(struct report){ CAUSE_NONE, "" });
 }
 
@@ -118,69 +137,6 @@ give_serials(const struct journal *self, const unsigned actors[])
     }
 }
 
-uint64_t
-reload_renumber(const struct journal *self, uint64_t set)
-{
-    uint64_t renumbered = 0;
-
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->reload.was[b] < BACKUPS_MAX)
-            renumbered |= (set >> self->reload.was[b] & 1) << b;
-    return renumbered;
-}
-
-/* A worker learns that its actor has ended. */
-static void
-move_feeds(struct journal *self, const struct conf *next)
-{
-    struct feed *old;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (conf_index_of(next, self->conf->backups[b].serial) < next->backup_count)
-            continue;
-        if (backup_has_worker(&self->conf->backups[b]))
-            feed_post(self, b, (struct message){ .tag = ASSIGN }, NULL);
-        pins_end(self, b);
-        feed_fini(&self->feeds[b]);
-        self->feeds[b].down.text[0] = '\0';
-    }
-    old = memory_copy(self->feeds, sizeof self->feeds);
-    for (size_t b = 0; b < next->backup_count; b++)
-        self->feeds[b] = self->reload.was[b] < BACKUPS_MAX ? old[self->reload.was[b]]
-                                                           : (struct feed){ .failed = 0 };
-    free(old);
-}
-
-/* ---- changes and clients that are under way ------------------------------------------------- */
-
-/* The client waits only for old targets. */
-void
-reload_replan(struct journal *self, struct op *op)
-{
-    const struct subject subject = { .kind = op->kind,
-        .path = op->path,
-        .to = op->to,
-        .size = op->size,
-        .is_directory = op->is_directory };
-
-    op->targets = rules_targets(self->conf, reload_renumber(self, op->targets), &subject);
-}
-
-static void
-replan_all(struct journal *self)
-{
-
-    for (struct op *op = self->ops; op; op = op->hh.next)
-        reload_replan(self, op);
-    for (struct op *op = self->examined; op; op = op->next)
-        reload_replan(self, op);
-    for (struct op *op = self->deferred; op; op = op->next)
-        reload_replan(self, op);
-    if (self->renaming)
-        reload_replan(self, self->renaming);
-    waits_renumber(self);
-}
-
 /* ---- the change ------------------------------------------------------------------------------ */
 
 /* As at a start, except for the actors that continue. */
@@ -193,13 +149,13 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
         outcome = feed_name(self, b, report);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         if (actors[b] == BACKUPS_MAX)
-            outcome = feed_load(self, b, report);
+            outcome = feed_load(self, b, false, report);
         else
-            self->feeds[b].standing.excludes = policies_digest(self->conf->backups[b].excludes);
+            feed_note_excludes(self, b);
     if (outcome == DONE)
         outcome = feeds_retire_others(self, report);
     feeds_save(self);
-    catalog_note_number(self->catalog, "epoch", self->epoch);
+    catalog_note_number(self->catalog, EPOCH, self->epoch);
     return outcome == DONE ? catalog_checkpoint(self->catalog, self->checkpoint_seq, report)
                            : outcome;
 }
@@ -208,22 +164,24 @@ static void
 change(struct journal *self, const struct journal_backup *backups, unsigned actors[])
 {
     const struct conf *next = self->conf->next;
+    unsigned *old_index = self->reload->old_index;
     struct report report;
 
     for (size_t b = 0; b < next->backup_count; b++)
-        match(self, &next->backups[b], &backups[b], &actors[b], &self->reload.was[b]);
+        match(self, &next->backups[b], &backups[b], &actors[b], &old_index[b]);
     self->epoch++;
     give_serials(self, actors);
-    move_feeds(self, next);
+    feeds_renumber(self, next, old_index);
     self->conf = next;
     self->backup_count = (unsigned) next->backup_count;
     memcpy(self->backups, backups, sizeof self->backups);
-    replan_all(self);
+    scans_renumber(self, old_index);
+    changes_replan(self, old_index);
+    waits_renumber(self, old_index);
     if (open_backups(self, actors, &report) != DONE)
         journal_break(self, &report);
     offload_forget_backups(self);
     redirected_open(self);
-    migrate_close(self);
     migrate_open(self);
 }
 
@@ -235,8 +193,8 @@ send_to_all(struct journal *self, const unsigned actors[])
     host_post(self->host, "verifier", &message, NULL);
     for (unsigned b = 0; b < self->backup_count; b++)
         if (actors[b] == BACKUPS_MAX)
-            self->feeds[b].assignment = self->feeds[b].heard_ms = 0;
-    self->reload.is_router_behind = true;
+            feed_unassign(self, b);
+    self->reload->is_router_behind = true;
 }
 
 static uint64_t
@@ -254,14 +212,14 @@ void
 reload_committed(struct journal *self)
 {
     struct journal_backup *backups;
-    unsigned actors[BACKUPS_MAX]; /* the old index of each backup's actor, like reload.was */
+    unsigned actors[BACKUPS_MAX]; /* the old index of each backup's actor, like old_index */
     struct report report;
 
-    if (!self->reload.is_asked)
+    if (!self->reload->is_asked)
         return;
-    self->reload.is_asked = false;
+    self->reload->is_asked = false;
     backups = memory_new(sizeof self->backups);
-    if (self->reload.describe(self->reload.context, self->catalog, absent_backups(self), backups,
+    if (self->reload->describe(self->reload->context, self->catalog, absent_backups(self), backups,
             &report) == DONE) {
         change(self, backups, actors);
         send_to_all(self, actors);

@@ -10,7 +10,7 @@
  *
  * A scan changes no file, needs no lock, and can begin after any path.  A difference counts only if
  * the row is the same before and after the look.  The journal turns differences into findings
- * (actors/journal/findings/findings.h).  The scan works in short turns, so its actor goes on.
+ * (actors/journal/scans/scans.h).  The scan works in short turns, so its actor goes on.
  */
 #include "actors/catalog/catalog.h"
 #include "actors/runtime/actor.h"

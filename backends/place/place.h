@@ -5,7 +5,7 @@
  * place - the files that identify a place and its owner.
  *
  *     /.knarr-place        the marker: the owner of the place (backends/place/marker.h)
- *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/rollback.c)
+ *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/primary/rollback.c)
  *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
  *
  * Backend kinds that lose their files at a restart have no marker. 

@@ -37,4 +37,39 @@ ciphers="$ciphers|attributes_(en|de)crypt|place_try_keys|HMAC|EVP_(Cipher|Encryp
 # The folders of actors/ include each other without a cycle; tsort names a cycle.
 grep -r '^#include "actors/' actors |
     sed -E 's,^actors/([a-z]+)/.*#include "actors/([a-z]+)/.*,\1 \2,' | tsort >/dev/null || status=1
+
+# A part of the journal uses only the parts below it in the drawing of journal.h, and no private
+# header of another part. Calls are checked, too, because journal.h declares functions of many parts.
+cd actors/journal
+awk '
+    function part_of(path) { sub(/[\/.].*/, "", path); return path }
+    function refuse(text) { print "actors/journal/" FILENAME ":" FNR ": " text; bad = 1 }
+    FNR == 1 { part = part_of(FILENAME) }
+    pass == "drawing" && /^ \*     [a-z]+(\/|\.c)  / { depth[part_of($2)] = ++parts }
+    pass == "definitions" && /^[a-z_]+\(/ && previous !~ /^static/ {
+        home[substr($0, 1, index($0, "(") - 1)] = part
+    }
+    pass == "exceptions" && match($0, /^[a-z].*[a-z]\(/) {
+        count = split(substr($0, 1, RLENGTH - 1), words, /[ *]/)
+        delete home[words[count]]
+    }
+    { previous = $0 }
+    pass != "uses" { next }
+    FNR == 1 && !(part in depth) { refuse("the drawing in journal.h lacks this part") }
+    sub(/^#include "actors\/journal\//, "") && sub(/"/, "") && $0 != "journal.h" {
+        if (part_of($0) != part && (/_internal/ || depth[part_of($0)] < depth[part]))
+            refuse($0 " is private, or belongs to a higher part")
+    }
+    !/^ *(\/\*|\* )/ {
+        sub(/\/\*.*/, "")
+        for (i = split($0, words, /[^a-z_]+/); i > 0; i--)
+            if (words[i] in home && depth[home[words[i]]] < depth[part])
+                refuse(words[i] "() belongs to a higher part")
+    }
+    END { exit bad }
+' pass=drawing journal.h pass=definitions *.c */*.c pass=exceptions core/upward.h \
+    pass=uses *.[ch] */*.[ch] || status=1
+cd ../..
+! grep -rn '#include "actors/journal/' actors cli | grep -v -e '^actors/journal/' -e '/journal.h"' ||
+    status=1
 exit $status

@@ -15,15 +15,23 @@
  * A file that no later change explains is set aside first. Such a file is damaged, or is from a
  * change that its leader never acknowledged.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/cluster/node_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/encryption/form.h"
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/core/upward.h"
+#include "actors/journal/rows/rows.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
+#include "backends/place/verification.h"
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { CREDIT_BYTES = 2 << 20 };
 
@@ -107,7 +115,7 @@ pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *
 static void
 take_body(struct mirror *self, struct op *op)
 {
-    const struct form form = form_of_place(&self->journal->primary.args);
+    const struct form form = form_of_place(&self->journal->primary_args);
 
     op->is_encrypted = form.encrypts;
     form_content(&form, op->to ? op->to : op->path, &self->body, false, &op->body);
@@ -208,7 +216,7 @@ has_former(struct mirror *self)
 static struct op *
 op_new(const struct mirror *self)
 {
-    const struct form form = form_of_place(&self->journal->primary.args);
+    const struct form form = form_of_place(&self->journal->primary_args);
     const struct message_item *row = &self->item.row;
     const enum change_kind kind =
         row->excluded || row->kind == NO_ROW ? REMOVE : (enum change_kind) row->kind;
@@ -338,7 +346,7 @@ mirror_row(struct fiber *fiber, void *owner, void *arg, struct report *report)
     bool is_needed = true;
     enum outcome outcome;
 
-    self->place = (struct blocking){ journal->primary.kind, journal->primary.backend, fiber };
+    self->place = primary_place(journal, fiber);
     self->moved_ms = clock_ms();
     outcome = self->offer.moves_to.length > 0 ? prepare_move(self, op, report)
                                               : prepare(self, op, &is_needed, report);
@@ -352,55 +360,4 @@ mirror_row(struct fiber *fiber, void *owner, void *arg, struct report *report)
     op_free(&op);
     standby_end_row(journal, self->number, outcome, report);
     return outcome;
-}
-
-/* ---- the rows ------------------------------------------------------------------------------ */
-
-/*
- * The stamp has the last position of the change. With equal rows, the earlier positions come out as
- * at the leader. The leader offers all these rows afterwards, which mends any difference.
- */
-static void
-note_tree(struct catalog *catalog, const struct op *op, struct catalog_row *row)
-{
-    const uint64_t counter = catalog_counter(catalog);
-    const uint64_t count = catalog_tree_size(catalog, op->path, &(size_t){ 0 });
-
-    row->path = op->to;
-    row->position -= 1 + (op->to ? 2 : 1) * count;
-    if (op->to) {
-        catalog_row_put(catalog, row);
-        catalog_rename_put(catalog, op->path, op->to, row->seq);
-    }
-    catalog_set_counter(catalog, row->position);
-    if (count > 0)
-        catalog_tree_remove(catalog,
-            &(struct catalog_tree){ op->path, op->to, row->seq, row->changed_ns });
-    catalog_set_counter(catalog, counter);
-    *row = (struct catalog_row){ op->path, op->stamp.position, row->seq, row->changed_ns,
-        .kind = REMOVE };
-}
-
-void
-mirror_note_rows(struct journal *self, const struct op *op)
-{
-    const struct stamp *stamp = &op->stamp;
-    struct catalog_row row = { op->path, stamp->position, stamp->seq, stamp->changed_ns,
-        .kind = stamp->kind, .size = op->size, .mtime_ns = op->mtime_ns, .mode = op->mode,
-        .is_append = op->is_tail };
-    struct attributes attributes;
-
-    if (stamp->position == UINT64_MAX) {
-        catalog_row_delete(self->catalog, op->path);
-        return;
-    }
-    op_decrypt_attributes(self, op, &attributes);
-    row.attributes = attributes_view(&attributes);
-    memcpy(row.hash, op->hash, sizeof row.hash);
-    catalog_reach(self->catalog, stamp->position);
-    if (stamp->is_awaited && (op->kind == RENAME || op->kind == REMOVE_TREE))
-        note_tree(self->catalog, op, &row);
-    catalog_row_put(self->catalog, &row);
-    if (stamp->kind == PUT && op->kind == REMOVE_TREE)
-        finding_note(self, 0, op->path, FINDING_MISSING, op->size);
 }

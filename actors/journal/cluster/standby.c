@@ -10,12 +10,20 @@
  * standby then asks for the path again, and is not complete until then. But one damaged file on the
  * leader must not stop the cluster. So after some attempts the row counts, with a finding.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/cluster/node_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/encryption/root_keys.h"
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/core/upward.h"
+#include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory.h"
 
+#include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 enum {
@@ -68,7 +76,7 @@ standby_post(struct journal *self, struct message message, struct body *take)
 static void
 send_progress(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     struct body results;
 
     body_take(&results, &self->results);
@@ -78,7 +86,7 @@ send_progress(struct journal *journal)
 static void
 add_result(struct journal *journal, struct message_result result)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     message_append(&(struct message){ .tag = RESULT, .result = result }, &self->results);
     if (self->results.length >= RESULTS_BYTES)
@@ -112,7 +120,7 @@ advance(struct standby *self)
 static void
 advance_base(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     const uint64_t base = self->told.complete < self->stable ? self->told.complete : self->stable;
 
     if (base <= self->base)
@@ -167,7 +175,7 @@ attempts_of(const struct standby *self, const struct mirror *mirror)
 static void
 ask(struct journal *journal, const char *path)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     self->asked++;
     standby_post(journal,
@@ -179,7 +187,7 @@ ask(struct journal *journal, const char *path)
 static bool
 ask_about_own(void *journal, const struct catalog_row *row)
 {
-    struct standby *self = ((struct journal *) journal)->node.standby;
+    struct standby *self = ((struct journal *) journal)->standby;
 
     if (row->position > self->own_end || (self->asked >= ASKED_MAX && row->position > self->own))
         return false;
@@ -195,7 +203,7 @@ ask_about_own(void *journal, const struct catalog_row *row)
 static void
 ask_again(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     if (self->own < self->own_end && self->read.cursor >= self->feed.since) {
         catalog_outline_after(journal->catalog, self->own, ask_about_own, journal);
@@ -215,7 +223,7 @@ on_granted(struct path_lock *lock)
 {
     struct mirror *mirror = (struct mirror *) lock;
 
-    DL_APPEND(mirror->journal->node.standby->granted, mirror);
+    DL_APPEND(mirror->journal->standby->granted, mirror);
 }
 
 static void
@@ -243,7 +251,7 @@ mirror_of(const struct standby *self, uint64_t number)
 static void
 fail(struct journal *journal, const struct report *report)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     LOG(WARN, "standby_failed", "reason=%s", log_quote(report->text));
     self->phase = CLOSED;
@@ -260,7 +268,7 @@ fail(struct journal *journal, const struct report *report)
 static void
 take_offer(struct journal *journal, const struct message_offer *m, struct body *take)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     struct item item = { .path = NULL };
     const struct view other = m->moves_to.length > 0 ? m->moves_to : m->former_path;
     struct view packed = m->item;
@@ -300,7 +308,7 @@ take_offered(struct standby *self, const struct message_offered *m)
 void
 standby_start_rows(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     fibers_resume(&self->small);
     fibers_resume(&self->large);
@@ -318,7 +326,7 @@ void
 standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
     const struct report *report)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     struct mirror *mirror = self->phase == OPEN ? mirror_of(self, number) : NULL;
     uint64_t attempts;
 
@@ -378,10 +386,10 @@ close_session(struct standby *self)
 static void
 send_follow(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
-    if (self->session == 0 || clock_ms() < self->open_ms || journal->examined || journal->ops ||
-        journal->deferred || journal->renaming || journal->is_finishing)
+    if (self->session == 0 || clock_ms() < self->open_ms || !changes_are_idle(journal) ||
+        journal->is_finishing)
         return;
     self->phase = ASKING;
     standby_post(journal,
@@ -395,7 +403,7 @@ send_follow(struct journal *journal)
 static void
 begin_saving(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     self->phase = SAVING;
     self->base = self->feed.cursor;
@@ -403,7 +411,7 @@ begin_saving(struct journal *journal)
     catalog_note_number(journal->catalog, NODE_TOKEN, self->feed.series);
     catalog_note_bytes(journal->catalog, LEADER_MARKER, bytes_view(&self->marker));
     journal_commit_soon(journal);
-    journal->node.beat_ms = 0;
+    journal->node->beat_ms = 0;
 }
 
 static void
@@ -416,7 +424,7 @@ add_unsettled(void *standby, const struct catalog_row *row)
 static void
 open_session(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     struct catalog_finding finding = { .path = "" };
     struct catalog_row row;
 
@@ -438,7 +446,7 @@ open_session(struct journal *journal)
 void
 standby_committed(struct journal *journal)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     if (self->phase == SAVING)
         open_session(journal);
@@ -448,7 +456,7 @@ standby_committed(struct journal *journal)
 static void
 take_assign(struct journal *journal, const struct message_assign *m)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     close_session(self);
     host_post(journal->host, "reader", &(struct message){ .tag = SCAN }, NULL); /* ends a scan */
@@ -465,7 +473,7 @@ on_leader_message(void *arg, struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
     struct journal *journal = arg;
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
     struct body *body = envelope_body(envelope);
 
     if (m->tag == ASSIGN)
@@ -506,7 +514,7 @@ is_stuck(const struct standby *self)
 void
 standby_work(struct journal *journal, bool is_beat)
 {
-    struct standby *self = journal->node.standby;
+    struct standby *self = journal->standby;
 
     if (self->phase == CLOSED) {
         close_session(self);

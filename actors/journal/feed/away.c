@@ -4,7 +4,8 @@
  * The days count from the last time with an open place. Only a pause, an unmounted disk or a worker
  * without a connection is excused. A disk that is there and fails is down at once.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
+
 #include "base/clock.h"
 
 #include <time.h>
@@ -15,7 +16,7 @@ enum { SAVE_S = 3600, DAY_S = 86400, DATE_BYTES = 32 };
 void
 away_note_seen(struct journal *self, unsigned b, bool is_leaving)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
     if (self->conf->backups[b].away_days > 0 && feed->session.is_open && !self->is_finishing &&
         (is_leaving || clock_wall_ns() / 1000000000 - feed->standing.seen_s >= SAVE_S))
@@ -35,7 +36,7 @@ date_text(uint64_t at_s, char text[DATE_BYTES])
 bool
 away_is_absent(struct journal *self, unsigned b)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
     if (self->conf->backups[b].away_days == 0 || feed->standing.seen_s == 0 ||
         feed->session.is_open)
@@ -46,7 +47,7 @@ away_is_absent(struct journal *self, unsigned b)
 static uint64_t
 due_s_of(const struct journal *self, unsigned b)
 {
-    return self->feeds[b].standing.seen_s + self->conf->backups[b].away_days * DAY_S;
+    return self->feeds->at[b].standing.seen_s + self->conf->backups[b].away_days * DAY_S;
 }
 
 /* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
@@ -55,7 +56,7 @@ away_is_overdue(const struct journal *self, unsigned b)
 {
     const uint64_t now_s = clock_wall_ns() / 1000000000;
 
-    return now_s >= due_s_of(self, b) || self->feeds[b].standing.seen_s > now_s + DAY_S;
+    return now_s >= due_s_of(self, b) || self->feeds->at[b].standing.seen_s > now_s + DAY_S;
 }
 
 const char *
@@ -64,7 +65,7 @@ away_describe(const struct journal *self, unsigned b, struct report *report)
     char seen[DATE_BYTES], due[DATE_BYTES];
 
     report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s",
-        date_text(self->feeds[b].standing.seen_s, seen),
+        date_text(self->feeds->at[b].standing.seen_s, seen),
         away_is_overdue(self, b) ? "was due" : "due", date_text(due_s_of(self, b), due));
     return report->text;
 }

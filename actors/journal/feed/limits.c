@@ -6,7 +6,7 @@
  * The answer to a pause also waits a moment for the place to close, so that `umount` may follow.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,6 +14,8 @@
 #include "base/names/size.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <utlist.h>
 
@@ -44,7 +46,7 @@ limits_load(struct journal *self, unsigned b)
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
-        self->feeds[b].limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+        self->feeds->at[b].limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
 }
 
 void
@@ -53,7 +55,8 @@ limits_save(struct journal *self, unsigned b)
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
-        catalog_note_number(self->catalog, number_name(self, b, i, name), self->feeds[b].limits[i]);
+        catalog_note_number(self->catalog, number_name(self, b, i, name),
+            self->feeds->at[b].limits[i]);
 }
 
 void
@@ -61,17 +64,17 @@ limits_close(struct journal *self)
 {
     struct limit_request *asked, *next;
 
-    LL_FOREACH_SAFE(self->limit_requests, asked, next)
+    LL_FOREACH_SAFE(self->feeds->limit_requests, asked, next)
     {
         free(asked);
     }
-    self->limit_requests = NULL;
+    self->feeds->limit_requests = NULL;
 }
 
 bool
 limits_is_paused(const struct journal *self, unsigned backup)
 {
-    return self->feeds[backup].limits[LIMIT_IS_PAUSED] != 0;
+    return self->feeds->at[backup].limits[LIMIT_IS_PAUSED] != 0;
 }
 
 /* ---- the rate of this moment ------------------------------------------------------------ */
@@ -111,11 +114,11 @@ limits_send(struct journal *self, unsigned b)
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
 
-    self->feeds[b].rate = current_rate(&self->feeds[b]);
+    self->feeds->at[b].rate = current_rate(&self->feeds->at[b]);
     feed_post(self, b,
         (struct message){ .tag = TUNE,
             .tune = { .paused = limits_is_paused(self, b),
-                .rate = self->feeds[b].rate,
+                .rate = self->feeds->at[b].rate,
                 .window_bytes = conf->settings.transfer_window_bytes,
                 .concurrency = conf->write_concurrency,
                 .flush_delay_ms = gathers ? conf->settings.backup_flush_delay_ms : 0,
@@ -135,7 +138,7 @@ limits_send(struct journal *self, unsigned b)
 void
 limits_follow_clock(struct journal *self, unsigned b)
 {
-    if (current_rate(&self->feeds[b]) != self->feeds[b].rate)
+    if (current_rate(&self->feeds->at[b]) != self->feeds->at[b].rate)
         limits_send(self, b);
 }
 
@@ -153,7 +156,7 @@ rate_text(uint64_t rate, char text[RATE_TEXT_BYTES])
 const char *
 limits_reason(const struct journal *self, unsigned backup, struct report *report)
 {
-    const uint64_t rate = self->feeds[backup].rate;
+    const uint64_t rate = self->feeds->at[backup].rate;
     char text[RATE_TEXT_BYTES];
 
     report->text[0] = '\0';
@@ -168,7 +171,7 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
 static void
 describe(const struct journal *self, unsigned backup, struct report *report)
 {
-    const uint64_t *numbers = self->feeds[backup].limits;
+    const uint64_t *numbers = self->feeds->at[backup].limits;
     const int from = (int) numbers[LIMIT_FROM], to = (int) numbers[LIMIT_TO];
     char text[RATE_TEXT_BYTES], hours[96] = "";
 
@@ -230,25 +233,23 @@ change(uint64_t numbers[LIMIT_NUMBERS], const struct message_limit *m)
     }
 }
 
-void
-on_set_limit(void *arg, struct envelope *envelope)
+bool
+limits_take_request(struct journal *self, const struct message_limit *m)
 {
-    const struct message_limit *m = &envelope_message(envelope)->limit;
-    struct journal *self = arg;
     struct limit_request *asked;
     struct report report;
     unsigned backup;
 
     if (!find_receiver(self, m->id, m->backup, &backup))
-        return;
+        return false;
     if (m->action == LIMIT_DESCRIBE) {
         answer(self, m->id, backup);
-        return;
+        return false;
     }
-    change(self->feeds[backup].limits, m);
+    change(self->feeds->at[backup].limits, m);
     limits_save(self, backup);
     limits_send(self, backup);
-    self->has_new_limits = true;
+    self->feeds->has_new_limits = true;
     describe(self, backup, &report);
     LOG(INFO, "limits_changed", "to=%s", log_quote(report.text));
     asked = memory_new(sizeof *asked);
@@ -256,29 +257,35 @@ on_set_limit(void *arg, struct envelope *envelope)
         .serial = self->conf->backups[backup].serial,
         .until_ms = clock_ms() + CLOSING_MS,
         .answer = report };
-    LL_APPEND(self->limit_requests, asked);
+    LL_APPEND(self->feeds->limit_requests, asked);
     journal_touch(self);
-    offload_soon(self);
+    return true;
+}
+
+bool
+limits_are_unsaved(const struct journal *self)
+{
+    return self->feeds->has_new_limits;
 }
 
 void
 limits_committed(struct journal *self)
 {
-    self->has_new_limits = false;
+    self->feeds->has_new_limits = false;
 }
 
 uint64_t
 limits_answer(struct journal *self)
 {
-    while (self->limit_requests && !self->has_new_limits) {
-        struct limit_request *asked = self->limit_requests;
+    while (self->feeds->limit_requests && !self->feeds->has_new_limits) {
+        struct limit_request *asked = self->feeds->limit_requests;
         const unsigned b = conf_index_of(self->conf, asked->serial);
 
         if (b < self->backup_count && limits_is_paused(self, b) &&
-            self->feeds[b].session.number > 0 && clock_ms() < asked->until_ms)
+            self->feeds->at[b].session.number > 0 && clock_ms() < asked->until_ms)
             return asked->until_ms;
         send_response(self, asked->request, DONE, &asked->answer);
-        self->limit_requests = asked->next;
+        self->feeds->limit_requests = asked->next;
         free(asked);
     }
     return UINT64_MAX;

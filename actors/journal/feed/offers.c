@@ -8,10 +8,17 @@
  * Each way has its own window, so a long fill delays no new write. Every OFFER has the row of that
  * moment. So the order of arrival is right for each path, whichever way the rows take.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "base/clock.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 enum {
     PAGE_ROWS = 256,    /* in one turn of the journal */
@@ -20,41 +27,14 @@ enum {
     RESENT_MAX = 65536, /* only a hostile worker asks for so many rows */
 };
 
-struct offer *
-feed_offer_at(const struct feed *feed, uint64_t position)
-{
-    struct offer *offer;
-
-    HASH_FIND(hh, feed->session.offers, &position, sizeof position, offer);
-    return offer;
-}
-
 /* ---- one row ------------------------------------------------------------------------------- */
 
-static bool
-is_ruled_out(const struct journal *self, unsigned b, const struct catalog_row *row)
-{
-    return row->kind != MKDIR && row->kind != REMOVE &&
-        rules_exclusion(self->conf, b, row->path, row->size);
-}
-
-/* A row from before the scan of a restored primary has no file. A copy stays, as missing. */
-bool
-feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
-{
-    const bool is_older = row->seq < self->feeds[b].standing.older_seq &&
-        (self->backups[b].is_fresh || !self->migration.is_on);
-
-    return row->kind != REMOVE &&
-        (is_older || row->position <= self->lost_position || is_ruled_out(self, b, row));
-}
-
-void
-feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
+static void
+pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     struct bytes *packed)
 {
     const struct form form = form_of(self->conf, b);
-    const bool is_file = row->kind != MKDIR && row->kind != REMOVE;
+    const bool is_file = row_is_file(row);
     struct fingerprint version = { .size = row->size };
     struct attributes attributes;
     const bool is_excluded = feed_excludes(self, b, row);
@@ -82,6 +62,20 @@ feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row 
         packed);
 }
 
+void
+feed_send_task(struct journal *self, unsigned b, struct message_task task,
+    const struct catalog_row *row, struct body *take_body)
+{
+    struct bytes item = { NULL, 0, 0 };
+
+    pack_item(self, b, row, &item);
+    task.session = self->feeds->at[b].session.number;
+    task.item = bytes_view(&item);
+    self->feeds->at[b].session.has_batch = true;
+    feed_post(self, b, (struct message){ .tag = TASK, .task = task }, take_body);
+    bytes_free(&item);
+}
+
 static struct offer *
 note_offer(struct feed *feed, uint64_t position, bool is_in_turn, size_t bytes)
 {
@@ -106,11 +100,11 @@ static void
 send_offer(struct journal *self, unsigned b, const struct catalog_row *row, struct message_offer m,
     bool is_in_turn, struct body *take)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct bytes item = { NULL, 0, 0 };
     char former[PATH_BYTES_MAX + 1];
 
-    feed_pack_item(self, b, row, &item);
+    pack_item(self, b, row, &item);
     note_offer(feed, row->position, is_in_turn, take ? body_view(take).length : 0)->counts =
         feed_counts(self, b, row);
     m.session = feed->session.number;
@@ -125,30 +119,22 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->standing.complete_seq);
-    m.evicts = self->migration.is_on && row->position > self->lost_position &&
-        (is_ruled_out(self, b, row) || !feed_excludes(self, b, row));
+    m.evicts = self->migration_phase != NO_MIGRATION && row->position > self->lost_position &&
+        (feed_rules_exclude(self, b, row) || !feed_excludes(self, b, row));
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
     bytes_free(&item);
 }
 
 /* ---- out of turn --------------------------------------------------------------------------- */
 
-/* settle.c is about to hash the file. After one attempt, the backup fails and tells the reason. */
-static bool
-awaits_hash(const struct journal *self, const struct catalog_row *row)
-{
-    return row->kind != MKDIR && row->kind != REMOVE && content_hash_view(row->hash).length == 0 &&
-        row->position > self->settling.tried_position;
-}
-
 /* Only content that the backup pulls keeps to a rate. */
 static bool
 has_room_for(const struct journal *self, unsigned b, const struct op *op, bool is_awaited)
 {
     const uint64_t link_bytes = self->conf->settings.transfer_window_bytes / 2;
-    const uint64_t bytes = self->feeds[b].session.bytes + body_view(&op->body).length;
+    const uint64_t bytes = self->feeds->at[b].session.bytes + body_view(&op->body).length;
 
-    return self->feeds[b].rate == 0 && bytes <= self->conf->settings.backup_window_bytes &&
+    return self->feeds->at[b].rate == 0 && bytes <= self->conf->settings.backup_window_bytes &&
         (is_awaited || bytes <= link_bytes || !backup_has_worker(&self->conf->backups[b]));
 }
 
@@ -156,12 +142,12 @@ bool
 feed_offer_now(struct journal *self, unsigned b, const struct catalog_row *row, const struct op *op,
     bool is_awaited)
 {
-    const struct feed_session *session = &self->feeds[b].session;
+    const struct feed_session *session = &self->feeds->at[b].session;
     const struct form form = form_of(self->conf, b);
     struct message_offer m = { .awaited = is_awaited && !self->conf->backups[b].is_standby };
     struct body content;
 
-    if (!session->is_open || awaits_hash(self, row) ||
+    if (!session->is_open || settle_awaits_hash(self, row) ||
         session->out_of_turn >= self->conf->settings.backup_in_flight * (is_awaited ? 2 : 1) ||
         (!is_awaited && HASH_COUNT(session->offers) >= AHEAD_MAX))
         return false;
@@ -183,8 +169,9 @@ on_resend(void *arg, struct envelope *envelope)
     char *path;
 
     if (!feed_find(self, m->backup, m->session, &b) ||
-        m->session != self->feeds[b].session.number || path_flaw(m->path) ||
-        self->feeds[b].session.out_of_turn > RESENT_MAX + 2 * self->conf->settings.backup_in_flight)
+        m->session != self->feeds->at[b].session.number || path_flaw(m->path) ||
+        self->feeds->at[b].session.out_of_turn >
+            RESENT_MAX + 2 * self->conf->settings.backup_in_flight)
         return;
     path = view_dup(m->path);
     if (catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR &&
@@ -197,7 +184,7 @@ on_resend(void *arg, struct envelope *envelope)
 void
 feed_check(struct journal *self, unsigned b, const char *path)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct suspect *suspect;
     struct catalog_row row;
 
@@ -222,7 +209,7 @@ feed_suspect(struct journal *self, unsigned b, const char *path)
 static void
 offer_suspects(struct journal *self, unsigned b)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct catalog_row row;
 
     for (struct suspect *suspect = feed->suspects; suspect && feed->session.checks < CHECKS_MAX;
@@ -290,8 +277,8 @@ feeds_offer_change(struct journal *self, const struct op *op, uint64_t position)
     row.position = catalog_head(self->catalog);
     send_to_standbys(self, &row, op);
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (leader_awaits(self, b) && self->feeds[b].session.offered + 1 == row.position)
-            self->feeds[b].session.offered++;
+        if (leader_awaits(self, b) && self->feeds->at[b].session.offered + 1 == row.position)
+            self->feeds->at[b].session.offered++;
 }
 
 /* ---- in turn ------------------------------------------------------------------------------- */
@@ -315,9 +302,10 @@ offer_in_turn(void *context, const struct catalog_row *row)
 {
     struct page *page = context;
     struct journal *self = page->journal;
-    struct feed *feed = &self->feeds[page->backup];
+    struct feed *feed = &self->feeds->at[page->backup];
 
-    page->is_last = page->rows < PAGE_ROWS && has_window(self, feed) && !awaits_hash(self, row);
+    page->is_last =
+        page->rows < PAGE_ROWS && has_window(self, feed) && !settle_awaits_hash(self, row);
     if (!page->is_last)
         return false;
     if (!feed_offer_at(feed, row->position))
@@ -329,14 +317,14 @@ offer_in_turn(void *context, const struct catalog_row *row)
 }
 
 static void
-feed_work(struct journal *self, unsigned b)
+feed_work(struct journal *self, unsigned b, bool is_disk_full)
 {
-    struct feed_session *session = &self->feeds[b].session;
+    struct feed_session *session = &self->feeds->at[b].session;
     const uint64_t head = catalog_head(self->catalog), seq = journal_done_seq(self);
     struct page page = { self, b,
-        .is_last = session->offered >= head || has_window(self, &self->feeds[b]) };
+        .is_last = session->offered >= head || has_window(self, &self->feeds->at[b]) };
 
-    pins_review(self, b);
+    pins_review(self, b, is_disk_full);
     offer_suspects(self, b);
     if (page.is_last && session->offered < head)
         catalog_rows_after(self->catalog, session->offered, offer_in_turn, &page);
@@ -357,7 +345,7 @@ feed_work(struct journal *self, unsigned b)
                     .is_last = page.is_last,
                     .seq = seq,
                     .at_ms = clock_ms(),
-                    .wall_ns = self->feeds[b].standing.older_files > 0 ? 0 : clock_wall_ns(),
+                    .wall_ns = self->feeds->at[b].standing.older_files > 0 ? 0 : clock_wall_ns(),
                     .pins = page.is_last && pins_begin(self, b),
                     .stable = leader_stable(self) } },
             NULL);
@@ -365,9 +353,9 @@ feed_work(struct journal *self, unsigned b)
 }
 
 void
-feeds_work(struct journal *self)
+feeds_work(struct journal *self, bool is_disk_full)
 {
     for (unsigned b = 0; b < self->backup_count && !self->is_broken; b++)
-        if (self->feeds[b].session.is_open)
-            feed_work(self, b);
+        if (self->feeds->at[b].session.is_open)
+            feed_work(self, b, is_disk_full);
 }

@@ -4,23 +4,38 @@
  * A row after the cursor is not pending if its result has already come. A suspect is pending until
  * its copy is proved. A doubted row is pending, because the primary may have another file.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/place/ownership.h"
 #include "base/clock.h"
 
+#include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 
-enum {
-    SILENT_MS = 30000,    /* a busy disk may need this time for a large flush */
-    COUNTED_ROWS = 20000, /* a longer count is used again */
-    COUNT_SHARE = 100,    /* so counts take at most this part of the journal's time */
-};
+enum { SILENT_MS = 30000 }; /* a busy disk may need this time for a large flush */
 
-static bool
-is_ahead(const struct feed *feed, uint64_t position)
+bool
+feed_rules_exclude(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    return row_is_file(row) && rules_exclusion(self->conf, b, row->path, row->size);
+}
+
+/* A row from before the scan of a restored primary has no file. A copy stays, as missing. */
+bool
+feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const bool is_older = row->seq < self->feeds->at[b].standing.older_seq &&
+        (self->backups[b].is_fresh || self->migration_phase == NO_MIGRATION);
+
+    return row->kind != REMOVE &&
+        (is_older || row->position <= self->lost_position || feed_rules_exclude(self, b, row));
+}
+
+bool
+feed_is_ahead(const struct feed *feed, uint64_t position)
 {
     const struct offer *offer = feed_offer_at(feed, position);
 
@@ -30,13 +45,13 @@ is_ahead(const struct feed *feed, uint64_t position)
 bool
 feed_lacks(struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
     struct catalog_failed failed;
     struct suspect *suspect;
 
     HASH_FIND_STR(feed->suspects, row->path, suspect);
     return suspect || row->is_doubted ||
-        (row->position > feed->standing.cursor && !is_ahead(feed, row->position)) ||
+        (row->position > feed->standing.cursor && !feed_is_ahead(feed, row->position)) ||
         (feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], row->path, &failed));
 }
 
@@ -52,22 +67,35 @@ feed_is_pending(struct journal *self, unsigned b, const char *path)
 bool
 feed_is_filling(const struct journal *self, unsigned b)
 {
-    const struct standing *standing = &self->feeds[b].standing;
+    const struct standing *standing = &self->feeds->at[b].standing;
 
     return self->backups[b].receives &&
         (standing->cursor < standing->since ||
             (standing->listed != standing->series && !self->has_unknown_maps));
 }
 
+void
+feed_begin_prune(struct journal *self, unsigned b)
+{
+    self->feeds->prunes[b]++;
+}
+
+void
+feed_end_prune(struct journal *self, unsigned b)
+{
+    assert(self->feeds->prunes[b] > 0);
+    self->feeds->prunes[b]--;
+}
+
 bool
 feed_is_idle(struct journal *self, unsigned b)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
     return !self->backups[b].receives ||
         (feed->standing.cursor >= catalog_head(self->catalog) && feed->failed == 0 &&
             !feed->suspects && !feed_is_filling(self, b) && !leader_lacks(self, b) &&
-            !offload_is_pruning(self, b) &&
+            self->feeds->prunes[b] == 0 &&
             catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
             !catalog_has_doubts(self->catalog));
 }
@@ -76,7 +104,7 @@ feed_is_idle(struct journal *self, unsigned b)
 const char *
 feed_down_by(struct journal *self, unsigned b)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     const uint64_t due_ms = feed->heard_ms + REPORT_MS;
 
     if (feed->heard_ms > 0 && clock_ms() >= due_ms + SILENT_MS) {
@@ -89,98 +117,12 @@ feed_down_by(struct journal *self, unsigned b)
     return feed->down.text[0] ? feed->down.text : NULL;
 }
 
-/* ---- counts -------------------------------------------------------------------------------- */
-
 /* After the first pass, a directory that only a file has created is part of that change. */
 bool
 feed_counts(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    if (row->kind == MKDIR && row->mtime_ns == 0 && row->position > self->feeds[b].standing.since)
+    if (row->kind == MKDIR && row->mtime_ns == 0 &&
+        row->position > self->feeds->at[b].standing.since)
         return false;
     return (row->kind != REMOVE || row->seq > 0) && !feed_excludes(self, b, row);
-}
-
-struct count {
-    struct journal *journal;
-    unsigned backup;
-};
-
-static void
-note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
-{
-    if (backlog->oldest[0] && since_ns >= backlog->oldest_ns)
-        return;
-    backlog->oldest_ns = since_ns;
-    strcpy(backlog->oldest, path);
-}
-
-static bool
-count_row(void *context, const struct catalog_row *row)
-{
-    struct count *count = context;
-    struct journal *self = count->journal;
-    struct feed *feed = &self->feeds[count->backup];
-    struct catalog_failed failed;
-    struct catalog_row whole;
-
-    if (!feed_counts(self, count->backup, row) || is_ahead(feed, row->position) ||
-        (feed->failed > 0 &&
-            catalog_failed_get(self->catalog, self->ids[count->backup], row->path, &failed)))
-        return true;
-    if (feed->backlog.rows++ == 0) {
-        catalog_row_get(self->catalog, row->path, &whole);
-        note_oldest(&feed->backlog, row->path, whole.changed_ns);
-        feed->backlog.hides_change = whole.previous_seq > feed->standing.complete_seq;
-    }
-    feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
-    coverage_count(self, count->backup, row);
-    return true;
-}
-
-static bool
-count_failed(void *context, const struct catalog_failed *failed)
-{
-    const struct count *count = context;
-    struct backlog *backlog = &count->journal->feeds[count->backup].backlog;
-    char path[PATH_BYTES_MAX + 1];
-    struct catalog_row row;
-
-    if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0))
-        snprintf(backlog->reason, sizeof backlog->reason, "%s", failed->reason);
-    backlog->rows++;
-    backlog->bytes += failed->size;
-    backlog->faults += failed->failures > 0;
-    backlog->quarantined += failed->is_quarantined;
-    backlog->dead += failed->is_refused;
-    note_oldest(backlog, failed->path, failed->since_ns);
-    if (catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row) &&
-        !feed_excludes(count->journal, count->backup, &row))
-        coverage_count(count->journal, count->backup, &row);
-    return true;
-}
-
-/* Between two long counts, the counters correct the number of rows. */
-const struct backlog *
-feed_backlog(struct journal *self, unsigned b)
-{
-    struct feed *feed = &self->feeds[b];
-    struct backlog *backlog = &feed->backlog;
-    const uint64_t began_ms = clock_ms(), balance = feed->counts.changes - feed->counts.applied;
-    struct count count = { self, b };
-
-    backlog->rows += balance - backlog->balance;
-    backlog->balance = balance;
-    if (began_ms < backlog->valid_ms && (int64_t) backlog->rows > COUNTED_ROWS &&
-        !feed_is_idle(self, b))
-        return backlog;
-    *backlog = (struct backlog){ .balance = balance };
-    if (!self->backups[b].receives)
-        return backlog;
-    catalog_outline_after(self->catalog, feed->standing.cursor, count_row, &count);
-    if (feed->failed > 0)
-        catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, &count);
-    backlog->rows += HASH_COUNT(feed->suspects);
-    backlog->rows += backlog->rows == 0 && !feed_is_idle(self, b); /* work that is not counted */
-    backlog->valid_ms = began_ms + COUNT_SHARE * (clock_ms() - began_ms);
-    return backlog;
 }

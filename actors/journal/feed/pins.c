@@ -10,9 +10,9 @@
  * file. A pin is no promise: pins end with the session, and when the disk is full. A primary in a
  * bucket has no second names, so its pins only hold content that has come with the rows.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
-#include "actors/backup/backup.h"
+#include "actors/journal/primary/primary.h"
 #include "base/clock.h"
 
 #include <string.h>
@@ -25,7 +25,7 @@ enum { PIN_AFTER_MS = 3000 };
 static bool
 is_present(struct journal *self, unsigned b)
 {
-    const struct standing *standing = &self->feeds[b].standing;
+    const struct standing *standing = &self->feeds->at[b].standing;
 
     return standing->whole_ns > 0 &&
         (standing->whole_seq >= journal_done_seq(self) ||
@@ -36,7 +36,7 @@ is_present(struct journal *self, unsigned b)
 uint64_t
 feed_whole_age_ms(struct journal *self, unsigned b)
 {
-    const uint64_t whole_ns = self->feeds[b].standing.whole_ns, now_ns = clock_wall_ns();
+    const uint64_t whole_ns = self->feeds->at[b].standing.whole_ns, now_ns = clock_wall_ns();
 
     if (whole_ns == 0)
         return UINT64_MAX;
@@ -49,7 +49,7 @@ feed_whole_age_ms(struct journal *self, unsigned b)
 bool
 pins_begin(struct journal *self, unsigned b)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
 
     if (feed->session.pinned > 0 || self->backups[b].is_fresh ||
         self->conf->backups[b].is_standby ||
@@ -62,7 +62,7 @@ pins_begin(struct journal *self, unsigned b)
 void
 pins_end(struct journal *self, unsigned b)
 {
-    struct feed_session *session = &self->feeds[b].session;
+    struct feed_session *session = &self->feeds->at[b].session;
 
     for (size_t at = 0; at < session->pins.length; at += strlen(session->pins.at + at) + 1) {
         primary_remove(self, session->pins.at + at);
@@ -72,12 +72,11 @@ pins_end(struct journal *self, unsigned b)
 }
 
 void
-pins_review(struct journal *self, unsigned b)
+pins_review(struct journal *self, unsigned b, bool is_disk_full)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
-    if (feed->session.pinned > 0 &&
-        (feed->standing.cursor >= feed->session.pinned || self->lacks_room))
+    if (feed->session.pinned > 0 && (feed->standing.cursor >= feed->session.pinned || is_disk_full))
         pins_end(self, b);
 }
 
@@ -93,7 +92,7 @@ pin_file(void *context, const struct catalog_row *row)
 {
     const struct pinning *pinning = context;
     struct journal *self = pinning->step->journal;
-    struct feed *feed = &self->feeds[pinning->backup];
+    struct feed *feed = &self->feeds->at[pinning->backup];
     const struct offer *offer = feed_offer_at(feed, row->position);
     char pin[PIN_PATH_BYTES];
 
@@ -121,7 +120,7 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
         return;
     pin_file(&pinning, &row);
     if (row.kind == MKDIR && (kind == RENAME || kind == REMOVE_TREE))
-        catalog_outline_below(self->catalog, path, self->feeds[pinning.backup].standing.cursor,
+        catalog_outline_below(self->catalog, path, self->feeds->at[pinning.backup].standing.cursor,
             pin_file, &pinning);
 }
 
@@ -129,10 +128,11 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
 void
 pins_keep(struct journal *self, struct step *step)
 {
-    for (unsigned b = 0; b < self->backup_count && !self->redo; b++) {
+    for (unsigned b = 0; b < self->backup_count && !self->recovery; b++) {
         if (is_present(self, b))
-            self->feeds[b].standing.whole_ns = clock_wall_ns();
-        if (self->feeds[b].session.pinned == 0 || !(self->primary.kind->traits & HAS_NO_NETWORK))
+            self->feeds->at[b].standing.whole_ns = clock_wall_ns();
+        if (self->feeds->at[b].session.pinned == 0 ||
+            !(self->primary_kind->traits & HAS_NO_NETWORK))
             continue;
         pin_tree(self, (struct pinning){ step, b }, step->path);
         pin_tree(self, (struct pinning){ step, b }, step->to);

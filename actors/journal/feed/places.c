@@ -14,44 +14,28 @@
  * Each disk has its own row in the table of backups, so its failed paths and its redirected content
  * stay with the disk. The disk in use has the name of the backup.
  */
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
-#include "actors/encryption/form.h"
-#include "backends/place/ownership.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "conf/policy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 enum {
     NAME_BYTES = 48,
     PASS_BITS = 20,           /* of a series: differ for each pass of one place */
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
-    KNOWNS_BYTES_MAX = 512 << 10,
     SINCE = offsetof(struct standing, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct standing, cursor) / sizeof(uint64_t),
     STANDING_NUMBERS = sizeof(struct standing) / sizeof(uint64_t),
 };
-
-void
-feed_post(struct journal *self, unsigned backup, struct message message, struct body *take)
-{
-    char name[MAILBOX_NAME_BYTES];
-
-    message.assign.backup = self->conf->backups[backup].serial; /* the same field in all messages */
-    if (!leader_holds_back(self, backup, &message, take))
-        host_post(self->host, backup_mailbox(&self->conf->backups[backup], name), &message, take);
-}
-
-bool
-feed_find(const struct journal *self, uint64_t serial, uint64_t session, unsigned *backup)
-{
-    *backup = conf_index_of(self->conf, serial);
-    return *backup < self->backup_count && self->feeds[*backup].assignment > 0 &&
-        session >> SESSION_BITS == self->feeds[*backup].assignment >> SESSION_BITS;
-}
 
 /* ---- numbers in the catalog ---------------------------------------------------------------- */
 
@@ -93,10 +77,10 @@ save_standing(struct journal *self, unsigned b)
     uint64_t numbers[STANDING_NUMBERS];
     char name[NAME_BYTES];
 
-    if (self->feeds[b].session.is_open)
-        self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
-    self->feeds[b].standing.failed = self->feeds[b].failed;
-    memcpy(numbers, &self->feeds[b].standing, sizeof numbers);
+    if (self->feeds->at[b].session.is_open)
+        self->feeds->at[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    self->feeds->at[b].standing.failed = self->feeds->at[b].failed;
+    memcpy(numbers, &self->feeds->at[b].standing, sizeof numbers);
     for (size_t i = 0; i < STANDING_NUMBERS; i++)
         catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
 }
@@ -207,8 +191,8 @@ count_older(void *context, const struct catalog_row *row)
     const struct older *older = context;
     struct journal *self = older->journal;
 
-    self->feeds[older->backup].standing.older_files += row->kind != MKDIR && row->kind != REMOVE &&
-        !rules_exclusion(self->conf, older->backup, row->path, row->size);
+    self->feeds->at[older->backup].standing.older_files +=
+        row_is_file(row) && !rules_exclusion(self->conf, older->backup, row->path, row->size);
     return true;
 }
 
@@ -216,20 +200,21 @@ count_older(void *context, const struct catalog_row *row)
 static void
 begin_series(struct journal *self, unsigned b)
 {
-    struct standing *standing = &self->feeds[b].standing;
+    struct standing *standing = &self->feeds->at[b].standing;
     const uint64_t pass =
         (standing->series + 1 + clock_ns() / 1000 % (1 << (PASS_BITS - 1))) % (1 << PASS_BITS);
 
     standing->series = series_of(self, b) | pass;
     standing->since = catalog_head(self->catalog);
     standing->cursor = standing->saved = standing->complete = standing->complete_seq = 0;
-    self->feeds[b].behind_ms = self->feeds[b].counts.older = self->feeds[b].backlog.valid_ms = 0;
+    self->feeds->at[b].behind_ms = self->feeds->at[b].counts.older =
+        self->feeds->at[b].backlog.valid_ms = 0;
 }
 
 static void
 begin_cache(struct journal *self, unsigned b)
 {
-    struct standing *standing = &self->feeds[b].standing;
+    struct standing *standing = &self->feeds->at[b].standing;
 
     begin_series(self, b);
     standing->listed = standing->series;
@@ -242,12 +227,12 @@ begin_cache(struct journal *self, unsigned b)
 
 /* A retired backup was accepted, or is configured again. */
 enum outcome
-feed_load(struct journal *self, unsigned b, struct report *report)
+feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report *report)
 {
     const struct journal_backup *backup = &self->backups[b];
     const bool leaves_older = !backup->has_history && !backup->serves_reads;
     const uint64_t excludes = policies_digest(self->conf->backups[b].excludes);
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct standing *standing = &feed->standing;
     struct catalog_backup row = { 0 };
     char name[NAME_BYTES];
@@ -264,7 +249,7 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     standing->excludes = excludes;
     if (is_new || !leaves_older)
         standing->older_files = standing->older_seq = 0;
-    if (is_new && leaves_older && !(self->redo && self->redo->forgot)) {
+    if (is_new && leaves_older && !has_lost_catalog) {
         standing->older_seq = journal_done_seq(self) + 1;
         catalog_outline_after(self->catalog, 0, count_older, &(struct older){ self, b });
     }
@@ -308,7 +293,7 @@ feeds_retire_others(struct journal *self, struct report *report)
     struct leaving leaving = { .journal = self };
     enum outcome outcome = DONE;
 
-    if (!self->node.standby)
+    if (!self->standby)
         catalog_backups(self->catalog, find_leaving, &leaving);
     for (unsigned i = 0; i < leaving.count && outcome == DONE; i++) {
         leaving.rows[i].retired = true;
@@ -330,8 +315,8 @@ journal_retire_disk(struct catalog *catalog, struct catalog_backup *row, struct 
     return catalog_backup_note(catalog, row, report);
 }
 
-static bool
-is_disk_of(const struct catalog_backup *row, const char *backup)
+bool
+feed_is_disk_of(const struct catalog_backup *row, const char *backup)
 {
     char retired[sizeof row->name];
 
@@ -358,7 +343,8 @@ lower_horizon(void *context, const struct catalog_backup *row)
         const bool is_in_use = row->id == self->ids[b];
         struct standing standing;
 
-        if (!self->backups[b].receives || (!is_in_use && !is_disk_of(row, self->backups[b].name)))
+        if (!self->backups[b].receives ||
+            (!is_in_use && !feed_is_disk_of(row, self->backups[b].name)))
             continue;
         standing = load_standing(self->catalog, row->id);
         if (standing.complete < standing.saved)
@@ -370,163 +356,22 @@ lower_horizon(void *context, const struct catalog_backup *row)
 }
 
 void
+feeds_begin_checkpoint(struct journal *self)
+{
+    self->feeds->checkpoint_position = catalog_head(self->catalog);
+}
+
+void
 feeds_save(struct journal *self)
 {
-    struct horizon horizon = { self, self->pending_position };
+    struct horizon horizon = { self, self->feeds->checkpoint_position };
 
-    if (self->node.standby) /* the leader decides */
+    if (self->standby) /* the leader decides */
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
         save_standing(self, b);
     catalog_backups(self->catalog, lower_horizon, &horizon);
     catalog_forget_passed(self->catalog, horizon.position);
-}
-
-/* ---- ASSIGN -------------------------------------------------------------------------------- */
-
-struct knowns {
-    struct bytes packed;
-    const char *backup;
-    char after[PATH_BYTES_MAX + 2];
-};
-
-static void
-add_known(struct knowns *knowns, enum known_kind kind, struct view name, const char *place)
-{
-    message_append(
-        &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
-        &knowns->packed);
-}
-
-static void
-add_disk(void *context, const struct catalog_backup *row)
-{
-    struct knowns *knowns = context;
-
-    if (is_disk_of(row, knowns->backup))
-        add_known(knowns, KNOWN_DISK, view_of(""), row->place_id);
-}
-
-/* The first path below an account leads on behind all its paths. */
-static void
-add_account(void *context, const struct catalog_row *row)
-{
-    struct knowns *knowns = context;
-    const size_t length = 1 + strcspn(row->path + 1, "/");
-
-    strcpy(knowns->after, row->path);
-    if (row->path[length] && row->path[length + 1] != '\xff')
-        strcpy(knowns->after + length, "/\xff");
-    if (!row->path[length] && row->kind == MKDIR)
-        add_known(knowns, KNOWN_ACCOUNT, view_of(row->path + 1), "");
-}
-
-static void
-pack_knowns(struct journal *self, unsigned backup, struct body *body)
-{
-    struct knowns knowns = { .backup = self->backups[backup].name };
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        struct catalog_backup row = { .place_id = "" };
-
-        catalog_backup_find(self->catalog, self->backups[b].name, &row);
-        add_known(&knowns, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
-            view_of(self->backups[b].name), row.place_id);
-    }
-    catalog_backups(self->catalog, add_disk, &knowns);
-    while (knowns.packed.length < KNOWNS_BYTES_MAX &&
-        catalog_rows(self->catalog, "/", knowns.after, 1, add_account, &knowns) > 0)
-        ;
-    body_take(body, &knowns.packed);
-}
-
-static void
-forget_offers(struct feed *feed)
-{
-    struct offer *offer, *next;
-
-    HASH_ITER(hh, feed->session.offers, offer, next)
-    {
-        HASH_DEL(feed->session.offers, offer);
-        free(offer);
-    }
-    for (struct suspect *suspect = feed->suspects; suspect; suspect = suspect->hh.next)
-        suspect->is_offered = false;
-    bytes_free(&feed->session.pins);
-    feed->session = (struct feed_session){ .number = 0 };
-}
-
-void
-feed_fini(struct feed *feed)
-{
-    struct suspect *suspect, *next;
-
-    forget_offers(feed);
-    HASH_ITER(hh, feed->suspects, suspect, next)
-    {
-        HASH_DEL(feed->suspects, suspect);
-        free(suspect);
-    }
-}
-
-void
-feed_end_session(struct journal *self, unsigned b)
-{
-    if (self->feeds[b].session.is_open)
-        self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
-    pins_end(self, b);
-    forget_offers(&self->feeds[b]);
-    offload_lose_backup(self, b);
-}
-
-void
-feed_assign(struct journal *self, unsigned b)
-{
-    const struct journal_backup *backup = &self->backups[b];
-    struct feed *feed = &self->feeds[b];
-    const struct form form = form_of(self->conf, b);
-    struct bytes guard = { NULL, 0, 0 };
-    char marker[MARKER_TEXT_BYTES];
-    struct body knowns;
-
-    feed_end_session(self, b);
-    feed->assignment = ((self->epoch << 16) + ++self->assignments) << SESSION_BITS | 1;
-    feed->heard_ms = clock_ms();
-    feed->is_unheard = backup->receives;
-    form_make_guard(&form, &guard);
-    pack_knowns(self, b, &knowns);
-    feed_post(self, b,
-        (struct message){ .tag = ASSIGN,
-            .assign = { .session = feed->assignment,
-                .name = view_of(backup->name),
-                .receives = backup->receives,
-                .skips_syncs = self->primary.args.skips_syncs,
-                .guard = bytes_view(&guard),
-                .mixed = self->conf->keys && self->conf->allows_plain,
-                .marker = { marker,
-                    self->marker && self->marker->id[0] ? marker_print(self->marker, marker)
-                                                        : 0 } } },
-        &knowns);
-    bytes_free(&guard);
-    limits_send(self, b);
-}
-
-void
-on_worker_connected(void *arg, struct envelope *envelope)
-{
-    const struct message_worker_connected *m = &envelope_message(envelope)->worker_connected;
-    struct journal *self = arg;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        struct feed *feed = &self->feeds[b];
-
-        if (!view_is(m->backup, self->backups[b].name) ||
-            !backup_has_worker(&self->conf->backups[b]))
-            continue;
-        snprintf(feed->address, sizeof feed->address, "%.*s", VIEW(m->address));
-        if (feed->assignment > 0)
-            feed_assign(self, b);
-    }
 }
 
 /* ---- FOLLOW -------------------------------------------------------------------------------- */
@@ -536,7 +381,7 @@ static void
 change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     struct catalog_backup *other)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     const uint64_t promoted_s = feed->standing.promoted_s;
     struct report report;
 
@@ -551,15 +396,14 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     feed->backlog.valid_ms = feed->behind_ms = 0;
     if (row->place_id[0])
         limits_save(self, b);
-    if (feed_load(self, b, &report) != DONE)
+    if (feed_load(self, b, false, &report) != DONE)
         journal_break(self, &report);
     feed->standing.promoted_s = promoted_s;
     limits_send(self, b);
-    offload_change_disk(self, b);
 }
 
-static void
-note_place(struct journal *self, unsigned b, struct view place)
+bool
+feed_note_place(struct journal *self, unsigned b, struct view place)
 {
     struct catalog_backup row, other;
     char id[PLACE_ID_BYTES];
@@ -568,22 +412,23 @@ note_place(struct journal *self, unsigned b, struct view place)
     snprintf(id, sizeof id, "%.*s", VIEW(place));
     if (!id[0] || !catalog_backup_find(self->catalog, self->backups[b].name, &row) ||
         strcmp(row.place_id, id) == 0)
-        return;
+        return false;
     if (catalog_backup_by_place(self->catalog, id, &other) && other.retired) {
         change_disk(self, b, &row, &other);
-        return;
+        return true;
     }
     memcpy(row.place_id, id, sizeof id);
     if (catalog_backup_note(self->catalog, &row, &report) != DONE)
         journal_break(self, &report);
     if (!self->is_finishing) /* without the id, a start takes an empty mount point for a new disk */
         journal_commit_soon(self);
+    return false;
 }
 
 static void
 take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
 {
-    struct standing *standing = &self->feeds[b].standing;
+    struct standing *standing = &self->feeds->at[b].standing;
     const uint64_t forgotten = catalog_forgotten(self->catalog);
 
     if (is_valid(self, b, m->series) && m->cursor < standing->saved)
@@ -599,7 +444,7 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
         return;
     }
     if (m->cursor < standing->complete)
-        standing->complete = standing->complete_seq = self->feeds[b].behind_ms = 0;
+        standing->complete = standing->complete_seq = self->feeds->at[b].behind_ms = 0;
     standing->series = m->series;
     standing->since = m->since;
     standing->saved = m->cursor;
@@ -608,27 +453,15 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
 }
 
 void
-on_follow(void *arg, struct envelope *envelope)
+feed_begin_session(struct journal *self, unsigned b, const struct message_follow *m)
 {
-    const struct message_follow *m = &envelope_message(envelope)->follow;
-    struct journal *self = arg;
-    struct standing *standing;
-    unsigned b;
+    const struct standing *standing = &self->feeds->at[b].standing;
 
-    if (!feed_find(self, m->backup, m->session, &b) || !self->backups[b].receives)
-        return;
-    standing = &self->feeds[b].standing;
-    feed_end_session(self, b);
-    if (self->conf->backups[b].is_standby) {
-        leader_hear_follow(self, b, m);
-        return;
-    }
-    note_place(self, b, m->place);
     if (!self->backups[b].is_fresh)
         take_cursor(self, b, m);
     if (!self->is_finishing)
         journal_touch(self);
-    self->feeds[b].session = (struct feed_session){ .number = m->session,
+    self->feeds->at[b].session = (struct feed_session){ .number = m->session,
         .offered = standing->saved,
         .has_batch = true };
     feed_post(self, b,

@@ -4,62 +4,18 @@
  * A worker may be hostile. Its report concerns only its own place, and every path is checked. The
  * exception is `promoted`, which stops all changes, but costs no file.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
-#include "backends/place/ownership.h"
+#include "actors/journal/feed/waits.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/log.h"
 
 #include <inttypes.h>
-
-enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between lines about a backup */
-
-/* ---- the log ------------------------------------------------------------------------------- */
-
-/* A backup in trouble fails thousands of times, and for days. So the lines become rare. */
-void
-feed_log_failure(struct journal *self, unsigned b, enum outcome outcome, struct view why)
-{
-    struct feed *feed = &self->feeds[b];
-    const uint64_t now = clock_ms();
-    char *reason;
-
-    feed->log.untold++;
-    if (now < feed->log.quiet_until_ms)
-        return;
-    reason = view_dup(why);
-    LOG(WARN, "apply_failed", "backup=%s outcome=%s times=%" PRIu64 " reason=%s",
-        self->backups[b].name, outcome_name(outcome), feed->log.untold, log_quote(reason));
-    free(reason);
-    feed->log.untold = 0;
-    if (now > feed->log.quiet_until_ms + FAILURE_LOG_MAX_MS)
-        feed->log.quiet_ms = FAILURE_LOG_MS;
-    else if (feed->log.quiet_ms < FAILURE_LOG_MAX_MS)
-        feed->log.quiet_ms = feed->log.quiet_ms ? 2 * feed->log.quiet_ms : FAILURE_LOG_MS;
-    feed->log.quiet_until_ms = now + feed->log.quiet_ms;
-}
-
-/* An outage has two lines: at its start, and when the backup has caught up. */
-void
-feed_log_state(struct journal *self, unsigned b)
-{
-    struct feed *feed = &self->feeds[b];
-
-    if (feed->down.text[0] && feed->log.down_ms == 0) {
-        LOG(WARN, "backup_down", "backup=%s reason=%s", self->backups[b].name,
-            log_quote(feed->down.text));
-        feed->log.down_ms = clock_ms();
-        feed->log.applied = feed->counts.applied;
-    }
-    if (feed->down.text[0] || !feed->session.is_open) {
-        feed->log.up_position = catalog_head(self->catalog);
-    } else if (feed->log.down_ms > 0 && feed->standing.complete >= feed->log.up_position) {
-        LOG(INFO, "backup_up", "backup=%s after=%" PRIu64 "s caught_up=%" PRIu64,
-            self->backups[b].name, (clock_ms() - feed->log.down_ms) / 1000,
-            feed->counts.applied - feed->log.applied);
-        feed->log.down_ms = 0;
-    }
-}
+#include <stdlib.h>
+#include <string.h>
 
 /* ---- results ------------------------------------------------------------------------------- */
 
@@ -101,20 +57,12 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
     return true;
 }
 
-/* False: a client has changed the path since, so the primary's file could not fit the row. */
-static bool
-is_current(struct journal *self, const char *path, uint64_t position, struct catalog_row *row)
-{
-    catalog_row_get(self->catalog, path, row);
-    return row->position == position && !row->is_doubted && !journal_is_changing(self, path);
-}
-
 static void
 note_failed(struct journal *self, unsigned b, const char *path, const struct message_result *m)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct catalog_row row;
-    const bool is_fault = is_current(self, path, m->position, &row) && m->failures > 0;
+    const bool is_fault = rows_is_current(self, path, m->position, &row) && m->failures > 0;
     struct catalog_failed failed = { .path = path,
         .backup = self->ids[b],
         .since_ns = row.changed_ns };
@@ -146,7 +94,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
 static void
 note_applied(struct journal *self, unsigned b, const char *path, const struct message_result *m)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
 
     if (feed->failed > 0 && catalog_failed_delete(self->catalog, self->ids[b], path)) {
         feed->failed--;
@@ -155,14 +103,13 @@ note_applied(struct journal *self, unsigned b, const char *path, const struct me
     }
     finding_clear(self, 1 + b, path);
     feed->counts.bytes += m->orphaned ? 0 : m->size;
-    self->migration.moved += m->rearranged && self->migration.is_on;
     waits_note_applied(self, b, path, m->position);
 }
 
 void
 feed_note_filled(struct journal *self, unsigned b)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
 
     feed->standing.listed = feed->standing.series;
     LOG(INFO, "backup_filled",
@@ -174,22 +121,17 @@ feed_note_filled(struct journal *self, unsigned b)
     waits_review(self, b);
 }
 
-static void
-take_result(struct journal *self, unsigned b, const char *path, const struct message_result *m)
+bool
+feed_take_result(struct journal *self, unsigned b, const char *path, const struct message_result *m)
 {
-    struct feed *feed = &self->feeds[b];
-    struct catalog_row row;
-
-    if (m->kind == RESULT_TASK)
-        offload_answered(self, 1 + b, m);
-    else if (m->kind == RESULT_EXTRA_FILE)
-        extras_found(self, b, path, m->size, false);
-    else if (m->kind == RESULT_FAILED)
+    if (m->kind == RESULT_FAILED) {
         note_failed(self, b, path, m);
-    else if (end_offer(feed, path, m) && m->kind == RESULT_ROW)
-        (m->outcome == DONE ? note_applied : note_failed)(self, b, path, m);
-    if (m->orphaned && is_current(self, path, m->position, &row))
-        extras_hold(self, b, path, row.kind == REMOVE ? m->size : row.size);
+        return false;
+    }
+    if (!end_offer(&self->feeds->at[b], path, m) || m->kind != RESULT_ROW)
+        return false;
+    (m->outcome == DONE ? note_applied : note_failed)(self, b, path, m);
+    return m->outcome == DONE;
 }
 
 /* ---- the cursor ---------------------------------------------------------------------------- */
@@ -197,7 +139,7 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
 static void
 take_whole_point(struct journal *self, unsigned b, const struct message_progress *m)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct standing *standing = &feed->standing;
 
     if (m->whole_seq != standing->whole_seq || m->whole_ns == 0 || m->whole_ns > standing->whole_ns)
@@ -210,10 +152,10 @@ take_whole_point(struct journal *self, unsigned b, const struct message_progress
     feed->session.has_newer = m->has_newer;
 }
 
-static void
-take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
+void
+feed_take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
     struct standing *standing = &feed->standing;
     struct offer *offer, *next;
 
@@ -245,61 +187,22 @@ take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
         feed->behind_ms = m->complete_ms;
 }
 
-static void
-take_results(struct journal *self, unsigned b, struct view results)
-{
-    struct message message;
-
-    if (results.length > 0 && !self->is_finishing)
-        journal_touch(self);
-    while (message_next(&results, &message) && message.tag == RESULT &&
-        !path_flaw(message.result.path)) {
-        char *path = view_dup(message.result.path);
-
-        take_result(self, b, path, &message.result);
-        if (message.result.kind == RESULT_ROW && self->offload.are_used)
-            offload_soon(self);
-        free(path);
-    }
-}
-
-bool
-feed_is_promoted(const struct journal *self, unsigned b)
-{
-    return self->marker && self->feeds[b].standing.promoted_s > self->marker->promoted_s;
-}
-
-enum outcome
-feeds_check_promoted(struct journal *self, struct report *report)
-{
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (feed_is_promoted(self, b))
-            return ownership_refuse_replaced(self->backups[b].name, report);
-    return DONE;
-}
-
 /* The catalog remembers, because the backup may not answer after the next start. */
 static void
 note_promoted(struct journal *self, unsigned b)
 {
     if (!self->marker || feed_is_promoted(self, b))
         return;
-    self->feeds[b].standing.promoted_s = self->marker->promoted_s + 1;
+    self->feeds->at[b].standing.promoted_s = self->marker->promoted_s + 1;
     journal_commit_soon(self);
-    LOG(ERROR, "server_replaced", "reason=%s", log_quote(self->feeds[b].down.text));
+    LOG(ERROR, "server_replaced", "reason=%s", log_quote(self->feeds->at[b].down.text));
 }
 
 void
-on_progress(void *arg, struct envelope *envelope)
+feed_begin_report(struct journal *self, unsigned b, const struct message_progress *m)
 {
-    const struct message_progress *m = &envelope_message(envelope)->progress;
-    struct journal *self = arg;
-    struct feed *feed;
-    unsigned b;
+    struct feed *feed = &self->feeds->at[b];
 
-    if (!feed_find(self, m->backup, m->session, &b))
-        return;
-    feed = &self->feeds[b];
     feed->heard_ms = clock_ms();
     feed->probe_ms = feed->heard_ms + m->probe_ms;
     feed->keep_days = m->keep_days;
@@ -309,19 +212,56 @@ on_progress(void *arg, struct envelope *envelope)
     if (m->promoted)
         note_promoted(self, b);
     away_note_seen(self, b, m->state != PLACE_OPEN);
-    if (m->state == PLACE_CLOSED || m->state == PLACE_ABSENT) {
+    if (m->state == PLACE_CLOSED || m->state == PLACE_ABSENT)
         feed->counts.failures +=
             m->reason.length > 0 && (feed->session.number > 0 || m->probe_ms > 0);
-        feed_end_session(self, b);
-    } else if (m->session == feed->session.number) {
-        if (!feed->session.is_open && self->offload.are_used)
-            offload_soon(self);
-        take_results(self, b, body_view(envelope_body(envelope)));
-        if (m->state == PLACE_OPEN)
-            take_cursor(self, b, m);
-    }
+}
+
+void
+feed_end_report(struct journal *self, unsigned b, const struct message_progress *m)
+{
+    struct feed *feed = &self->feeds->at[b];
+
     feed->is_unheard &= !feed->session.is_open && m->reason.length == 0;
     waits_review(self, b);
     feed_log_state(self, b);
     limits_follow_clock(self, b);
+}
+
+/* ---- `knarr sync retry` ---------------------------------------------------------------------- */
+
+static bool
+add_path(void *paths, const struct catalog_failed *failed)
+{
+    bytes_add(paths, (struct view){ failed->path, strlen(failed->path) + 1 });
+    return true;
+}
+
+/* The cause of an old refusal would end a wait before the new attempt. Counts the failed paths. */
+static uint64_t
+forget_refusals(struct journal *self, unsigned b, const char *path)
+{
+    struct bytes paths = { NULL, 0, 0 };
+    struct catalog_failed failed;
+    uint64_t count = 0;
+
+    catalog_failed_each(self->catalog, self->ids[b], path, add_path, &paths);
+    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1, count++)
+        if (catalog_failed_get(self->catalog, self->ids[b], paths.at + at, &failed) &&
+            failed.is_refused) {
+            failed.cause = CAUSE_NONE;
+            catalog_failed_put(self->catalog, &failed);
+        }
+    bytes_free(&paths);
+    return count;
+}
+
+uint64_t
+feed_retry(struct journal *self, unsigned b, const char *path)
+{
+    const uint64_t count =
+        feed_down_by(self, b) ? feed_backlog(self, b)->rows : forget_refusals(self, b, path);
+
+    feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) }, NULL);
+    return count;
 }

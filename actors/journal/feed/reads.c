@@ -7,9 +7,15 @@
  *
  * A backup that receives no changes is managed by its operator. Its files are meant to be served.
  */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 static bool
 is_at_or_below(const char *path, const char *tree)
@@ -43,7 +49,7 @@ is_made(const struct journal *self, uint64_t seq)
 static void
 find_age(struct journal *self, unsigned b, const char *path, struct message_stale *stale)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
     struct catalog_failed failed;
 
     if (feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], path, &failed)) {
@@ -69,7 +75,7 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
             (row->kind != REMOVE && rules_exclusion(self->conf, b, row->path, row->size)) ||
             (row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps)))
             return false;
-        if (m->stale_ms == 0 && (!self->feeds[b].session.is_open || feed_down_by(self, b)))
+        if (m->stale_ms == 0 && (!self->feeds->at[b].session.is_open || feed_down_by(self, b)))
             return false;
         if (!feed_lacks(self, b, row))
             return true;
@@ -128,14 +134,27 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
     catalog_row_get(self->catalog, path, &row);
     for (unsigned is_last_resort = 0; is_last_resort <= has_hash; is_last_resort++)
         for (unsigned b = 0; b < self->backup_count; b++) {
-            const bool is_current = self->backups[b].receives && self->feeds[b].session.is_open &&
-                !feed_down_by(self, b) && !journal_is_changing(self, path) &&
+            const bool is_current = self->backups[b].receives &&
+                self->feeds->at[b].session.is_open && !feed_down_by(self, b) &&
+                !journal_is_changing(self, path) &&
                 ((!has_hash && row.seq == 0) || !feed_lacks(self, b, &row));
 
             if (is_current != is_last_resort)
                 serials[count++] = self->conf->backups[b].serial;
         }
     return count;
+}
+
+void
+finding_note_copy(struct journal *self, unsigned b, const char *path, enum finding_kind kind)
+{
+    char owner[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    if (!scan_skipped_by(self, 1 + b) && finding_owner(self, 1 + b, path, owner) &&
+        catalog_row_get(self->catalog, owner, &row) && !journal_is_changing(self, path) &&
+        !feed_is_pending(self, b, path))
+        finding_note(self, 1 + b, path, kind, row.size);
 }
 
 /* A read has skipped the backup's damaged copy. */
@@ -147,10 +166,10 @@ on_bad_copy(void *arg, struct envelope *envelope)
     const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);
 
-    if (backup < self->backup_count && self->feeds[backup].session.is_open)
+    if (backup < self->backup_count && self->feeds->at[backup].session.is_open)
         finding_note_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
     if (backup < self->backup_count && !path_is_internal(m->path) &&
-        HASH_COUNT(self->feeds[backup].suspects) < SUSPECTS_MAX)
+        HASH_COUNT(self->feeds->at[backup].suspects) < SUSPECTS_MAX)
         feed_suspect(self, backup, path);
     free(path);
 }

@@ -1,26 +1,15 @@
-/*
- * waits - clients that wait for backups, and their answers.
- *
- * A backup has acknowledged in either of two cases:
- *
- *     narrow   The wait has a few rows, which go first. The backup has applied each of these rows,
- *              or a later row of the same path.
- *     wide     The backup has applied the whole catalog as of the wait, or of a later moment. No
- *              path in the wait's trees has failed.
- *
- * The cursor alone proves nothing, because a later change moves a row behind the cursor. After a
- * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
- * The same holds for a later row of a removed directory: older tombstones below may be pending.
- *
- * A cache in memory never acknowledges. `--wait` and `sync wait` also wait for caches, but their
- * answers count no copy in a cache.
- */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/waits.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 enum { NARROW_ROWS = 64, TREES_MAX = 16 };
@@ -79,7 +68,7 @@ wait_free(struct journal *self, struct wait *wait)
 {
     struct need *need, *next;
 
-    DL_DELETE(self->waits, wait);
+    DL_DELETE(self->feeds->waits, wait);
     LL_CONCAT(wait->rows, wait->trees);
     LL_FOREACH_SAFE(wait->rows, need, next)
     {
@@ -92,8 +81,8 @@ wait_free(struct journal *self, struct wait *wait)
 void
 waits_free(struct journal *self)
 {
-    while (self->waits)
-        wait_free(self, self->waits);
+    while (self->feeds->waits)
+        wait_free(self, self->feeds->waits);
 }
 
 static struct wait *
@@ -111,7 +100,7 @@ wait_new(struct journal *self, uint64_t request, uint64_t seq, uint64_t targets,
             : timeout_ms > 0        ? clock_ms() + timeout_ms
                                     : UINT64_MAX,
         .position = catalog_head(self->catalog) };
-    DL_APPEND(self->waits, wait);
+    DL_APPEND(self->feeds->waits, wait);
     return wait;
 }
 
@@ -150,7 +139,7 @@ find_obstacle(struct journal *self, const struct wait *wait, unsigned b)
     struct obstacle obstacle = { .journal = self, .wait = wait };
     struct catalog_failed failed;
 
-    if (self->feeds[b].failed == 0)
+    if (self->feeds->at[b].failed == 0)
         return obstacle;
     for (const struct need *row = wait->rows; row; row = row->next)
         if (catalog_failed_get(self->catalog, self->ids[b], row->path, &failed))
@@ -163,7 +152,7 @@ find_obstacle(struct journal *self, const struct wait *wait, unsigned b)
 static bool
 has_passed(struct journal *self, const struct wait *wait, unsigned b)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
     if (wait->kind == OF_NUMBER)
         return feed->standing.complete_seq >= wait->seq &&
@@ -171,7 +160,7 @@ has_passed(struct journal *self, const struct wait *wait, unsigned b)
     return feed->standing.complete >= wait->position &&
         (wait->kind == OF_CHANGE ||
             ((!feed->is_unheard || limits_is_paused(self, b)) && !feed->suspects &&
-                !feed_is_filling(self, b) && !offload_is_pruning(self, b) &&
+                !feed_is_filling(self, b) && self->feeds->prunes[b] == 0 &&
                 !catalog_has_doubts(self->catalog)));
 }
 
@@ -186,7 +175,7 @@ is_for_good(enum cause cause)
 static bool
 awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
 
     if (wait->kind != OF_TREE || !feed->session.has_newer ||
         (feed->standing.whole_seq >= wait->whole_seq && feed->standing.saved >= wait->position))
@@ -217,14 +206,14 @@ review(struct journal *self, struct wait *wait, unsigned b)
 void
 waits_review(struct journal *self, unsigned b)
 {
-    for (struct wait *wait = self->waits; wait; wait = wait->next)
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         review(self, wait, b);
 }
 
 void
 waits_note_applied(struct journal *self, unsigned b, const char *path, uint64_t position)
 {
-    for (struct wait *wait = self->waits; wait; wait = wait->next)
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         for (struct need *row = wait->rows; row; row = row->next)
             if ((row->pending >> b & 1) && position >= row->position &&
                 strcmp(row->path, path) == 0) {
@@ -245,7 +234,7 @@ concerns(const struct wait *wait, const char *path)
 void
 waits_note_moved(struct journal *self, const char *path)
 {
-    for (struct wait *wait = self->waits; wait; wait = wait->next)
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         if (concerns(wait, path))
             wait->position = catalog_head(self->catalog);
 }
@@ -253,7 +242,7 @@ waits_note_moved(struct journal *self, const char *path)
 static void
 follow_rename(struct journal *self, const struct op *op)
 {
-    for (struct wait *wait = self->waits; wait; wait = wait->next)
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         if (concerns(wait, op->path) && wait->tree_count <= TREES_MAX) {
             wait->is_wide = true;
             add_need(&wait->trees, ++wait->tree_count > TREES_MAX ? "/" : op->to, 0, 0);
@@ -280,7 +269,7 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
         return "paused";
     }
     if (feed_down_by(self, b))
-        *report = self->feeds[b].down;
+        *report = self->feeds->at[b].down;
     else
         *report = find_obstacle(self, wait, b).report;
     return report->text[0] && wait->required > 0 ? "failed" : "pending";
@@ -386,7 +375,7 @@ waits_answer(struct journal *self)
 
     for (unsigned b = 0; b < self->backup_count; b++)
         paused |= (uint64_t) limits_is_paused(self, b) << b;
-    DL_FOREACH_SAFE(self->waits, wait, next)
+    DL_FOREACH_SAFE(self->feeds->waits, wait, next)
     {
         const uint64_t possible = wait->awaited & ~(wait->pending & (wait->hopeless | paused));
 
@@ -431,7 +420,7 @@ offer_new_row(void *context, const struct catalog_row *row)
                 wait->required > 0 && (wait->awaited >> b & 1)))
             beginning->in_step &= ~(UINT64_C(1) << b);
         if (beginning->in_step >> b & 1)
-            self->feeds[b].session.offered = row->position;
+            self->feeds->at[b].session.offered = row->position;
     }
     return true;
 }
@@ -439,7 +428,7 @@ offer_new_row(void *context, const struct catalog_row *row)
 static void
 count_change(struct journal *self, struct wait *wait, const struct op *op, unsigned b)
 {
-    struct feed *feed = &self->feeds[b];
+    struct feed *feed = &self->feeds->at[b];
 
     if (feed->standing.complete >= wait->after && !feed_is_filling(self, b))
         feed->behind_ms = clock_ms();
@@ -469,16 +458,16 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     if (!op->is_directory && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
         wait->file = view_dup(view_of(op->to ? op->to : op->path));
     for (unsigned b = 0; b < self->backup_count; b++) {
-        beginning.in_step |= (uint64_t) (self->feeds[b].session.offered >= position) << b;
+        beginning.in_step |= (uint64_t) (self->feeds->at[b].session.offered >= position) << b;
         count_change(self, wait, op, b);
     }
-    if (self->node.leader) {
+    if (self->leader) {
         wait->unconfirmed = wait->position;
         feeds_offer_change(self, op, position);
     }
     if (self->backup_count > 0)
         catalog_rows_after(self->catalog, position, offer_new_row, &beginning);
-    if (wait->required == 0 && !self->node.leader) {
+    if (wait->required == 0 && !self->leader) {
         send_answer(self, wait);
         wait_free(self, wait);
         return;
@@ -487,7 +476,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     add_need(&wait->trees, op->path, 0, 0);
     if (op->to)
         add_need(&wait->trees, op->to, 0, 0);
-    if (!self->node.leader)
+    if (!self->leader)
         send_unlock(self, wait);
 }
 
@@ -503,8 +492,8 @@ await_file(struct journal *self, struct wait *wait, const struct catalog_row *ro
         if (!(wait->targets >> b & 1) || !feed_lacks(self, b, row))
             continue;
         lacking |= UINT64_C(1) << b;
-        if (row->position > self->feeds[b].session.offered &&
-            !feed_offer_at(&self->feeds[b], row->position))
+        if (row->position > self->feeds->at[b].session.offered &&
+            !feed_offer_at(&self->feeds->at[b], row->position))
             feed_offer_now(self, b, row, NULL, true);
     }
     add_need(&wait->rows, row->path, row->position, lacking);
@@ -522,7 +511,7 @@ note_any(void *context, const struct catalog_row *row)
 static bool
 lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const struct catalog_row *top)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = &self->feeds->at[b];
     bool lacks = !top->path[1] || feed->suspects || feed_lacks(self, b, top) ||
         find_obstacle(self, wait, b).is_found;
 
@@ -571,7 +560,7 @@ await_members(struct journal *self, uint64_t request)
     struct wait *wait = wait_new(self, request, 0, 0, 0);
 
     wait->kind = OF_TREE;
-    wait->unconfirmed = self->node.leader ? wait->position : 0;
+    wait->unconfirmed = self->leader ? wait->position : 0;
 }
 
 void
@@ -613,7 +602,7 @@ on_give_up(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct wait *wait;
 
-    DL_SEARCH_SCALAR(self->waits, wait, request, m->id);
+    DL_SEARCH_SCALAR(self->feeds->waits, wait, request, m->id);
     if (wait)
         wait->deadline_ms = 0;
 }
@@ -622,20 +611,20 @@ on_give_up(void *arg, struct envelope *envelope)
 
 /* A new rule may take the file from an awaited backup, and a removal is no acknowledgement. */
 void
-waits_renumber(struct journal *self)
+waits_renumber(struct journal *self, const unsigned old_index[])
 {
-    for (struct wait *wait = self->waits; wait; wait = wait->next) {
-        wait->targets = reload_renumber(self, wait->targets);
-        wait->excluded = reload_renumber(self, wait->excluded);
-        wait->pending = reload_renumber(self, wait->pending);
-        wait->hopeless = reload_renumber(self, wait->hopeless);
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next) {
+        wait->targets = reload_renumber(self, old_index, wait->targets);
+        wait->excluded = reload_renumber(self, old_index, wait->excluded);
+        wait->pending = reload_renumber(self, old_index, wait->pending);
+        wait->hopeless = reload_renumber(self, old_index, wait->hopeless);
         for (struct need *row = wait->rows; row; row = row->next)
-            row->pending = reload_renumber(self, row->pending);
+            row->pending = reload_renumber(self, old_index, row->pending);
         for (unsigned b = 0; b < self->backup_count && wait->file; b++)
             if ((wait->targets >> b & 1) && rules_exclusion(self->conf, b, wait->file, wait->size))
                 wait->excluded |= UINT64_C(1) << b;
         wait->targets &= ~wait->excluded;
-        wait->awaited = reload_renumber(self, wait->awaited) & wait->targets;
+        wait->awaited = reload_renumber(self, old_index, wait->awaited) & wait->targets;
         wait->required = required_of(wait->required, wait->awaited);
     }
 }

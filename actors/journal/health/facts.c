@@ -4,10 +4,20 @@
  *     ASSESS ──▶ a test write, if a write has failed ──▶ the facts ──▶ health_assess() ──▶ PAGE_RESPONSE
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/health/health_internal.h"
 
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/scans/scans.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
+#include <stdlib.h>
 #include <utlist.h>
 
 enum {
@@ -35,27 +45,6 @@ struct collection {
 
 /* ---- collecting ---------------------------------------------------------------------------- */
 
-/* True if the open backup is on the primary's disk. Each session may find another disk mounted. */
-static bool
-shares_disk(struct journal *self, unsigned b)
-{
-    const struct conf *conf = self->conf;
-    struct feed_session *session = &self->feeds[b].session;
-    struct resolved_path primary, backup;
-
-    if (!session->is_open || !conf->primary.resolved.name || !conf->backups[b].resolved.name)
-        return false;
-    if (!session->knows_disk) {
-        resolved_path_init(&primary, conf->primary.resolved.name, conf->workspace);
-        resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
-        session->shares_disk = resolved_path_shares_disk(&primary, &backup);
-        session->knows_disk = true;
-        resolved_path_fini(&primary);
-        resolved_path_fini(&backup);
-    }
-    return session->shares_disk;
-}
-
 static void
 collect_backup(struct journal *self, unsigned b, struct collection *all)
 {
@@ -76,7 +65,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->is_paused = limits_is_paused(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
-    backup->shares_disk = shares_disk(self, b);
+    backup->shares_disk = feed_shares_disk(self, b);
 }
 
 static void
@@ -98,7 +87,7 @@ collect_files(struct journal *self, struct collection *all)
     facts->places = all->places;
     facts->place_count = 1 + self->backup_count;
     for (unsigned place = 0; place < facts->place_count; place++)
-        all->places[place] = findings_facts(self, place);
+        all->places[place] = findings_facts(self, place, scan_is_overdue(self, place));
     facts->folders = all->folders = folders_facts(self, &facts->folder_count);
 }
 
@@ -107,10 +96,10 @@ collect_cluster(const struct journal *self, struct collection *all)
 {
     char *const *members = self->conf->cluster.etcd;
 
-    all->facts.is_leader_alone = leader_is_alone(self->node.leader);
+    all->facts.is_leader_alone = leader_is_alone(self->leader);
     all->facts.silent_etcd = all->silent_etcd;
     for (unsigned i = 0; i < ETCD_WATCHED_MAX && members[i]; i++)
-        if (self->health.silent_etcd >> i & 1)
+        if (self->health->silent_etcd >> i & 1)
             all->silent_etcd[all->facts.silent_etcd_count++] = members[i];
 }
 
@@ -127,7 +116,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
     for (unsigned b = 0; b < self->backup_count; b++)
         collect_backup(self, b, all);
     collect_files(self, all);
-    if (self->node.leader)
+    if (self->leader)
         collect_cluster(self, all);
     health = health_assess(&all->facts);
     free(all->folders);
@@ -166,9 +155,9 @@ send_verdict(struct journal *self, const struct message_assess *request)
 static void
 drop_oldest(struct journal *self)
 {
-    struct assessment *oldest = self->health.waiting;
+    struct assessment *oldest = self->health->waiting;
 
-    self->health.waiting = oldest->next;
+    self->health->waiting = oldest->next;
     free(oldest);
 }
 
@@ -180,17 +169,17 @@ on_assess(void *arg, struct envelope *envelope)
 
     assessment->request = envelope_message(envelope)->assess;
     assessment->deadline_ms = clock_ms() + PROBE_MS;
-    LL_APPEND(self->health.waiting, assessment);
+    LL_APPEND(self->health->waiting, assessment);
     writable_probe(self);
 }
 
 uint64_t
 assessments_answer(struct journal *self)
 {
-    for (; self->health.waiting; drop_oldest(self)) {
-        const struct assessment *oldest = self->health.waiting;
+    for (; self->health->waiting; drop_oldest(self)) {
+        const struct assessment *oldest = self->health->waiting;
 
-        if (self->health.failure.is_probing && clock_ms() < oldest->deadline_ms)
+        if (primary_failure(self)->is_probing && clock_ms() < oldest->deadline_ms)
             return oldest->deadline_ms;
         send_verdict(self, &oldest->request);
     }
@@ -200,7 +189,7 @@ assessments_answer(struct journal *self)
 void
 assessments_free(struct journal *self)
 {
-    while (self->health.waiting)
+    while (self->health->waiting)
         drop_oldest(self);
 }
 
@@ -209,5 +198,5 @@ on_etcd_state(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
 
-    self->health.silent_etcd = envelope_message(envelope)->etcd_state.silent;
+    self->health->silent_etcd = envelope_message(envelope)->etcd_state.silent;
 }

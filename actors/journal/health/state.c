@@ -2,8 +2,11 @@
  * state - the state and the lag of a backup, for the status and for the verdict.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/health/health_internal.h"
 
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 
 enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "syncing" */
@@ -12,7 +15,7 @@ enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "sync
 uint64_t
 feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
 {
-    const struct feed *feed = &self->feeds[b];
+    const struct feed *feed = feed_of(self, b);
     const uint64_t now_ns = clock_wall_ns();
     const bool knows_begin = feed->behind_ms > 0 && feed->failed == 0;
     const bool is_clock_set_back = now_ns < backlog->oldest_ns;
@@ -22,7 +25,7 @@ feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
     if (knows_begin && (!feed->session.is_open || backlog->hides_change || is_clock_set_back))
         return 1 + clock_ms() - feed->behind_ms;
     if (is_clock_set_back)
-        return 1 + (clock_ns() - self->recovery_began_ns) / 1000000;
+        return 1 + (clock_ns() - self->health->recovery_began_ns) / 1000000;
     return 1 + (now_ns - backlog->oldest_ns) / 1000000;
 }
 
@@ -35,7 +38,7 @@ feed_gap(struct journal *self, unsigned b)
         return "is not filled yet";
     if (findings_spoil_copy(self, b))
         return "has missing or wrong copies";
-    if (self->feeds[b].standing.older_files > 0)
+    if (feed_of(self, b)->standing.older_files > 0)
         return "lacks older files (\"history\": false)";
     return "";
 }
@@ -47,7 +50,7 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
     const char *gap = feed_gap(self, b);
     struct report dates, limited;
     const char *cause =
-        limits_is_paused(self, b) ? limits_reason(self, b, &limited) : self->feeds[b].down.text;
+        limits_is_paused(self, b) ? limits_reason(self, b, &limited) : feed_of(self, b)->down.text;
 
     away_describe(self, b, &dates);
     if (*gap)
@@ -64,7 +67,7 @@ open_state(struct journal *self, unsigned b, const struct backlog *backlog)
 {
     if (feed_is_idle(self, b))
         return findings_spoil_copy(self, b) ? STATE_STALLED : STATE_IDLE;
-    if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
+    if (backlog->faults > 0 && backlog->rows == feed_of(self, b)->failed)
         return STATE_STALLED;
     if (feed_is_filling(self, b) || leader_lacks(self, b))
         return STATE_FILLING;

@@ -2,16 +2,17 @@
  * status - the status for operators.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/health/health_internal.h"
 
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/scans/scans.h"
 #include "actors/policy/rules.h"
-#include "backends/place/place.h"
-#include "base/clock.h"
 #include "base/memory.h"
-#include "base/names/uri.h"
 
-#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
 
@@ -42,78 +43,6 @@ pack(struct packing *p, const struct message *message)
     return length > 0;
 }
 
-/* ---- retries ------------------------------------------------------------------- */
-
-static bool
-add_path(void *paths, const struct catalog_failed *failed)
-{
-    bytes_add(paths, (struct view){ failed->path, strlen(failed->path) + 1 });
-    return true;
-}
-
-/* The cause of an old refusal would end a wait before the new attempt. Counts the failed paths. */
-static uint64_t
-forget_refusals(struct journal *self, unsigned b, const char *path)
-{
-    struct bytes paths = { NULL, 0, 0 };
-    struct catalog_failed failed;
-    uint64_t count = 0;
-
-    catalog_failed_each(self->catalog, self->ids[b], path, add_path, &paths);
-    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1, count++)
-        if (catalog_failed_get(self->catalog, self->ids[b], paths.at + at, &failed) &&
-            failed.is_refused) {
-            failed.cause = CAUSE_NONE;
-            catalog_failed_put(self->catalog, &failed);
-        }
-    bytes_free(&paths);
-    return count;
-}
-
-void
-on_retry_paths(void *arg, struct envelope *envelope)
-{
-    const struct message_retry_paths *m = &envelope_message(envelope)->retry_paths;
-    struct journal *self = arg;
-    uint64_t count = 0;
-    char *path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!self->feeds[b].scanning.wanted)
-            self->feeds[b].scanning.wanted = OWN_REMEDIES;
-        if (feed_down_by(self, b))
-            count += feed_backlog(self, b)->rows;
-        else
-            count += forget_refusals(self, b, path);
-        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
-            NULL);
-    }
-    free(path);
-    host_post(self->host, "router",
-        &(struct message){ .tag = ADMIN_RESPONSE,
-            .admin_response = { .request = m->request, .count = count } },
-        NULL);
-}
-
-void
-on_prune_files(void *arg, struct envelope *envelope)
-{
-    const struct message_prune_files *m = &envelope_message(envelope)->prune_files;
-    struct journal *self = arg;
-    struct report report = { .cause = CAUSE_NONE };
-    uint64_t count = 0;
-    const enum outcome outcome = extras_prune(self, m->place, &count, &report);
-
-    host_post(self->host, "router",
-        &(struct message){ .tag = ADMIN_RESPONSE,
-            .admin_response = { .request = m->request,
-                .outcome = outcome,
-                .cause = report.cause,
-                .reason = view_of(report.text),
-                .count = count } },
-        NULL);
-}
-
 /* ---- status ----------------------------------------------------------------------- */
 
 static struct message_reads
@@ -125,37 +54,6 @@ reads_of(struct view reads, const char *backup)
         if (message.tag == READS && view_is(message.reads.backup, backup))
             return message.reads;
     return (struct message_reads){ 0 };
-}
-
-/* A change that is neither applied nor pending was superseded. */
-static void
-add_counts(struct journal *self, unsigned b, struct message_lag *lag)
-{
-    struct feed *feed = &self->feeds[b];
-    const uint64_t known = feed->counts.applied + lag->pending;
-
-    if (feed->counts.changes > known + feed->counts.superseded)
-        feed->counts.superseded = feed->counts.changes - known;
-    if (lag->pending > feed->counts.older)
-        feed->counts.older = known;
-    lag->older = feed_is_filling(self, b) ? feed->counts.older : 0;
-    lag->applied = feed->counts.applied;
-    lag->superseded = feed->counts.superseded;
-    lag->excluded = feed->counts.excluded;
-    lag->promised = known + lag->superseded + lag->excluded;
-    lag->failures = feed->counts.failures;
-    lag->whole_ms = feed_whole_age_ms(self, b);
-    lag->probe_ms =
-        feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
-    lag->address = view_of(feed->address);
-    lag->keep_days = feed->keep_days;
-    lag->versions_bytes = feed->versions_bytes;
-    lag->has_excludes = rules_has_excludes(self->conf, b);
-    lag->left_out = feed->standing.older_files;
-    lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
-    lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
-    lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);
-    lag->scanned_s = scan_ended_s(self, 1 + b);
 }
 
 static void
@@ -188,7 +86,8 @@ pack_lag(struct packing *p, unsigned b)
             .gap = view_of(feed_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
 
-    add_counts(self, b, &message.lag);
+    feed_add_counts(self, b, &message.lag);
+    message.lag.scanned_s = scan_ended_s(self, 1 + b);
     message.lag.faults = findings_count_faults(self, 1 + b);
     pack(p, &message);
 }
@@ -218,7 +117,7 @@ rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
     if (row->kind == MKDIR || row->kind == REMOVE)
         return "";
     return rule ? rule
-        : !self->backups[b].is_fresh && row->seq < self->feeds[b].standing.older_seq
+        : !self->backups[b].is_fresh && row->seq < feed_of(self, b)->standing.older_seq
         ? "\"history\": false"
         : "";
 }
@@ -231,10 +130,10 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
     const bool is_wrong =
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     const bool lacks =
-        is_wrong || (row->seq >= self->feeds[b].standing.older_seq && feed_lacks(self, b, row));
+        is_wrong || (row->seq >= feed_of(self, b)->standing.older_seq && feed_lacks(self, b, row));
     struct catalog_failed failed = { .reason = is_wrong
             ? "the copy is missing or wrong; see knarr verify"
-            : lacks ? self->feeds[b].down.text
+            : lacks ? feed_of(self, b)->down.text
                     : "" };
     char uri[URI_BYTES_MAX + 1] = "";
 
@@ -387,19 +286,19 @@ on_gather(void *arg, struct envelope *envelope)
     struct body body;
 
     bytes_add(&packed, body_view(envelope_body(envelope)));
-    durations_pack(&self->sync_times, "journal_sync", "", &packed);
-    durations_pack(&self->checkpoint_times, "checkpoint", "", &packed);
+    durations_pack(changes_sync_times(self), "journal_sync", "", &packed);
+    durations_pack(&self->health->checkpoint_times, "checkpoint", "", &packed);
     for (struct view rest = { packed.at, packed.length }; message_next(&rest, &counter);)
         pack(&p, &counter);
     bytes_free(&packed);
-    pack_counter(&p, "recovery_ns", "", self->recovery_ns);
+    pack_counter(&p, "recovery_ns", "", self->health->recovery_ns);
     pack_counter(&p, "files", "", catalog_totals(self->catalog).files);
     pack_counter(&p, "file_bytes", "", catalog_totals(self->catalog).bytes);
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        pack_counter(&p, "sent_bytes", self->backups[b].name, self->feeds[b].counts.bytes);
-        pack_counter(&p, "rate_limit", self->backups[b].name, self->feeds[b].rate);
+        pack_counter(&p, "sent_bytes", self->backups[b].name, feed_of(self, b)->counts.bytes);
+        pack_counter(&p, "rate_limit", self->backups[b].name, feed_of(self, b)->rate);
     }
     body_copy(&body, (struct view){ p.at, p.used });
     free(p.at);

@@ -1,6 +1,8 @@
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/primary/primary_internal.h"
+
+#include "actors/journal/rows/findings.h"
 #include "backends/place/aside.h"
-#include "backends/place/place.h"
+#include "backends/place/marker.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -9,16 +11,22 @@
 
 enum { JOBS_MAX = 256, LONG_JOBS_MAX = 64 };
 
+struct blocking
+primary_place(const struct journal *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->primary_kind, self->primary->backend, fiber };
+}
+
+void
+primary_begin_epoch(struct journal *self)
+{
+    self->primary->next_number = self->epoch << 32;
+}
+
 uint64_t
 primary_number(struct journal *self)
 {
-    return OWN_NUMBER | self->primary.next_number++;
-}
-
-bool
-primary_is_atomic(const struct journal *self)
-{
-    return self->primary.kind->traits & RENAMES_ATOMICALLY;
+    return OWN_NUMBER | self->primary->next_number++;
 }
 
 /* ---- the order of steps --------------------------------------------------------------------- */
@@ -26,20 +34,20 @@ primary_is_atomic(const struct journal *self)
 static bool
 is_immediate(const struct step *step)
 {
-    return step->op && (step->journal->primary.kind->traits & HAS_NO_NETWORK);
+    return step->op && (step->journal->primary_kind->traits & HAS_NO_NETWORK);
 }
 
 static struct step **
 list_of(const struct step *step)
 {
-    return step->is_long ? &step->journal->primary.long_steps : &step->journal->primary.steps;
+    return step->is_long ? &step->journal->primary->long_steps : &step->journal->primary->steps;
 }
 
 static void
 make_due(struct step *step)
 {
     step->state = STEP_BEGINS;
-    DL_APPEND2(step->journal->primary.due, step, due_prev, due_next);
+    DL_APPEND2(step->journal->primary->due, step, due_prev, due_next);
 }
 
 static void
@@ -69,11 +77,11 @@ primary_start(struct journal *self, struct step given)
     step->lock.granted = on_granted;
     DL_APPEND(*list_of(step), step);
     if (!step->path)
-        admit_oldest(&self->primary);
+        admit_oldest(self->primary);
     else if (is_immediate(step))
         make_due(step);
     else
-        path_lock_request(self->primary.locks, &step->lock, step->path, step->to);
+        path_lock_request(self->primary->locks, &step->lock, step->path, step->to);
 }
 
 static void
@@ -81,7 +89,7 @@ step_free(struct step *step)
 {
     DL_DELETE(*list_of(step), step);
     if (step->path && !is_immediate(step))
-        path_lock_release(step->journal->primary.locks, &step->lock);
+        path_lock_release(step->journal->primary->locks, &step->lock);
     free(step->text);
     free(step);
 }
@@ -94,20 +102,20 @@ run_step(struct fiber *fiber, void *journal, void *arg, struct report *unused)
     struct step *step = arg;
 
     (void) unused;
-    step->place = (struct blocking){ self->primary.kind, self->primary.backend, fiber };
+    step->place = primary_place(self, fiber);
     if (step->run && !fiber_is_cancelled(fiber))
         step->outcome = step->run(self, step);
     if (step->outcome == DONE)
         step->report = (struct report){ CAUSE_NONE, "" };
     step->state = STEP_HAS_RUN;
-    DL_PREPEND2(self->primary.due, step, due_prev, due_next);
+    DL_PREPEND2(self->primary->due, step, due_prev, due_next);
     return DONE;
 }
 
 static void
 advance(struct journal *self, struct step *step)
 {
-    struct primary *primary = &self->primary;
+    struct primary *primary = self->primary;
 
     DL_DELETE2(primary->due, step, due_prev, due_next);
     if (step->state == STEP_HAS_RUN) {
@@ -125,16 +133,22 @@ advance(struct journal *self, struct step *step)
 void
 primary_work(struct journal *self)
 {
-    struct primary *primary = &self->primary;
+    struct primary *primary = self->primary;
 
     while (primary->due)
         advance(self, primary->due);
 }
 
 bool
+primary_has_steps(const struct journal *self)
+{
+    return self->primary->steps != NULL;
+}
+
+bool
 primary_resume(struct journal *self)
 {
-    struct primary *primary = &self->primary;
+    struct primary *primary = self->primary;
     bool has_more = fibers_resume(&primary->jobs);
 
     has_more |= fibers_resume(&primary->long_jobs);
@@ -174,7 +188,7 @@ step_check_parents(struct step *step, const char *absent)
 enum outcome
 step_change(struct step *step, struct change change, const void *content)
 {
-    struct prefixes *prefixes = &step->journal->primary.prefixes;
+    struct prefixes *prefixes = &step->journal->primary->prefixes;
 
     if (change.kind == RENAME)
         prefixes_forget(prefixes, NULL); /* may move a directory */
@@ -215,22 +229,41 @@ primary_flush(struct journal *self, void (*ended)(struct journal *, struct step 
 
 /* ---- the handle ----------------------------------------------------------------------------- */
 
+static void
+note_aside(void *journal, const char *name, uint64_t size)
+{
+    finding_note(journal, 0, name, FINDING_ASIDE, size);
+}
+
+/* Make a finding for each file that is set aside. The catalog may have lost these findings. */
+static enum outcome
+step_list_asides(struct journal *self, struct step *step)
+{
+    asides_list(step->place, note_aside, self);
+    return DONE;
+}
+
 enum outcome
 primary_open(struct journal *self, struct report *report)
 {
-    struct primary *primary = &self->primary;
-    struct backend_args args = primary->args;
+    struct backend_args args = self->primary_args;
+    struct backend *backend = NULL;
+    struct primary *primary;
     enum outcome outcome;
 
     args.pool = host_pool(self->host);
-    outcome = primary->kind->open(&primary->backend, &args, report);
+    outcome = self->primary_kind->open(&backend, &args, report);
     if (outcome != DONE)
         return outcome;
+    self->primary = primary = memory_new(sizeof *primary);
+    primary->backend = backend;
+    /* With skips_syncs, a power cut may shorten the journal. */
+    primary->rollback.is_on = self->marker && self->marker->id[0] && !args.skips_syncs;
     primary->locks = path_locks_new();
     primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };
     primary->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
-    if (primary->kind->traits & IS_PERSISTENT)
+    if (self->primary_kind->traits & IS_PERSISTENT)
         primary_start(self, (struct step){ .run = step_list_asides, .path = ASIDE_DIRECTORY });
     return DONE;
 }
@@ -238,16 +271,17 @@ primary_open(struct journal *self, struct report *report)
 void
 primary_close(struct journal *self)
 {
-    struct primary *primary = &self->primary;
+    struct primary *primary = self->primary;
 
     fibers_cancel(&primary->stage_jobs);
     fibers_cancel(&primary->long_jobs);
     fibers_cancel(&primary->jobs);
-    primary->kind->close(&primary->backend);
+    self->primary_kind->close(&primary->backend);
     while (primary->steps || primary->long_steps) {
         primary->due = NULL;
         step_free(primary->steps ? primary->steps : primary->long_steps);
     }
     path_locks_free(&primary->locks);
     prefixes_forget(&primary->prefixes, NULL);
+    free(primary);
 }

@@ -13,13 +13,11 @@
  * A disk applies a client's change at once, without a lock and without a fiber.
  */
 
-#include "actors/runtime/actor.h"
+#include "actors/journal/core/context.h"
 #include "backends/backend.h"
-#include "backends/place/prefixes.h"
 #include "base/path_locks.h"
 
-struct journal;
-struct op;
+#define OWN_NUMBER (UINT64_C(1) << 63) /* see primary_number() */
 
 struct step {
     struct path_lock lock; /* first: a grant hands back a pointer to it */
@@ -44,60 +42,61 @@ struct step {
     struct step *due_prev, *due_next;
 };
 
-struct primary {
-    const struct backend_kind *kind;
-    struct backend_args args;
-    struct backend *backend;
-    struct path_locks *locks;
-    struct fibers jobs, long_jobs, stage_jobs;
-    struct step *steps, *long_steps; /* oldest first */
-    struct step *due;                /* to begin, or to end */
-    uint64_t next_number;
-    struct staging *stagings;
-    struct fetch *fetches;
-    struct prefixes prefixes;
+/* The last failed write to the primary, until a test write succeeds. */
+struct write_failure {
+    struct report report; /* an empty text: no failure */
+    char path[PATH_BYTES_MAX + 1];
+    bool is_probing;
 };
 
 /* primary.c */
 enum outcome primary_open(struct journal *, struct report *);
 void primary_close(struct journal *);
-uint64_t primary_number(struct journal *); /* differs from every seq and content id */
-void primary_start(struct journal *, struct step);
+struct blocking primary_place(const struct journal *, struct fiber *fiber);
+void primary_begin_epoch(struct journal *); /* at a start, before primary_number() */
+uint64_t primary_number(struct journal *);  /* differs from every seq and content id */
+void primary_start(struct journal *, struct step given);
 void primary_work(struct journal *);
-bool primary_resume(struct journal *); /* one slice of the long jobs; true: call again at once */
-bool primary_is_atomic(const struct journal *); /* a disk, not a bucket */
+bool primary_has_steps(const struct journal *); /* long steps do not count */
+bool primary_resume(struct journal *); /* one slice of the jobs; true: call again at once */
 /* Make all earlier changes durable. */
 void primary_flush(struct journal *, void (*ended)(struct journal *, struct step *));
-/* Remove a file or a tree of knarr itself. The journal has no record of that. */
+/* Remove a file or a tree of knarr itself. The log has no record of that. */
 void primary_remove(struct journal *, const char *path);
-/* For `run`. A failed flush makes a checkpoint due, which then ends the server. */
+
+/* primary.c, for `run`. A failed flush makes a checkpoint due, which then ends the server. */
 enum outcome step_flush(struct journal *, struct step *);
 enum outcome step_remove(struct journal *, struct step *);
-enum outcome step_change(struct step *, struct change, const void *content);
+enum outcome step_change(struct step *, struct change change, const void *content);
 enum outcome step_look(struct step *, const char *path); /* sets `entry` */
-/* A change would remove another program's file in the place of a parent. */
-enum outcome step_check_parents(struct step *, const char *path);
+/* Refuse if a parent of the absent path is a file. A change would remove that file. */
+enum outcome step_check_parents(struct step *, const char *absent);
 
-/* apply.c: both for `run`, with an op */
-enum outcome op_examine(struct journal *, struct step *); /* before the op gets a record */
-bool op_needs_examination(const struct journal *, const struct op *);
-enum outcome op_apply(struct journal *, struct step *);
+/* repair.c, for `run` with a path */
+/*
+ * DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file.
+ */
+enum outcome step_prove(struct journal *, struct step *);
+/* Before a released path is used. */
+enum outcome step_keep_unknown(struct journal *, struct step *);
+enum outcome step_recall(struct journal *, struct step *); /* of released content */
+/* Repair the file from a backup. ALREADY_EXISTS: the file is not damaged. */
+enum outcome step_repair(struct journal *, struct step *);
+enum outcome step_rewrite(struct journal *, struct step *); /* with the current encryption */
+void on_fetched(void *, struct envelope *);
 
 /* staging.c */
 void on_stage(void *, struct envelope *);
 void on_stage_data(void *, struct envelope *);
 void on_unstage(void *, struct envelope *);
 
-/* mend.c: for `run`, with a path */
-/* DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file. */
-enum outcome step_prove(struct journal *, struct step *);
-/* Before a released path is written or cleared: set another program's file there aside. */
-enum outcome step_keep_unknown(struct journal *, struct step *);
-enum outcome step_recall(struct journal *, struct step *); /* of released content */
-/* From a backup. ALREADY_EXISTS: the file is not damaged. */
-enum outcome step_repair(struct journal *, struct step *);
-enum outcome step_rewrite(struct journal *, struct step *);     /* with the current encryption */
-enum outcome step_list_asides(struct journal *, struct step *); /* the catalog may have lost them */
-void on_fetched(void *, struct envelope *);
+/* probe.c */
+void writable_note_failure(struct journal *, const char *path, const struct report *);
+const struct write_failure *primary_failure(const struct journal *);
+void writable_probe(struct journal *); /* starts a test write, if a write has failed */
+
+/* rollback.c */
+void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
+enum outcome rollback_commit(struct journal *, struct report *); /* after that flush */
 
 #endif

@@ -6,15 +6,16 @@
  * (backends/place/aside.h). The log has no record of such a write, so the step also flushes.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/primary/primary_internal.h"
+
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "actors/reader/reader.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
-#include "base/memory.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
 enum { FETCH_TRIES = 16 };
@@ -35,12 +36,6 @@ struct fetch {
 
 /* ---- setting aside -------------------------------------------------------------------------- */
 
-static void
-note_aside(void *journal, const char *name, uint64_t size)
-{
-    finding_note(journal, 0, name, FINDING_ASIDE, size);
-}
-
 /* No other program can change a place in memory. */
 static enum outcome
 set_aside(struct journal *self, struct step *step, const struct verification *wrong)
@@ -48,21 +43,14 @@ set_aside(struct journal *self, struct step *step, const struct verification *wr
     enum outcome outcome;
     char *name;
 
-    if (!(self->primary.kind->traits & IS_PERSISTENT))
+    if (!(self->primary_kind->traits & IS_PERSISTENT))
         return DONE;
     name = aside_name_of(wrong);
     outcome = aside_link(step->place, "primary", primary_number(self), wrong, name, &step->report);
     if (outcome == DONE)
-        note_aside(self, name, wrong->entry.size);
+        finding_note(self, 0, name, FINDING_ASIDE, wrong->entry.size);
     free(name);
     return outcome == DONE ? step_flush(self, step) : outcome;
-}
-
-enum outcome
-step_list_asides(struct journal *self, struct step *step)
-{
-    asides_list(step->place, note_aside, self);
-    return DONE;
 }
 
 /* ---- content from the reader ---------------------------------------------------------------- */
@@ -73,7 +61,7 @@ on_fetched(void *journal, struct envelope *envelope)
     const struct journal *self = journal;
     struct fetch *fetch;
 
-    DL_SEARCH_SCALAR(self->primary.fetches, fetch, asked.request,
+    DL_SEARCH_SCALAR(self->primary->fetches, fetch, asked.request,
         envelope_message(envelope)->read_response.request);
     if (!fetch)
         return;
@@ -174,8 +162,8 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
     unsigned tries = 0;
 
     fetch_init(&fetch, step, wants_copy);
-    DL_APPEND(self->primary.fetches, &fetch);
-    prefixes_forget(&self->primary.prefixes, step->path);
+    DL_APPEND(self->primary->fetches, &fetch);
+    prefixes_forget(&self->primary->prefixes, step->path);
     do {
         fetch.asked.offset = 0;
         outcome = fetch_next(&fetch);
@@ -184,7 +172,7 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
         if (outcome == DONE)
             outcome = write_fetched(&fetch);
     } while (outcome != DONE && step->report.cause == CAUSE_CONFLICT && ++tries < FETCH_TRIES);
-    DL_DELETE(self->primary.fetches, &fetch);
+    DL_DELETE(self->primary->fetches, &fetch);
     envelope_close(&fetch.answer);
     return outcome == DONE ? step_flush(self, step) : outcome;
 }

@@ -9,11 +9,11 @@
  * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/primary/primary_internal.h"
+
 #include "base/memory.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
 enum { SLICE_BYTES = 1 << 20 }; /* of the base; other work may follow each slice */
@@ -104,7 +104,7 @@ skip_known_head(struct staging *self)
 
     if (blocking_lookup(self->place, &base, &untold) == DONE &&
         base.entry.size == self->asked.head &&
-        prefixes_get(&self->journal->primary.prefixes, self->base, &base.entry, self->hash))
+        prefixes_get(&self->journal->primary->prefixes, self->base, &base.entry, self->hash))
         self->size = self->asked.head;
 }
 
@@ -164,8 +164,8 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
 
     if (outcome == DONE && self->asked.is_tail)
-        prefixes_put(&self->journal->primary.prefixes, self->base, self->size, self->asked.mtime_ns,
-            self->hash);
+        prefixes_put(&self->journal->primary->prefixes, self->base, self->size,
+            self->asked.mtime_ns, self->hash);
     if (self->upload.change.kind == PUT)
         content_hash_result(self->hash, hash);
     host_post(self->journal->host, "router",
@@ -183,7 +183,7 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
 static void
 staging_free(struct staging *self)
 {
-    HASH_DEL(self->journal->primary.stagings, self);
+    HASH_DEL(self->journal->primary->stagings, self);
     while (self->pieces)
         drop_piece(self);
     content_hash_free(&self->hash);
@@ -197,10 +197,9 @@ static enum outcome
 stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
 {
     struct staging *self = arg;
-    const struct primary *primary = &self->journal->primary;
     enum outcome outcome;
 
-    self->place = (struct blocking){ primary->kind, primary->backend, fiber };
+    self->place = primary_place(self->journal, fiber);
     outcome = self->upload.change.kind == LINK
         ? blocking_change(self->place, &self->upload.change, NULL, report)
         : write_stage(self, report);
@@ -243,8 +242,8 @@ on_stage(void *arg, struct envelope *envelope)
         .expected = m->whole,
         .mode = (uint32_t) m->mode,
         .mtime_ns = links ? 0 : m->mtime_ns };
-    HASH_ADD(hh, journal->primary.stagings, asked.request, sizeof m->request, self);
-    fiber_start(&journal->primary.stage_jobs, stage_job, NULL, self);
+    HASH_ADD(hh, journal->primary->stagings, asked.request, sizeof m->request, self);
+    fiber_start(&journal->primary->stage_jobs, stage_job, NULL, self);
 }
 
 /* NULL: the job has ended, and has sent its result. */
@@ -253,7 +252,7 @@ wake(struct journal *journal, uint64_t request)
 {
     struct staging *self;
 
-    HASH_FIND(hh, journal->primary.stagings, &request, sizeof request, self);
+    HASH_FIND(hh, journal->primary->stagings, &request, sizeof request, self);
     if (self) {
         self->has_news = true;
         fiber_wake_later(self->place.fiber);

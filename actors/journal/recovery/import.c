@@ -17,6 +17,8 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/primary/primary.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
@@ -28,6 +30,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
 

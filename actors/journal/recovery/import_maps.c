@@ -25,6 +25,10 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/place/aside.h"
 #include "backends/place/marker.h"
@@ -34,6 +38,7 @@
 #include "base/mtime.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { MAP_BYTES_MAX = 64 << 20, COPY_BYTES = 1 << 20 };
@@ -71,7 +76,7 @@ maps_take_over_begin(struct journal *journal, const struct metafile_home *primar
 
     self->journal = journal;
     self->primary = primary;
-    self->is_behind = journal->redo->last_seq > journal->checkpoint_seq;
+    self->is_behind = journal->recovery->last_seq > journal->checkpoint_seq;
     self->is_foreign = is_foreign;
     for (unsigned b = 0; b < journal->backup_count && is_foreign; b++)
         open_former(self, b);
@@ -250,10 +255,10 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
 static bool
 set_aside(struct maps *self, const char *path, const struct looking *here)
 {
-    const struct backend_kind *kind = self->journal->primary.kind;
+    const struct backend_kind *kind = self->journal->primary_kind;
     const struct change directory = { .kind = MKDIR, .path = ASIDE_DIRECTORY, .mode = ASIDE_MODE };
     struct change link = { .kind = LINK, .path = path, .mode = here->entry.mode };
-    struct backend *primary = self->journal->primary.backend;
+    struct backend *primary = primary_place(self->journal, NULL).backend;
     struct report untold;
     bool is_kept;
     char *name;

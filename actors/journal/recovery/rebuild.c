@@ -12,6 +12,10 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/rows/rows.h"
 #include "backends/openviking/state.h"
 #include "backends/place/walk.h"
 #include "backends/shorthand.h"
@@ -21,25 +25,7 @@
 
 #include <inttypes.h>
 
-#define NEXT_SCAN "scan" /* a number in the catalog: the enum scan for the next start */
-
-#define LOST "lost" /* the last position before the last scan that replaces rows */
-
 enum { PROGRESS_MS = 2000 };
-
-enum outcome
-journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *report)
-{
-    return catalog_number(catalog, NEXT_SCAN) >= scan
-        ? DONE
-        : catalog_set_number(catalog, NEXT_SCAN, scan, report);
-}
-
-bool
-scan_is_incomplete(struct catalog *catalog)
-{
-    return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
-}
 
 /* The listing of a bucket has only the time of the upload. */
 static bool
@@ -105,13 +91,6 @@ note_redirected(void *journal, const struct catalog_redirected *file)
         scan_note_released(journal, file, view_of(""));
 }
 
-void
-scan_open(struct journal *self)
-{
-    self->lost_position = catalog_number(self->catalog, LOST);
-    catalog_hide_lost(self->catalog, self->lost_position);
-}
-
 /* If a directory may not be listed, the next start scans again. */
 static enum outcome
 walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct report *report)
@@ -153,7 +132,7 @@ scan_primary(struct journal *self, struct report *report)
     scan_open(self);
     if (scan == SCAN_NONE)
         return DONE;
-    walk_init(&walk, self->primary.kind, self->primary.backend, "/");
+    walk_init(&walk, self->primary_kind, primary_place(self, NULL).backend, "/");
     walk.reports_denied = true;
     outcome = walk_primary(self, &walk, scan, report);
     walk_fini(&walk);

@@ -28,15 +28,24 @@
 #include "actors/journal/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/changes/changes.h"
+#include "actors/journal/checkpoint.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/health/health.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/journal/sessions.h"
 #include "backends/shorthand.h"
-#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <utlist.h>
+#include <stdlib.h>
+#include <string.h>
 
 struct again {         /* a change found in the journal */
     UT_hash_handle hh; /* by seq */
@@ -48,43 +57,12 @@ struct again {         /* a change found in the journal */
 
 /* ---- reading -------------------------------------------------------------------- */
 
-static struct op *
-op_of_promise(const struct journal *self, const struct message_promise *m, uint64_t seq,
-    struct view body)
-{
-    struct op *op = memory_new(sizeof *op);
-    struct attributes hash;
-
-    op->seq = seq;
-    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
-    op->is_tail = m->kind & IS_TAIL;
-    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
-    op->path = view_dup(m->path);
-    op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
-    op->stage = m->stage.length > 0 ? view_dup(m->stage) : NULL;
-    op->size = m->size;
-    op->mode = (uint32_t) m->mode;
-    op->mtime_ns = m->mtime_ns;
-    op->directory_version = m->directory_version;
-    op->is_directory = m->directory_version != 0 && op->kind != REMOVE_TREE;
-    op->only_if_empty = m->directory_version != 0 && op->kind == REMOVE_TREE;
-    op->content_id = m->content_id;
-    catalog_decrypt(self->catalog, m->hash, &hash);
-    content_hash_from(op->hash, attributes_view(&hash));
-    op->was_ns = m->was_ns;
-    op->stamp = (struct stamp){ m->position, m->row_seq, m->changed_ns,
-        (enum change_kind) m->row_kind, m->awaited };
-    op_set_attributes(op, m->attributes);
-    body_copy(&op->body, body);
-    return op;
-}
-
 static struct again *
-find(struct redo *redo, uint64_t seq)
+find(struct recovery *recovery, uint64_t seq)
 {
     struct again *again;
 
-    HASH_FIND(hh, redo->found, &seq, sizeof seq, again);
+    HASH_FIND(hh, recovery->found, &seq, sizeof seq, again);
     return again;
 }
 
@@ -96,9 +74,9 @@ again_free(struct again *again)
 }
 
 static void
-forget(struct redo *redo, struct again *again)
+forget(struct recovery *recovery, struct again *again)
 {
-    HASH_DEL(redo->found, again);
+    HASH_DEL(recovery->found, again);
     again_free(again);
 }
 
@@ -106,7 +84,7 @@ static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
 {
-    struct redo *redo = self->redo;
+    struct recovery *recovery = self->recovery;
     struct again *again;
 
     if ((m->promise.kind & ~KIND_FLAGS) > RELEASE || path_flaw(m->promise.path) ||
@@ -119,8 +97,9 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     again = memory_new(sizeof *again);
     again->op = op_of_promise(self, &m->promise, record->seq, body);
     again->seq = record->seq;
-    HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
-    self->offload.are_used |= again->op->kind == RELEASE;
+    HASH_ADD(hh, recovery->found, seq, sizeof again->seq, again);
+    if (again->op->kind == RELEASE)
+        redirects_mark_used(self);
     return DONE;
 }
 
@@ -140,7 +119,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
     switch ((enum record_type) record->type) {
     case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
     case RECORD_ABORT:
-        again = find(self->redo, message.abort.seq);
+        again = find(self->recovery, message.abort.seq);
         if (again)
             again->is_aborted = true;
         return DONE;
@@ -154,7 +133,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 static void
 note_all_again(struct journal *self)
 {
-    for (struct again *again = self->redo->found; again; again = again->hh.next) {
+    for (struct again *again = self->recovery->found; again; again = again->hh.next) {
         const struct op *op = again->op;
 
         if (again->is_aborted) {
@@ -173,7 +152,8 @@ note_all_again(struct journal *self)
 static enum outcome
 look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
 {
-    return backend_lookup(self->primary.kind, self->primary.backend, path, entry, report);
+    return backend_lookup(self->primary_kind, primary_place(self, NULL).backend, path, entry,
+        report);
 }
 
 /* A missing file is no error if a later record may have removed the file. */
@@ -184,13 +164,13 @@ on_repeated(struct journal *self, struct step *step)
     const bool may_find_nothing = op && (op->kind == CHMOD || op->kind == RENAME || op->is_tail);
     struct report report;
 
-    self->redo->redone++;
+    self->recovery->redone++;
     if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
         return;
     report_set(&report, step->outcome, step->report.cause,
         "cannot apply change %" PRIu64 " to the primary again, so nothing is served (nothing is "
         "lost: fix this and start again): %.380s",
-        op ? op->seq : self->redo->begin_seq - 1, step->report.text);
+        op ? op->seq : self->recovery->begin_seq - 1, step->report.text);
     journal_break(self, &report);
 }
 
@@ -198,13 +178,13 @@ on_repeated(struct journal *self, struct step *step)
 static enum outcome
 find_begin(struct journal *self, struct report *report)
 {
-    struct redo *redo = self->redo;
+    struct recovery *recovery = self->recovery;
     struct again *rename = NULL;
     enum outcome outcome;
     struct entry old;
     bool is_unmoved;
 
-    for (struct again *again = redo->found; again; again = again->hh.next)
+    for (struct again *again = recovery->found; again; again = again->hh.next)
         if (again->op->kind == RENAME && again->op->is_directory && !again->is_aborted)
             rename = again;
     if (!rename)
@@ -212,7 +192,7 @@ find_begin(struct journal *self, struct report *report)
     outcome = look_at_primary(self, rename->op->path, &old, report);
     is_unmoved =
         outcome == DONE && old.is_directory && old.version == rename->op->directory_version;
-    redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    recovery->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
     /* In a bucket, the last object with the old name may remain and would appear in listings. */
     if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
         primary_start(self,
@@ -282,9 +262,9 @@ is_taken(struct taken *all, struct view path)
  * append: the record or its durable stage has the whole content.
  */
 static void
-find_void_appends(struct redo *redo)
+find_void_appends(struct recovery *recovery)
 {
-    struct again *again = redo->found, *last = NULL;
+    struct again *again = recovery->found, *last = NULL;
     struct taken *all = NULL, *taken, *next;
 
     for (; again; again = again->hh.next)
@@ -309,6 +289,40 @@ find_void_appends(struct redo *redo)
 }
 
 static void
+send_serving(struct journal *self, struct step *step)
+{
+    uint64_t pending = 0;
+
+    (void) step;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        pending += self->conf->backups[b].is_standby ? 0 : feed_backlog(self, b)->rows;
+        session_restart(self, b);
+    }
+    metrics_note_recovered(self);
+    host_post(self->host, "supervisor",
+        &(struct message){
+            .tag = SERVING,
+            .serving = { .seq = self->next_seq - 1,
+                .redone = self->recovery->redone,
+                .pending = pending },
+        },
+        NULL);
+    recovery_close(self);
+}
+
+/*
+ * A stage without a record was never committed, or is published and durable. Remove these stages
+ * before serving clients.
+ */
+static void
+on_checkpointed(struct journal *self)
+{
+    primary_start(self,
+        (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
+}
+
+static void
 end_redo(struct journal *self, struct step *step)
 {
     struct report report;
@@ -320,9 +334,9 @@ end_redo(struct journal *self, struct step *step)
     outcome = scan_primary(self, &report);
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = feed_load(self, b, &report);
+        outcome = feed_load(self, b, self->recovery->forgot, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
-        checkpoint_begin(self);
+        checkpoint_begin(self, on_checkpointed);
     else
         journal_break(self, &report);
 }
@@ -330,12 +344,12 @@ end_redo(struct journal *self, struct step *step)
 static void
 apply_all_again(struct journal *self)
 {
-    struct redo *redo = self->redo;
+    struct recovery *recovery = self->recovery;
     struct again *again;
 
-    find_void_appends(redo);
-    for (again = redo->found; again; again = again->hh.next)
-        if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
+    find_void_appends(recovery);
+    for (again = recovery->found; again; again = again->hh.next)
+        if (again->seq >= recovery->begin_seq && !again->is_aborted && !again->is_void)
             apply_again(self, again->op);
     primary_start(self, (struct step){ .ended = end_redo });
 }
@@ -352,53 +366,19 @@ recovery_begin(struct journal *self, struct report *report)
     return DONE;
 }
 
-static void
-send_serving(struct journal *self, struct step *step)
-{
-    uint64_t pending = 0;
-
-    (void) step;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        pending += self->conf->backups[b].is_standby ? 0 : feed_backlog(self, b)->rows;
-        feed_assign(self, b);
-    }
-    self->recovery_ns = clock_ns() - self->recovery_began_ns;
-    host_post(self->host, "supervisor",
-        &(struct message){
-            .tag = SERVING,
-            .serving = { .seq = self->next_seq - 1,
-                .redone = self->redo->redone,
-                .pending = pending },
-        },
-        NULL);
-    recovery_close(self);
-}
-
-/*
- * A stage without a record was never committed, or is published and durable. Remove these stages
- * before serving clients.
- */
-void
-recovery_checkpointed(struct journal *self)
-{
-    primary_start(self,
-        (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
-}
-
 void
 recovery_close(struct journal *self)
 {
     struct again *again, *next;
 
-    if (!self->redo)
+    if (!self->recovery)
         return;
-    HASH_ITER(hh, self->redo->found, again, next)
+    HASH_ITER(hh, self->recovery->found, again, next)
     {
-        forget(self->redo, again);
+        forget(self->recovery, again);
     }
-    free(self->redo);
-    self->redo = NULL;
+    free(self->recovery);
+    self->recovery = NULL;
 }
 
 /* ---- for a restore ------------------------------------------------------------------- */
@@ -438,16 +418,19 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
         outcome = report_errno(report, errno, "cannot open %s", path);
     self->conf = conf;
     self->catalog = catalog;
-    self->primary.args.encrypted.keys = conf->keys;
+    self->primary_args.encrypted.keys = conf->keys;
     self->checkpoint_seq = catalog_checkpoint_seq(catalog);
-    self->offload.are_used = true;
-    self->redo = memory_new(sizeof *self->redo);
+    findings_open(self);
+    settle_open(self);
+    redirects_open(self);
+    redirects_mark_used(self);
+    self->recovery = memory_new(sizeof *self->recovery);
     scan_open(self);
     if (log >= 0) {
         outcome = wal_read(log, recovery_read, self, &(struct wal_found){ 0 }, report);
         disk->close(log);
     }
-    for (struct again *again = self->redo->found; again; again = again->hh.next) {
+    for (struct again *again = self->recovery->found; again; again = again->hh.next) {
         const struct op *op = again->op;
 
         if (!again->is_aborted && !rows_have(self, op)) {
@@ -458,7 +441,9 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
             salvage_content(self, op, each, context);
     }
     maps_commit(self);
-    maps_free(self);
+    redirects_close(self);
+    settle_close(self);
+    findings_close(self);
     recovery_close(self);
     free(self);
     free(path);

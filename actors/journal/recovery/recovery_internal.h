@@ -2,20 +2,15 @@
 #define ACTORS_JOURNAL_RECOVERY_RECOVERY_INTERNAL_H
 
 /*
- * The state of a recovery, shared by
- *
- *     recovery_open.c  opens the catalog and the journal
- *     recovery.c       replays the journal
- *     takeover.c       takes over files that the catalog does not know
- *     takeover_map.c   takes over OpenViking's redirected files
+ * recovery_internal - the state of a recovery.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/recovery/recovery.h"
 #include "backends/openviking/metafile.h"
 
 struct again;
 
-struct redo {
+struct recovery {
     struct again *found; /* PROMISE records, in seq order */
     uint64_t begin_seq;  /* the first change to repeat on the primary */
     uint64_t redone;
@@ -30,6 +25,10 @@ enum outcome recovery_begin(struct journal *, struct report *);
 
 /* After the repeated changes: scan the primary, if a scan is expected. */
 enum outcome scan_primary(struct journal *, struct report *);
+
+/* Give the released file a row with these plain attributes, unless its row fits. */
+void scan_note_released(struct journal *, const struct catalog_redirected *file,
+    struct view attributes);
 
 /* The backups must have ids.  `since` as in journal_args. */
 enum outcome take_over(struct journal *, const struct metafile_home *primary, uint64_t since,

@@ -6,8 +6,13 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/cluster/node.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/rows.h"
 #include "backends/place/place.h"
-#include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -15,14 +20,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <string.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 #define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
 
-#define RESTORED "restored" /* not 0 from a restore until the end of the next start */
-#define BOOT "boot"         /* of the machine, at the last start */
-#define STOPPED "stopped"   /* the epoch of the last clean stop */
+#define BOOT "boot" /* of the machine, at the last start */
 
 enum outcome
 journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct report *report)
@@ -33,28 +36,10 @@ journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct rep
     return journal_expect_scan(catalog, SCAN_REPLACES, report);
 }
 
-uint64_t
-journal_passed_seq(struct catalog *catalog)
-{
-    return catalog_number(catalog, RESTORED);
-}
-
-/* The cursors may have moved since the last checkpoint. */
-void
-recovery_note_stop(struct journal *self)
-{
-    struct report report;
-
-    feeds_save(self);
-    if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
-        catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
-        journal_break(self, &report);
-}
-
 bool
 journal_is_at_rest(struct catalog *catalog)
 {
-    const uint64_t epoch = catalog_number(catalog, "epoch");
+    const uint64_t epoch = catalog_number(catalog, EPOCH);
 
     return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
         catalog_number(catalog, RESTORED) == 0 && !migrate_is_wished(catalog) &&
@@ -73,12 +58,12 @@ begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    *epoch = catalog_number(self->catalog, "epoch");
-    self->redo->forgot = *epoch == 0 && found.last_epoch > 0;
+    *epoch = catalog_number(self->catalog, EPOCH);
+    self->recovery->forgot = *epoch == 0 && found.last_epoch > 0;
     *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
     self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
-    self->redo->last_seq = found.last_seq;
-    outcome = catalog_set_number(self->catalog, "epoch", *epoch, report);
+    self->recovery->last_seq = found.last_seq;
+    outcome = catalog_set_number(self->catalog, EPOCH, *epoch, report);
     if (outcome == DONE)
         outcome = catalog_checkpoint(self->catalog, self->checkpoint_seq, report);
     return outcome;
@@ -120,7 +105,7 @@ must_forget(struct journal *self)
     enum { ENOUGH = 2 };
     const uint64_t starts =
         self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, ENCRYPTED);
-    const bool is_encrypting_now = is_encrypting(&self->primary.args.encrypted);
+    const bool is_encrypting_now = is_encrypting(&self->primary_args.encrypted);
     struct report report;
 
     catalog_set_number(self->catalog, ENCRYPTED,
@@ -203,23 +188,23 @@ has_lost_all(const struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (!self->backups[b].is_fresh)
             return false;
-    return !(self->primary.kind->traits & IS_PERSISTENT);
+    return !(self->primary_kind->traits & IS_PERSISTENT);
 }
 
 /* With durability "process", a power cut may leave changes on the primary that the log has lost. */
 static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
-    const struct encrypted_args *encrypted = &self->primary.args.encrypted;
-    const bool may_be_cut = self->primary.args.skips_syncs && has_rebooted(self->catalog);
+    const struct encrypted_args *encrypted = &self->primary_args.encrypted;
+    const bool may_be_cut = self->primary_args.skips_syncs && has_rebooted(self->catalog);
     const bool has_crashed =
-        catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
+        catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, EPOCH);
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
     if (outcome == DONE && has_lost_all(self))
         return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
-    if (outcome != DONE || !has_crashed || !self->primary.args.skips_syncs)
+    if (outcome != DONE || !has_crashed || !self->primary_args.skips_syncs)
         return outcome;
     return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
 }
@@ -240,9 +225,8 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     enum outcome outcome;
     uint64_t epoch;
 
-    self->recovery_began_ns = clock_ns();
     self->directory_fd = -1;
-    self->redo = memory_new(sizeof *self->redo);
+    self->recovery = memory_new(sizeof *self->recovery);
     outcome = open_directory(self, args->directory, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
@@ -255,7 +239,7 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     if (catalog_number(self->catalog, RESTORED) > 0)
         catalog_rows_unsettled(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
     self->epoch = epoch;
-    self->primary.next_number = epoch << 32;
+    primary_begin_epoch(self);
     scan_open(self);
     outcome = open_backups(self, args, report);
     if (outcome == DONE)

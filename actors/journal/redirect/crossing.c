@@ -13,7 +13,8 @@
  * So the old keepers have the content until the primary and every new target have it. The mark
  * follows later renames.
  */
-#include "actors/journal/redirect/offload_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
+
 #include "actors/policy/rules.h"
 #include "backends/request.h"
 #include "base/memory.h"

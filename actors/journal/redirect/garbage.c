@@ -12,11 +12,14 @@
  * released content, or execute a failed write late at a released path.
  */
 
-#include "actors/journal/redirect/offload_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
 
-#include "actors/policy/rules.h"
+#include "actors/journal/rows/findings.h"
 #include "backends/place/place.h"
 #include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 void
 garbage_clean(struct journal *self, unsigned backup, uint64_t content_id)
@@ -71,13 +74,23 @@ garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
         (struct step){ .run = remove_remainder, .path = path, .content_id = content_id });
 }
 
+void
+redirected_doubt(struct journal *self, const char *path)
+{
+    struct catalog_redirected redirected;
+
+    if (self->redirects->are_used && catalog_redirected_get(self->catalog, path, &redirected) &&
+        redirected.is_released)
+        garbage_tidy(self, path, redirected.content_id);
+}
+
 /* Remove content that was recalled before a crash, if the file counts as released again. */
 static void
 tidy(void *context, const struct catalog_redirected *redirected)
 {
     struct journal *self = context;
 
-    self->offload.tidy_after = redirected->content_id;
+    self->redirects->tidy_after = redirected->content_id;
     if (redirected->is_released)
         garbage_tidy(self, redirected->path, redirected->content_id);
 }
@@ -85,24 +98,25 @@ tidy(void *context, const struct catalog_redirected *redirected)
 static bool
 tidy_some(struct journal *self)
 {
-    if (self->offload.tidy_after == UINT64_MAX || HASH_COUNT(self->offload.tasks) >= TASKS_MAX)
-        return self->offload.tidy_after != UINT64_MAX;
-    if (catalog_redirected_files(self->catalog, false, self->offload.tidy_after, BATCH, tidy,
+    if (self->redirects->tidy_after == UINT64_MAX ||
+        HASH_COUNT(self->redirects->tasks) >= TASKS_MAX)
+        return self->redirects->tidy_after != UINT64_MAX;
+    if (catalog_redirected_files(self->catalog, false, self->redirects->tidy_after, BATCH, tidy,
             self) == BATCH)
         return true;
-    self->offload.tidy_after = UINT64_MAX;
+    self->redirects->tidy_after = UINT64_MAX;
     return false;
 }
 
 bool
 garbage_lies(const struct journal *self)
 {
-    if (!self->offload.are_used)
+    if (!self->redirects->are_used)
         return false;
-    for (const struct offload_task *task = self->offload.tasks; task; task = task->hh.next)
+    for (const struct offload_task *task = self->redirects->tasks; task; task = task->hh.next)
         if (task->kind == TIDYING)
             return true;
-    return self->offload.tidy_after != UINT64_MAX;
+    return self->redirects->tidy_after != UINT64_MAX;
 }
 
 bool
@@ -110,16 +124,16 @@ garbage_work(struct journal *self)
 {
     struct sweep sweep = { .journal = self };
 
-    catalog_garbage(self->catalog, self->offload.garbage_after, BATCH, find_garbage, &sweep);
+    catalog_garbage(self->catalog, self->redirects->garbage_after, BATCH, find_garbage, &sweep);
     for (size_t i = 0; i < sweep.count; i++) {
-        self->offload.garbage_after = sweep.found[i];
+        self->redirects->garbage_after = sweep.found[i];
         for (unsigned b = 0; b < self->backup_count; b++)
             if ((sweep.sets[i] >> b & 1) && offload_task_may_start(self, b) &&
                 !offload_task_is_under_way(self, CLEANING, b, sweep.found[i]))
                 garbage_clean(self, b, sweep.found[i]);
     }
     if (sweep.count < BATCH)
-        self->offload.garbage_after = 0;
+        self->redirects->garbage_after = 0;
     return tidy_some(self) || sweep.count == BATCH;
 }
 
@@ -169,7 +183,7 @@ sweep(struct journal *self, unsigned backup)
     struct message_task task = { .kind = TASK_SWEEP };
 
     catalog_kept(self->catalog, add_wanted, &wanted);
-    self->offload.swept |= UINT64_C(1) << backup;
+    self->redirects->swept |= UINT64_C(1) << backup;
     for (size_t at = 0; task.last_id != UINT64_MAX; at += IDS_MAX) {
         const size_t count = wanted.count - at < IDS_MAX ? wanted.count - at : IDS_MAX;
         struct body body;
@@ -190,17 +204,17 @@ is_settled(struct journal *self)
     uint64_t first = UINT64_MAX;
 
     catalog_redirected_files(self->catalog, true, 0, 1, redirected_note_id, &first);
-    return first > self->offload.doubted;
+    return first > self->redirects->doubted;
 }
 
 /* Former keepers may be swept now: after the checkpoint, a crash cannot make them keepers again. */
 void
 garbage_committed(struct journal *self)
 {
-    self->offload.swept &= ~self->offload.unswept;
-    if (self->offload.are_used)
+    self->redirects->swept &= ~self->redirects->unswept;
+    if (self->redirects->are_used)
         offload_soon(self);
-    self->offload.unswept = 0;
+    self->redirects->unswept = 0;
 }
 
 /*
@@ -212,11 +226,11 @@ garbage_sweep(struct journal *self)
 {
     uint64_t passed;
 
-    if (self->offload.doubted > 0 && is_settled(self)) {
-        self->offload.doubted = 0;
-        self->offload.swept = 0;
+    if (self->redirects->doubted > 0 && is_settled(self)) {
+        self->redirects->doubted = 0;
+        self->redirects->swept = 0;
     }
-    passed = self->offload.swept | self->offload.unswept;
+    passed = self->redirects->swept | self->redirects->unswept;
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->backups[b].receives && !(passed >> b & 1) && offload_task_may_start(self, b))
             sweep(self, b);

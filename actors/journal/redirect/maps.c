@@ -14,14 +14,13 @@
  * such a map for data from OpenViking, and writes the map again.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
 
 #include "backends/openviking/redirectmap.h"
-#include "base/clock.h"
 #include "base/memory.h"
 
+#include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
 
 #define OLD "map/" /* prefix of catalog numbers; the directory follows */
 
@@ -37,12 +36,12 @@ map_of(struct journal *self, struct view directory)
 {
     struct map *map;
 
-    HASH_FIND(hh, self->offload.maps, directory.at, directory.length, map);
+    HASH_FIND(hh, self->redirects->maps, directory.at, directory.length, map);
     if (map)
         return map;
     map = memory_new(sizeof *map + directory.length + 1);
     memcpy(map->directory, directory.at, directory.length);
-    HASH_ADD_KEYPTR(hh, self->offload.maps, map->directory, directory.length, map);
+    HASH_ADD_KEYPTR(hh, self->redirects->maps, map->directory, directory.length, map);
     return map;
 }
 
@@ -70,7 +69,7 @@ map_is_frozen(const struct journal *self, const char *directory)
 {
     const struct map *map;
 
-    HASH_FIND_STR(self->offload.maps, directory, map);
+    HASH_FIND_STR(self->redirects->maps, directory, map);
     return map && map->is_frozen;
 }
 
@@ -124,16 +123,16 @@ maps_open(struct journal *self)
 void
 maps_commit(struct journal *self)
 {
-    for (const struct map *map = self->offload.maps; map; map = map->hh.next)
+    for (const struct map *map = self->redirects->maps; map; map = map->hh.next)
         set_state(self->catalog, map->directory, map->is_frozen ? MAP_IS_FROZEN : MAP_IS_OLD);
 }
 
 void
 maps_committed(struct journal *self)
 {
-    for (struct map *map = self->offload.maps; map; map = map->hh.next) {
-        if (map->is_early && self->dirty_ms == 0)
-            self->dirty_ms = clock_ms(); /* the next checkpoint writes the map */
+    for (struct map *map = self->redirects->maps; map; map = map->hh.next) {
+        if (map->is_early)
+            journal_touch(self); /* the next checkpoint writes the map */
         map->is_early = false;
     }
 }
@@ -179,7 +178,7 @@ maps_moved(struct journal *self, const char *path, const char *to)
     struct view from = view_of(path);
     struct map *map, *next;
 
-    HASH_ITER(hh, self->offload.maps, map, next)
+    HASH_ITER(hh, self->redirects->maps, map, next)
     {
         struct view directory = view_of(map->directory);
         struct map *there;
@@ -296,13 +295,13 @@ maps_write(struct journal *self)
     struct map *map, *next;
     bool is_any = false;
 
-    HASH_ITER(hh, self->offload.maps, map, next)
+    HASH_ITER(hh, self->redirects->maps, map, next)
     {
         if (map->is_frozen || map->is_early || is_taken_away(self, map->directory))
             continue;
         write_map(self, map->directory);
         is_any = true;
-        HASH_DEL(self->offload.maps, map);
+        HASH_DEL(self->redirects->maps, map);
         free(map);
     }
     return is_any;
@@ -313,9 +312,9 @@ maps_free(struct journal *self)
 {
     struct map *map, *next;
 
-    HASH_ITER(hh, self->offload.maps, map, next)
+    HASH_ITER(hh, self->redirects->maps, map, next)
     {
-        HASH_DEL(self->offload.maps, map);
+        HASH_DEL(self->redirects->maps, map);
         free(map);
     }
 }

@@ -23,17 +23,20 @@
  * unchanged in every place, and the answer counts such files.
  */
 
-#include "actors/journal/redirect/offload_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/state.h"
+#include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/names/uri.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -45,14 +48,34 @@ enum {
 
 #define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
 
+/* The progress of a migration. Its phase is in struct journal. */
+struct migration {
+    bool is_through; /* the last page has arrived */
+    bool is_right;   /* this pass has found no wrong file so far */
+    bool is_over;    /* the last pass is done; the next checkpoint ends the migration */
+    char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
+    size_t checks;                  /* checks of backups in progress */
+    uint64_t moved;
+    uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
+    uint64_t due_ms, backoff_ms;
+    uint64_t since;    /* the last change before this pass */
+    uint64_t renewed;  /* rows up to here have new positions; UINT64_MAX: all rows have */
+    uint64_t position; /* the end of the catalog before that work, and then after it */
+    uint64_t closed;   /* files that this pass may not look at */
+    char *closed_last; /* the last such file, or NULL */
+    uint64_t edited;   /* skipped files, edited by another program */
+};
+
 /*
- * Content in transit to a backup may have been read before it got the new form. So with old
- * forms, the first pass is never the last.
+ * Prepare the first pass. Content in transit to a backup may have been read before it got the new
+ * form. So with old forms, the first pass is never the last.
  */
-static struct migration
-first_time(const struct journal *self)
+static void
+reset(struct journal *self)
 {
-    return (struct migration){ .is_on = true, .is_right = !form_may_be_outdated(self->conf) };
+    migrate_close(self);
+    self->migration = memory_new(sizeof *self->migration);
+    self->migration->is_right = !form_may_be_outdated(self->conf);
 }
 
 /* The request is answered after a checkpoint has saved the wish. */
@@ -61,9 +84,9 @@ begin(struct journal *self, uint64_t request)
 {
     struct report report;
 
-    migrate_close(self);
-    self->migration = first_time(self);
-    self->migration.request = request;
+    reset(self);
+    self->migration_phase = request > 0 ? MIGRATION_REQUESTED : MIGRATION_RUNS;
+    self->migration->request = request;
     catalog_set_number(self->catalog, WISH, 1, &report);
     journal_touch(self); /* a client waits, so a checkpoint is due */
 }
@@ -77,21 +100,37 @@ migrate_is_wished(struct catalog *catalog)
 void
 migrate_open(struct journal *self)
 {
-    self->migration = first_time(self);
-    self->migration.is_on = migrate_is_wished(self->catalog);
+    reset(self);
+    self->migration_phase = migrate_is_wished(self->catalog) ? MIGRATION_RUNS : NO_MIGRATION;
 }
 
 void
 migrate_close(struct journal *self)
 {
-    free(self->migration.closed_last);
+    if (self->migration)
+        free(self->migration->closed_last);
+    free(self->migration);
+    self->migration = NULL;
+}
+
+void
+migrate_count_moved(struct journal *self)
+{
+    self->migration->moved += self->migration_phase != NO_MIGRATION;
+}
+
+bool
+migrate_awaits_checkpoint(const struct journal *self)
+{
+    return self->migration_phase == MIGRATION_REQUESTED || self->migration->is_over;
 }
 
 static void
 send_answer(struct journal *self, uint64_t request)
 {
-    const struct migration *migration = &self->migration;
-    const bool is_partial = !migration->is_on && migration->closed + migration->edited > 0;
+    const struct migration *migration = self->migration;
+    const bool is_partial =
+        self->migration_phase == NO_MIGRATION && migration->closed + migration->edited > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
@@ -113,7 +152,7 @@ send_answer(struct journal *self, uint64_t request)
                 .outcome = is_partial ? REFUSED : DONE,
                 .cause = report.cause,
                 .reason = view_of(report.text),
-                .is_busy = migration->is_on,
+                .is_busy = self->migration_phase != NO_MIGRATION,
                 .count = migration->moved },
         },
         NULL);
@@ -125,14 +164,14 @@ on_migrate(void *arg, struct envelope *envelope)
     const struct message_arrange *m = &envelope_message(envelope)->arrange;
     struct journal *self = arg;
 
-    if (m->begin && !self->migration.is_on) {
+    if (m->begin && self->migration_phase == NO_MIGRATION) {
         begin(self, m->id);
         return;
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
-        self->migration.is_right = false;
-        self->migration.renewed = self->migration.backoff_ms = 0;
-        self->migration.due_ms = 0;
+        self->migration->is_right = false;
+        self->migration->renewed = self->migration->backoff_ms = 0;
+        self->migration->due_ms = 0;
     }
     send_answer(self, m->id);
 }
@@ -143,21 +182,23 @@ migrate_commits(struct journal *self)
 {
     struct report report;
 
-    if (self->migration.is_over && self->migration.is_right && self->migration.closed == 0)
+    if (self->migration->is_over && self->migration->is_right && self->migration->closed == 0)
         catalog_set_number(self->catalog, WISH, 0, &report);
 }
 
 void
 migrate_committed(struct journal *self)
 {
-    if (self->migration.is_over && self->migration.is_right) {
-        self->migration.is_on = self->migration.is_over = false;
-        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->migration.moved,
-            self->migration.closed);
+    if (self->migration->is_over && self->migration->is_right) {
+        self->migration_phase = NO_MIGRATION;
+        self->migration->is_over = false;
+        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->migration->moved,
+            self->migration->closed);
     }
-    if (self->migration.request > 0)
-        send_answer(self, self->migration.request);
-    self->migration.request = 0;
+    if (self->migration_phase == MIGRATION_REQUESTED) {
+        self->migration_phase = MIGRATION_RUNS;
+        send_answer(self, self->migration->request);
+    }
 }
 
 /* ---- one file: redirects -------------------------------------------------------------- */
@@ -166,38 +207,9 @@ migrate_committed(struct journal *self)
 static void
 note_wrong(struct journal *self)
 {
-    self->migration.is_right = false;
-    self->migration.moved += self->migration.backoff_ms == 0;
+    self->migration->is_right = false;
+    self->migration->moved += self->migration->backoff_ms == 0;
     journal_touch(self);
-}
-
-static void
-put(struct journal *self, const struct catalog_redirected *redirected)
-{
-    struct report report;
-
-    catalog_redirected_put(self->catalog, redirected, &report); /* a failure breaks the catalog */
-    offload_soon(self);
-}
-
-void
-migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
-    uint32_t mode)
-{
-    const struct conf_targets *targets;
-    struct catalog_row row;
-
-    if (!rules_redirect(self->conf, path, size, &targets))
-        return;
-    if (!catalog_row_get(self->catalog, path, &row) && !row.is_doubted)
-        rows_doubt_path(self, path); /* another program has added the file */
-    put(self,
-        &(struct catalog_redirected){ .path = path,
-            .content_id = content_id_generate(self),
-            .size = size,
-            .mtime_ns = mtime_ns,
-            .mode = mode,
-            .is_open = true });
 }
 
 static void
@@ -236,7 +248,7 @@ static void
 prove(struct journal *self, uint64_t store, const char *path, uint64_t content_id)
 {
     offload_task_prove(self, PROVING, store, path, content_id);
-    self->migration.checks++;
+    self->migration->checks++;
 }
 
 /* Former targets release the content only when every target has it, and a new proof holds. */
@@ -251,7 +263,7 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
         note_wrong(self);
     if (wanted & ~holders) {
         redirected->is_open = true;
-        put(self, redirected);
+        redirected_put(self, redirected);
     } else if (wanted != holders && fingerprint_is_known(&version) &&
         offload_task_may_start(self, first)) {
         prove(self, first + 1, redirected->path, redirected->content_id);
@@ -269,10 +281,10 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
         redirected.content_id != task->content_id ||
         !rules_redirect(self->conf, task->path, redirected.size, &targets))
         return;
-    self->offload.unswept |= journal_targets(self, redirected.holders) & ~targets->set;
+    self->redirects->unswept |= journal_targets(self, redirected.holders) & ~targets->set;
     redirected.holders =
         (struct view){ ids, copy_wanted(self, redirected.holders, targets->set, ids) };
-    put(self, &redirected);
+    redirected_put(self, &redirected);
     map_changes(self, task->path);
     journal_touch(self);
 }
@@ -282,16 +294,16 @@ void
 migrate_proved(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
-    self->migration.checks--;
+    self->migration->checks--;
     if (task->store > 0 && m->outcome == DONE)
         release_former_keepers(self, task);
     if (m->cause == CAUSE_DAMAGED || (task->store > 0 && cause_is_absent(m->cause)))
         journal_repair_primary(self, task->path);
     if (task->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
-        self->migration.is_right = false;
+        self->migration->is_right = false;
         return;
     }
-    self->migration.edited++;
+    self->migration->edited++;
     LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(task->path));
 }
 
@@ -309,11 +321,11 @@ check_keepers(struct journal *self, const struct catalog_redirected *redirected)
         if (!(holders >> b & 1) || !self->backups[b].receives)
             continue;
         if (!offload_task_may_start(self, b) || content_hash_view(row.hash).length == 0) {
-            self->migration.is_right = false;
+            self->migration->is_right = false;
             continue;
         }
         offload_task_order(self, CHECKING, b, TASK_CHECK_FORM, &row, redirected->content_id);
-        self->migration.checks++;
+        self->migration->checks++;
     }
 }
 
@@ -328,16 +340,16 @@ static void
 renew_key(struct journal *self, const char *path)
 {
     offload_task_start(self, CHECKING, (struct step){ .run = wrap_key_again, .path = path });
-    self->migration.checks++;
+    self->migration->checks++;
 }
 
 void
 migrate_checked(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
-    self->migration.checks--;
+    self->migration->checks--;
     if (m->outcome == RETRY)
-        self->migration.is_right = false;
+        self->migration->is_right = false;
     else if (m->outcome == REFUSED && (task->store == 0 || m->cause == CAUSE_CONFLICT))
         write_again(self, task->path);
 }
@@ -372,8 +384,8 @@ is_edited(struct journal *self, const char *path, const struct entry *entry)
     if (!fingerprint_is_known(&recorded) ||
         fingerprint_fits(&recorded, entry->size, entry->mtime_ns))
         return false;
-    if (row.seq > self->migration.since || journal_is_changing(self, path))
-        self->migration.is_right = false; /* the walk may be older than a client's change */
+    if (row.seq > self->migration->since || journal_is_changing(self, path))
+        self->migration->is_right = false; /* the walk may be older than a client's change */
     else
         prove(self, 0, path, 0);
     return true;
@@ -418,15 +430,15 @@ on_looked(struct journal *self, struct step *step)
 
     if (step->number != self->epoch)
         return; /* the step began before a reload */
-    self->migration.checks--;
+    self->migration->checks--;
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
         look_at_released(self, &redirected);
     else if (step->outcome == DONE)
         look_at_stored(self, step->path, &step->entry, step->is_outdated);
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
-        note_closed(&self->migration, step->path);
+        note_closed(self->migration, step->path);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
-        self->migration.is_right = false;
+        self->migration->is_right = false;
 }
 
 static void
@@ -434,10 +446,10 @@ look_at_row(void *journal, const struct catalog_row *row)
 {
     struct journal *self = journal;
 
-    strcpy(self->migration.after, row->path);
+    strcpy(self->migration->after, row->path);
     if (row->kind == MKDIR)
         return;
-    self->migration.checks++;
+    self->migration->checks++;
     primary_start(self,
         (struct step){ .run = look_closely,
             .ended = on_looked,
@@ -449,7 +461,7 @@ static void
 look_at_page(struct journal *self)
 {
     const size_t limit = 1 + CHECKS_MAX / (self->backup_count + 1);
-    struct migration *migration = &self->migration;
+    struct migration *migration = self->migration;
 
     migration->is_through =
         catalog_rows(self->catalog, "/", migration->after, limit, look_at_row, self) < limit;
@@ -461,7 +473,7 @@ look_at_page(struct journal *self)
 static void
 conclude(struct journal *self)
 {
-    struct migration *migration = &self->migration;
+    struct migration *migration = self->migration;
 
     if (migration->is_right && !garbage_lies(self)) {
         migration->is_over = true;
@@ -499,7 +511,7 @@ add_path(void *context, const struct catalog_row *row)
 static bool
 renew_rows(struct journal *self)
 {
-    struct migration *migration = &self->migration;
+    struct migration *migration = self->migration;
     struct renewal renewal = { .last = migration->renewed, .until = migration->position };
     struct catalog_row row;
 
@@ -537,12 +549,12 @@ awaits_backups(struct journal *self)
     bool awaits = false;
 
     for (unsigned b = 0; b < self->backup_count && !awaits; b++) {
-        const struct standing *standing = &self->feeds[b].standing;
+        const struct standing *standing = &feed_of(self, b)->standing;
 
         awaits = self->backups[b].receives &&
-            (standing->saved < self->migration.position ||
-                standing->complete < self->migration.position);
-        if (!awaits && self->feeds[b].failed > 0)
+            (standing->saved < self->migration->position ||
+                standing->complete < self->migration->position);
+        if (!awaits && feed_of(self, b)->failed > 0)
             catalog_failed_each(self->catalog, self->ids[b], "/", note_transient, &awaits);
     }
     return awaits;
@@ -551,12 +563,12 @@ awaits_backups(struct journal *self)
 uint64_t
 migrate_work(struct journal *self)
 {
-    struct migration *migration = &self->migration;
+    struct migration *migration = self->migration;
 
-    if (!migration->is_on || migration->checks > 0 || self->offload.recalls >= RECALLS_MAX ||
-        self->redo || self->is_broken || self->is_finishing)
+    if (self->migration_phase == NO_MIGRATION || migration->checks > 0 ||
+        self->redirects->recalls >= RECALLS_MAX || !journal_is_serving(self))
         return UINT64_MAX;
-    if (migration->request > 0)
+    if (self->migration_phase == MIGRATION_REQUESTED)
         return UINT64_MAX; /* the wish must be durable first */
     if (renew_rows(self))
         return clock_ms();

@@ -22,15 +22,15 @@
  * crash, because every step can be repeated.
  */
 
-#include "actors/journal/redirect/offload_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
 
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/rows/findings.h"
 #include "actors/policy/rules.h"
-#include "backends/place/place.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/memory.h"
 
-#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -40,13 +40,6 @@ enum {
     ASK_AGAIN_MS = 10000,    /* repeat a request, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
-
-void
-offload_soon(struct journal *self)
-{
-    self->offload.due_ms = 0;
-    self->offload.backoff_ms = 0;
-}
 
 static void
 ask_router(struct journal *self, const char *path, uint64_t content_id, bool recalls)
@@ -72,15 +65,6 @@ release(struct journal *self, const struct catalog_redirected *redirected)
         !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
         !journal_is_changing(self, redirected->path))
         offload_task_prove(self, RELEASING, 0, redirected->path, redirected->content_id);
-}
-
-static void
-forget_asked(struct journal *self, uint64_t content_id)
-{
-    struct offload_task *task = offload_task_find(self, content_id);
-
-    if (task)
-        offload_task_end(self, task);
 }
 
 /* ---- keeping ------------------------------------------------------------------------- */
@@ -171,8 +155,8 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
         forget_asked(self, task->content_id); /* a release without a keeper was refused */
         return;
     }
-    if (m->outcome == RETRY && task->content_id > self->offload.doubted)
-        self->offload.doubted = task->content_id;
+    if (m->outcome == RETRY && task->content_id > self->redirects->doubted)
+        self->redirects->doubted = task->content_id;
     if ((m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND) ||
         !catalog_redirected_get(self->catalog, task->path, &redirected) ||
         redirected.content_id != task->content_id || is_taken_over(&redirected))
@@ -239,7 +223,7 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
 static void
 bring_back(struct journal *self, const struct catalog_redirected *redirected, uint64_t holders)
 {
-    if (self->offload.recalls >= RECALLS_MAX ||
+    if (self->redirects->recalls >= RECALLS_MAX ||
         offload_task_is_under_way(self, RECALLING, 0, redirected->content_id))
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
@@ -299,19 +283,19 @@ static bool
 consider_some(struct journal *self)
 {
     struct row *rows = NULL, **end = &rows;
-    size_t count =
-        catalog_redirected_files(self->catalog, true, self->offload.after, BATCH, take_row, &end);
+    size_t count = catalog_redirected_files(self->catalog, true, self->redirects->after, BATCH,
+        take_row, &end);
 
     while (rows) {
         struct row *row = rows;
 
         rows = row->next;
-        self->offload.after = row->redirected.content_id;
+        self->redirects->after = row->redirected.content_id;
         consider(self, &row->redirected);
         free(row);
     }
     if (count < BATCH)
-        self->offload.after = 0;
+        self->redirects->after = 0;
     return count == BATCH;
 }
 
@@ -323,7 +307,7 @@ offload_change_disk(struct journal *self, unsigned backup)
     uint64_t after = 0;
     size_t count;
 
-    self->offload.swept &= ~(UINT64_C(1) << backup);
+    self->redirects->swept &= ~(UINT64_C(1) << backup);
     do {
         struct row *rows = NULL, **end = &rows;
 
@@ -343,112 +327,6 @@ offload_change_disk(struct journal *self, unsigned backup)
     } while (count == BATCH);
 }
 
-/* ---- recalls ----------------------------------------------------------------------------- */
-
-static void
-send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
-    struct view reason)
-{
-    const bool was_right = cause == CAUSE_ALREADY_EXISTS; /* see step_repair() */
-
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = RECALLED,
-            .recalled = { .request = request,
-                .was_right = was_right,
-                .outcome = was_right ? DONE : outcome,
-                .cause = was_right ? CAUSE_NONE : cause,
-                .reason = reason },
-        },
-        NULL);
-}
-
-/* The file is no longer missing. Backups have passed over a row from before a restore. */
-static void
-note_mended(struct journal *self, const char *path, uint64_t content_id)
-{
-    char kept[REDIRECTED_PATH_BYTES];
-    struct catalog_row row;
-
-    redirected_path(kept, content_id);
-
-    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
-        rows_renew(self, row);
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        finding_clear(self, 1 + b, kept);
-        if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
-            finding_clear(self, 1 + b, path);
-        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
-            NULL);
-    }
-    journal_touch(self);
-}
-
-void
-offload_recall(struct journal *self, const struct op *op)
-{
-    struct catalog_redirected redirected;
-    const bool is_released =
-        catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_released;
-    struct offload_task *task;
-    struct catalog_row row;
-
-    if (!is_released &&
-        (!op->rewrites ||
-            (op->is_damaged && !catalog_row_get(self->catalog, op->path, &row) &&
-                !row.is_doubted))) {
-        remedies_ended(self, op->path);
-        send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
-        return;
-    }
-    for (unsigned b = 0; b < self->backup_count && is_released && op->is_damaged; b++)
-        if (catalog_is_holder(redirected.holders, self->ids[b]) && self->feeds[b].session.is_open)
-            offload_task_prove(self, SETTING_ASIDE, b + 1, op->path, redirected.content_id);
-    task = offload_task_start(self, RECALLING,
-        (struct step){ .run = is_released ? step_recall
-                : op->is_damaged          ? step_repair
-                                          : step_rewrite,
-            .path = op->path,
-            .is_long = true,
-            .content_id = is_released ? redirected.content_id : 0 });
-    self->offload.recalls++;
-    task->request = op->request;
-    task->rewrites = op->rewrites;
-    task->is_mend = op->is_damaged;
-}
-
-/*
- * A recall is not logged. After a crash before the next checkpoint, the file is released again, and
- * the keepers still have the content.
- */
-static void
-recall_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)
-{
-    struct catalog_redirected redirected;
-    struct report report;
-
-    self->offload.recalls--;
-    journal_touch(self); /* the next checkpoint makes the row durable */
-    if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&
-        redirected.content_id == task->content_id) {
-        redirected.is_released = false;
-        redirected.is_open = true;
-        catalog_redirected_put(self->catalog, &redirected, &report);
-        map_loses(self, task->path);
-        forget_asked(self, task->content_id);
-        if (task->rewrites)
-            migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
-                redirected.mode);
-        for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
-            feed_suspect(self, b, task->path); /* a copy may have the old encryption */
-    }
-    if (task->is_mend && m->outcome == DONE)
-        note_mended(self, task->path, task->content_id);
-    if (task->is_mend)
-        remedies_ended(self, task->path);
-    send_recalled(self, task->request, m->outcome, m->cause, m->reason);
-}
-
 /* ---- results and scheduling ----------------------------------------------------------------- */
 
 /* Back off, so that a failing backup is not asked again in a tight loop. */
@@ -458,7 +336,7 @@ task_failed(struct journal *self, const struct offload_task *task, const struct 
     unsigned backup = (unsigned) task->store - 1;
 
     if (m->outcome == RETRY)
-        self->offload.backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
+        self->redirects->backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
     if (m->outcome == RETRY || task->kind != CHECKING) /* for a check, REFUSED is normal */
         feed_log_failure(self, backup, m->outcome, m->reason);
 }
@@ -479,7 +357,7 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
     case RECALLING: recall_ended(self, task, m); break;
     case SWEEPING:
         if (m->outcome != DONE)
-            self->offload.swept &= ~(UINT64_C(1) << (task->store - 1));
+            self->redirects->swept &= ~(UINT64_C(1) << (task->store - 1));
         break;
     case CHECKING: migrate_checked(self, task, m); break;
     case TIDYING:
@@ -510,20 +388,20 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
 uint64_t
 offload_work(struct journal *self)
 {
-    struct offload *offload = &self->offload;
+    struct redirects *redirects = self->redirects;
     bool has_more;
 
-    if (self->redo || self->is_broken || self->is_finishing || !offload->are_used)
+    if (!journal_is_serving(self) || !redirects->are_used)
         return UINT64_MAX;
-    if (clock_ms() < offload->due_ms)
-        return offload->due_ms;
+    if (clock_ms() < redirects->due_ms)
+        return redirects->due_ms;
     offload_tasks_expire(self);
     garbage_sweep(self);
     has_more = consider_some(self);
     has_more = garbage_work(self) || has_more;
-    offload->backoff_ms = offload->backoff_ms ? 2 * offload->backoff_ms : BACKOFF_MIN_MS;
-    if (offload->backoff_ms > BACKOFF_MAX_MS)
-        offload->backoff_ms = BACKOFF_MAX_MS;
-    offload->due_ms = clock_ms() + (has_more ? 1 : offload->backoff_ms);
-    return offload->due_ms;
+    redirects->backoff_ms = redirects->backoff_ms ? 2 * redirects->backoff_ms : BACKOFF_MIN_MS;
+    if (redirects->backoff_ms > BACKOFF_MAX_MS)
+        redirects->backoff_ms = BACKOFF_MAX_MS;
+    redirects->due_ms = clock_ms() + (has_more ? 1 : redirects->backoff_ms);
+    return redirects->due_ms;
 }

@@ -1,11 +1,13 @@
 /*
  * tasks - the journal's unanswered requests to other actors about redirected files.
  */
-#include "actors/journal/redirect/offload_internal.h"
+#include "actors/journal/redirect/redirect_internal.h"
 
+#include "actors/journal/feed/feed.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 struct offload_task *
@@ -18,7 +20,7 @@ offload_task_new(struct journal *self, enum offload_task_kind kind, uint64_t num
     task->kind = kind;
     task->number = number;
     memcpy(task->path, path, length);
-    HASH_ADD(hh, self->offload.tasks, number, sizeof task->number, task);
+    HASH_ADD(hh, self->redirects->tasks, number, sizeof task->number, task);
     return task;
 }
 
@@ -27,15 +29,26 @@ offload_task_find(struct journal *self, uint64_t number)
 {
     struct offload_task *task;
 
-    HASH_FIND(hh, self->offload.tasks, &number, sizeof number, task);
+    HASH_FIND(hh, self->redirects->tasks, &number, sizeof number, task);
     return task;
 }
 
 void
 offload_task_end(struct journal *self, struct offload_task *task)
 {
-    HASH_DEL(self->offload.tasks, task);
+    if (task->kind == PRUNING && task->store > 0)
+        feed_end_prune(self, task->backup);
+    HASH_DEL(self->redirects->tasks, task);
     free(task);
+}
+
+void
+forget_asked(struct journal *self, uint64_t content_id)
+{
+    struct offload_task *task = offload_task_find(self, content_id);
+
+    if (task)
+        offload_task_end(self, task);
 }
 
 void
@@ -43,7 +56,7 @@ offload_free(struct journal *self)
 {
     struct offload_task *task, *next;
 
-    HASH_ITER(hh, self->offload.tasks, task, next)
+    HASH_ITER(hh, self->redirects->tasks, task, next)
     {
         offload_task_end(self, task);
     }
@@ -55,27 +68,28 @@ offload_forget_backups(struct journal *self)
 {
     struct offload_task *task, *next;
 
-    HASH_ITER(hh, self->offload.tasks, task, next)
+    HASH_ITER(hh, self->redirects->tasks, task, next)
     {
         if (task->store > 0 || task->kind == CHECKING || task->kind == PROVING)
             offload_task_end(self, task);
     }
-    self->offload.swept = 0;
-    memset(self->offload.backoff_until_ms, 0, sizeof self->offload.backoff_until_ms);
+    self->redirects->swept = 0;
+    memset(self->redirects->backoff_until_ms, 0, sizeof self->redirects->backoff_until_ms);
 }
 
 bool
 offload_task_may_start(const struct journal *self, unsigned backup)
 {
-    return HASH_COUNT(self->offload.tasks) < TASKS_MAX && self->feeds[backup].session.is_open &&
-        !limits_is_paused(self, backup) && clock_ms() >= self->offload.backoff_until_ms[backup];
+    return HASH_COUNT(self->redirects->tasks) < TASKS_MAX &&
+        feed_of(self, backup)->session.is_open && !limits_is_paused(self, backup) &&
+        clock_ms() >= self->redirects->backoff_until_ms[backup];
 }
 
 bool
 offload_task_is_under_way(const struct journal *self, enum offload_task_kind kind, unsigned backup,
     uint64_t content_id)
 {
-    for (const struct offload_task *e = self->offload.tasks; e; e = e->hh.next)
+    for (const struct offload_task *e = self->redirects->tasks; e; e = e->hh.next)
         if (e->kind == kind && e->backup == backup && e->content_id == content_id)
             return true;
     return false;
@@ -108,18 +122,14 @@ offload_task_post(struct journal *self, enum offload_task_kind kind, unsigned ba
     struct message_task m, struct catalog_row row, struct body *take_body)
 {
     struct offload_task *task = offload_task_new(self, kind, primary_number(self), row.path);
-    struct bytes item = { NULL, 0, 0 };
 
     task->store = 1 + backup;
     task->backup = backup;
     task->content_id = m.content_id;
     row.position = task->number;
-    feed_pack_item(self, backup, &row, &item);
-    m.session = self->feeds[backup].session.number;
-    m.item = bytes_view(&item);
-    self->feeds[backup].session.has_batch = true;
-    feed_post(self, backup, (struct message){ .tag = TASK, .task = m }, take_body);
-    bytes_free(&item);
+    if (kind == PRUNING)
+        feed_begin_prune(self, backup);
+    feed_send_task(self, backup, m, &row, take_body);
 }
 
 void
@@ -135,7 +145,7 @@ offload_lose_backup(struct journal *self, unsigned backup)
 {
     struct offload_task *task, *next;
 
-    HASH_ITER(hh, self->offload.tasks, task, next)
+    HASH_ITER(hh, self->redirects->tasks, task, next)
     {
         if (task->store == 1 + backup)
             offload_answered(self, task->store,
@@ -144,15 +154,6 @@ offload_lose_backup(struct journal *self, unsigned backup)
                     .cause = CAUSE_BUSY,
                     .reason = view_of("the location was closed") });
     }
-}
-
-bool
-offload_is_pruning(const struct journal *self, unsigned backup)
-{
-    for (const struct offload_task *task = self->offload.tasks; task; task = task->hh.next)
-        if (task->kind == PRUNING && task->store == 1 + backup)
-            return true;
-    return false;
 }
 
 void
@@ -178,7 +179,7 @@ offload_tasks_expire(struct journal *self)
     const uint64_t now_ms = clock_ms();
     struct offload_task *task, *next;
 
-    HASH_ITER(hh, self->offload.tasks, task, next)
+    HASH_ITER(hh, self->redirects->tasks, task, next)
     {
         if (task->until_ms == 0 || task->until_ms > now_ms)
             continue;
@@ -186,4 +187,17 @@ offload_tasks_expire(struct journal *self)
             garbage_tidy(self, task->path, task->content_id);
         offload_task_end(self, task);
     }
+}
+
+void
+offload_prune_backup(struct journal *self, unsigned backup, enum task_kind order,
+    const struct catalog_row *row)
+{
+    offload_task_order(self, PRUNING, backup, order, row, 0);
+}
+
+void
+offload_prune_primary(struct journal *self, struct step step)
+{
+    offload_task_start(self, PRUNING, step);
 }

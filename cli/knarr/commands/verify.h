@@ -4,7 +4,7 @@
 /*
  * verify - the commands that let the server scan all places: verify, adopt and key audit.
  *
- * The server scans, classifies and repairs (actors/journal/findings/findings.h).  The commands only
+ * The server scans, classifies and repairs (actors/journal/scans/scans.h).  The commands only
  * print.
  */
 #include "cli/knarr/call.h"

@@ -14,84 +14,33 @@
  * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the primary, too.
  */
 
-#include "actors/journal/redirect/offload_internal.h"
-
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/state.h"
+#include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/scans/scans.h"
 #include "backends/place/aside.h"
-#include "base/clock.h"
 #include "base/memory.h"
 
 #include <string.h>
-
-#define RESTORES "restores"
-
-enum { ACCEPTED_NAME_BYTES = 160 };
-
-/* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
-static void
-name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
-{
-    snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
-}
-
-void
-journal_note_restore(struct catalog *catalog)
-{
-    catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
-}
-
-void
-journal_note_judged(struct catalog *catalog, const char *place_id)
-{
-    char name[ACCEPTED_NAME_BYTES];
-
-    name_accepted(place_id, name);
-    catalog_note_number(catalog, name, catalog_number(catalog, RESTORES));
-}
-
-enum outcome
-journal_note_accepted(struct catalog *catalog, const char *backup, struct report *report)
-{
-    char name[ACCEPTED_NAME_BYTES];
-
-    name_accepted(backup, name);
-    return catalog_set_number(catalog, name, catalog_number(catalog, RESTORES), report);
-}
-
-static bool
-is_accepted(struct journal *self, const char *backup_or_place)
-{
-    char name[ACCEPTED_NAME_BYTES];
-
-    name_accepted(backup_or_place, name);
-    return catalog_number(self->catalog, name) >= catalog_number(self->catalog, RESTORES);
-}
 
 /* The first comparison after a restore meets the files that the restore has left out. */
 static enum finding_kind
 kind_without_row(struct journal *self, unsigned backup, const char *path)
 {
-    const struct standing *standing = &self->feeds[backup].standing;
+    const struct standing *standing = &feed_of(self, backup)->standing;
     const bool is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
         catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE;
     struct catalog_backup row = { .place_id = "" };
 
-    if (is_accepted(self, self->backups[backup].name))
+    if (journal_is_accepted(self, self->backups[backup].name))
         return is_aside ? FINDING_ASIDE : FINDING_HELD;
     catalog_backup_find(self->catalog, self->backups[backup].name, &row);
-    if (!is_accepted(self, row.place_id))
+    if (!journal_is_accepted(self, row.place_id))
         return FINDING_LOST;
     return is_aside || standing->listed != standing->series ? FINDING_ASIDE : FINDING_HELD;
-}
-
-bool
-journal_is_changing(const struct journal *self, const char *path)
-{
-    const struct view at = view_of(path);
-
-    for (const struct op *op = self->ops; op; op = op->hh.next)
-        if (path_overlaps(view_of(op->path), at) || (op->to && path_overlaps(view_of(op->to), at)))
-            return true;
-    return false;
 }
 
 static bool
@@ -127,7 +76,7 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
         scan_is_incomplete(self->catalog))
         return;
     else if (is_directory)
-        offload_task_order(self, PRUNING, backup, TASK_REMOVE_EMPTY, &row, 0);
+        offload_prune_backup(self, backup, TASK_REMOVE_EMPTY, &row);
     else
         extras_hold(self, backup, path, size);
 }
@@ -145,7 +94,7 @@ remove_aside(struct journal *self, struct step *step)
 }
 
 /* A finding goes when the place has answered. */
-enum outcome
+static enum outcome
 extras_prune(struct journal *self, struct view name, uint64_t *count, struct report *report)
 {
     struct catalog_finding file = { .path = "" };
@@ -160,16 +109,34 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
             finding_clear(self, place, file.path);
             continue;
         }
-        if (place > 0 && !self->feeds[place - 1].session.is_open)
+        if (place > 0 && !feed_of(self, place - 1)->session.is_open)
             return report_set(report, RETRY, CAUSE_NETWORK,
                 "'%.*s' is not open now, so nothing was removed. See knarr sync status",
                 VIEW(name));
         ++*count;
         if (place > 0)
-            offload_task_order(self, PRUNING, place - 1, TASK_REMOVE, &row, 0);
+            offload_prune_backup(self, place - 1, TASK_REMOVE, &row);
         else
-            offload_task_start(self, PRUNING,
-                (struct step){ .run = remove_aside, .path = file.path });
+            offload_prune_primary(self, (struct step){ .run = remove_aside, .path = file.path });
     }
     return DONE;
+}
+
+void
+on_prune_files(void *arg, struct envelope *envelope)
+{
+    const struct message_prune_files *m = &envelope_message(envelope)->prune_files;
+    struct journal *self = arg;
+    struct report report = { .cause = CAUSE_NONE };
+    uint64_t count = 0;
+    const enum outcome outcome = extras_prune(self, m->place, &count, &report);
+
+    host_post(self->host, "router",
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = m->request,
+                .outcome = outcome,
+                .cause = report.cause,
+                .reason = view_of(report.text),
+                .count = count } },
+        NULL);
 }

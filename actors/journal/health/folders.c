@@ -5,13 +5,16 @@
  * does not name, and the folders with held removals, so no restart ends a finding.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/health/health_internal.h"
+
+#include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/names/uri.h"
 #include "transport/folder.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 #define PREFIX "folder:"
@@ -52,7 +55,7 @@ uri_for_commands(const struct conf *conf, const char *path)
 static struct watched_folder *
 find(struct journal *self, struct view path)
 {
-    struct watched_folder *folder = self->folders;
+    struct watched_folder *folder = self->health->folders;
     size_t count = 0;
 
     for (; folder && !view_is(path, path_of(folder)); folder = folder->next)
@@ -62,7 +65,7 @@ find(struct journal *self, struct view path)
     folder = memory_new(sizeof *folder);
     folder->key = memory_print(PREFIX "%.*s", VIEW(path));
     folder->uri = uri_for_commands(self->conf, path_of(folder));
-    LL_APPEND(self->folders, folder);
+    LL_APPEND(self->health->folders, folder);
     return folder;
 }
 
@@ -130,8 +133,7 @@ take_news(struct journal *self, struct watched_folder *folder, const struct mess
     folder->code = code_of(m->code);
     if (standing != was) {
         catalog_note_number(self->catalog, folder->key, standing);
-        self->has_new_findings = true;
-        journal_touch(self);
+        findings_mark_unsaved(self);
     }
     return known;
 }
@@ -195,7 +197,8 @@ folders_facts(struct journal *self, size_t *count)
     for (size_t i = 0; i < self->conf->folder_count; i++)
         expect(self, self->conf->folders[i].target);
     *count = 0;
-    for (const struct watched_folder *folder = self->folders; folder; folder = folder->next) {
+    for (const struct watched_folder *folder = self->health->folders; folder;
+         folder = folder->next) {
         facts = memory_resize(facts, (*count + 1) * sizeof *facts);
         facts[(*count)++] = facts_of(self, folder);
     }
@@ -205,10 +208,10 @@ folders_facts(struct journal *self, size_t *count)
 void
 folders_close(struct journal *self)
 {
-    while (self->folders) {
-        struct watched_folder *folder = self->folders;
+    while (self->health->folders) {
+        struct watched_folder *folder = self->health->folders;
 
-        self->folders = folder->next;
+        self->health->folders = folder->next;
         free(folder->key);
         free(folder->uri);
         free(folder);

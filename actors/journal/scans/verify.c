@@ -4,13 +4,18 @@
  * The client repeats its VERIFY until no place is busy and the findings are durable.  A scan skips
  * pending paths.  So a backup gets a moment to catch up, and otherwise counts as not seen.
  */
-#include "actors/backup/backup.h"
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/scans/scans_internal.h"
+
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/state.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     CATCH_UP_MS = 10000,
@@ -21,15 +26,15 @@ enum {
 static bool
 has_caught_up(const struct journal *self, const struct feed *feed)
 {
-    return feed->session.is_open && feed->standing.cursor >= self->verifying.position &&
+    return feed->session.is_open && feed->standing.cursor >= self->scans->verifying.position &&
         !feed->suspects;
 }
 
 static void
 begin_scan(struct journal *self, unsigned place)
 {
-    const uint64_t waited_ms = clock_ms() - self->verifying.began_ms;
-    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+    const uint64_t waited_ms = clock_ms() - self->scans->verifying.began_ms;
+    const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
     const bool is_paused = feed && limits_is_paused(self, place - 1);
     const char *down = feed ? feed_down_by(self, place - 1) : NULL;
     struct asked_scan *asked = &scanning_of(self, place)->asked;
@@ -39,7 +44,7 @@ begin_scan(struct journal *self, unsigned place)
         return;
     asked->is_open = !feed || (feed->session.is_open && !down && !is_paused);
     if (asked->is_open)
-        scan_ask(self, place, self->verifying.depth);
+        scan_ask(self, place, self->scans->verifying.depth);
     else
         report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
             down            ? down
@@ -51,14 +56,14 @@ begin_scan(struct journal *self, unsigned place)
 static bool
 is_busy(struct journal *self, unsigned place)
 {
-    const struct verifying *run = &self->verifying;
-    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+    const struct verifying *run = &self->scans->verifying;
+    const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
 
     if (run->work < VERIFY_REPAIR)
         return scanning_of(self, place)->asked.is_open;
     if (!feed)
         return remedies_are_busy(self) ||
-            (run->work == VERIFY_ADOPT && self->settling.backoff_ms < DOWN_MS &&
+            (run->work == VERIFY_ADOPT && settle_backoff_ms(self) < DOWN_MS &&
                 catalog_has_doubts(self->catalog));
     return run->work == VERIFY_REPAIR && feed->session.is_open && !feed_down_by(self, place - 1) &&
         (feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS));
@@ -73,7 +78,8 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
     if (place == 0 || unseen->text[0])
         return;
     backlog = feed_backlog(self, place - 1);
-    if (backlog->faults > 0 || self->feeds[place - 1].standing.cursor < self->verifying.position)
+    if (backlog->faults > 0 ||
+        feed_of(self, place - 1)->standing.cursor < self->scans->verifying.position)
         report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr sync status",
             backlog->rows);
 }
@@ -119,7 +125,7 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
 static char *
 describe_findings(struct journal *self, unsigned place)
 {
-    const struct place_facts location = findings_facts(self, place);
+    const struct place_facts location = findings_facts(self, place, scan_is_overdue(self, place));
     struct health health =
         health_assess(&(struct health_facts){ .places = &location, .place_count = 1 });
     char *text = health_problems_text(&health);
@@ -133,14 +139,14 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
 {
     const struct asked_scan *asked = &scanning_of(self, place)->asked;
     const char *skipped = scan_skipped_by(self, place);
-    const bool is_over = !self->verifying.is_busy;
+    const bool is_over = !self->scans->verifying.is_busy;
     struct report unseen = { CAUSE_NONE, "" }, advice = unseen;
     char *findings = describe_findings(self, place);
 
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
     describe_plain_versions(self, place, &advice);
-    if (asked->is_bucket && !skipped && self->verifying.depth >= SCAN_KEYS) {
+    if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS) {
         if (self->conf->keys)
             skipped = "any versions that the bucket keeps; they may be unencrypted, or need a "
                       "retired key";
@@ -159,7 +165,7 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
 static void
 advance(struct journal *self)
 {
-    struct verifying *run = &self->verifying;
+    struct verifying *run = &self->scans->verifying;
 
     run->asked_ms = clock_ms();
     run->is_busy = false;
@@ -171,7 +177,7 @@ advance(struct journal *self)
             begin_scan(self, place);
         run->is_busy |= is_busy(self, place);
     }
-    if (!run->is_busy && self->has_new_findings && !run->has_saved) {
+    if (!run->is_busy && findings_are_unsaved(self) && !run->has_saved) {
         run->has_saved = true;
         journal_commit_soon(self);
     }
@@ -181,7 +187,7 @@ advance(struct journal *self)
 static enum outcome
 begin_run(struct journal *self, const struct message_verify *m, struct report *report)
 {
-    struct verifying *run = &self->verifying;
+    struct verifying *run = &self->scans->verifying;
 
     if (m->run != run->run && run->run != 0 && clock_ms() < run->asked_ms + CLAIM_MS)
         return report_set(report, RETRY, CAUSE_BUSY, "another client runs a scan");
@@ -202,7 +208,7 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
 static enum outcome
 begin_work(struct journal *self, const struct message_verify *m, struct report *report)
 {
-    struct verifying *run = &self->verifying;
+    struct verifying *run = &self->scans->verifying;
 
     if (m->work > VERIFY_END || m->run == 0)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -238,7 +244,7 @@ on_verify_places(void *arg, struct envelope *envelope)
 
     if (page.outcome == DONE)
         advance(self);
-    for (unsigned place = 0; place < self->verifying.places && page.outcome == DONE; place++)
+    for (unsigned place = 0; place < self->scans->verifying.places && page.outcome == DONE; place++)
         page.count += pack_place(self, place, &packed);
     page.cause = report.cause;
     page.reason = view_of(report.text);

@@ -8,14 +8,15 @@
  * repeat with backoff while some file cannot be read.
  */
 
-#include "actors/journal/journal_internal.h"
-
-#include "base/bytes.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/mtime.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -27,6 +28,18 @@ enum {
     PROGRESS_MS = 10000,
 };
 
+/* A pass over the rows that lack a hash or are doubted. */
+struct settling {
+    char after[PATH_BYTES_MAX + 1]; /* the last path that the pass has asked for */
+    bool is_asked;
+    uint64_t asked_seq; /* the primary had all changes up to this seq at the INSPECT */
+    uint64_t begun_position,
+        tried_position; /* the last row before this pass; before the last pass */
+    uint64_t refusals;  /* the ticket: a refusal outdates the answer */
+    uint64_t due_ms, backoff_ms;
+    uint64_t hashed, told_ms; /* for the log */
+};
+
 struct batch {
     struct settling *settling;
     struct bytes rows;
@@ -34,10 +47,44 @@ struct batch {
 };
 
 void
+settle_open(struct journal *self)
+{
+    self->settling = memory_new(sizeof *self->settling);
+}
+
+void
+settle_close(struct journal *self)
+{
+    free(self->settling);
+}
+
+void
 settle_soon(struct journal *self)
 {
-    self->settling.due_ms = self->settling.backoff_ms = 0;
+    self->settling->due_ms = self->settling->backoff_ms = 0;
 }
+
+void
+settle_note_refusal(struct journal *self)
+{
+    self->settling->refusals++;
+}
+
+/* settle.c is about to hash the file. After one attempt, the backup fails and tells the reason. */
+bool
+settle_awaits_hash(const struct journal *self, const struct catalog_row *row)
+{
+    return row_is_file(row) && content_hash_view(row->hash).length == 0 &&
+        row->position > self->settling->tried_position;
+}
+
+uint64_t
+settle_backoff_ms(const struct journal *self)
+{
+    return self->settling->backoff_ms;
+}
+
+/* ---- a pass ---------------------------------------------------------------------------------- */
 
 static void
 add_row(void *context, const struct catalog_row *row)
@@ -74,12 +121,11 @@ end_pass(struct settling *self)
 uint64_t
 settle_work(struct journal *self)
 {
-    struct settling *settling = &self->settling;
+    struct settling *settling = self->settling;
     struct batch batch = { .settling = settling };
     struct body body;
 
-    if (settling->is_asked || self->awaits_commit || self->redo || self->is_broken ||
-        self->is_finishing)
+    if (settling->is_asked || self->awaits_commit || !journal_is_serving(self))
         return UINT64_MAX;
     if (clock_ms() < settling->due_ms)
         return settling->due_ms;
@@ -130,13 +176,13 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
     if (row->is_doubted &&
         (is_other || row->mode != found->mode ||
             (found->kind == PUT && !mtime_is_near(version.mtime_ns, row->mtime_ns)))) {
-        row->seq = self->settling.asked_seq;
+        row->seq = self->settling->asked_seq;
         row->position = 0;
         row->changed_ns = clock_wall_ns();
         row->kind = (enum change_kind) found->kind;
     }
     if (!row->is_doubted)
-        count_hashed(&self->settling);
+        count_hashed(self->settling);
     row->is_doubted = false;
     row->mode = (uint32_t) found->mode;
     row->size = version.size;
@@ -148,15 +194,12 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
 }
 
 void
-on_inspected(void *arg, struct envelope *envelope)
+settle_take_answer(struct journal *self, const struct message_inspected *m, struct view rows)
 {
-    struct journal *self = arg;
-    const bool has_new_doubts =
-        envelope_message(envelope)->inspected.ticket != self->settling.refusals;
-    struct view rows = body_view(envelope_body(envelope));
+    const bool has_new_doubts = m->ticket != self->settling->refusals;
     struct message message;
 
-    self->settling.is_asked = false;
+    self->settling->is_asked = false;
     while (!self->is_finishing && message_next(&rows, &message)) {
         char *path = view_dup(message.row.path);
         struct catalog_row row;
@@ -165,13 +208,9 @@ on_inspected(void *arg, struct envelope *envelope)
         if (row.kind == MKDIR && message.row.kind == REMOVE &&
             catalog_has_certain_below(self->catalog, path)) /* such as a released file */
             message.row = (struct message_row){ .kind = MKDIR, .mode = row.mode };
-        if (row.seq <= self->settling.asked_seq && !journal_is_changing(self, path) &&
+        if (row.seq <= self->settling->asked_seq && !journal_is_changing(self, path) &&
             (row.is_doubted ? !has_new_doubts : row.kind != REMOVE))
             settle_row(self, &row, &message.row);
         free(path);
     }
-    for (unsigned b = 0; b < self->backup_count; b++)
-        waits_review(self, b);
-    if (self->offload.are_used)
-        offload_soon(self);
 }

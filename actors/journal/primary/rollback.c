@@ -13,14 +13,12 @@
  * The primary's file is separate from the marker, because a power cut may leave the file empty.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/primary/primary_internal.h"
 
 #include "backends/place/place.h"
-#include "base/log.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 static enum outcome
@@ -30,14 +28,14 @@ write_seq(struct journal *self, struct step *step)
         (struct change){ .kind = PUT, .path = PLACE_SEQ, .size = strlen(step->text), .mode = 0600 },
         step->text);
 
-    self->rollback.is_written = outcome == DONE;
+    self->primary->rollback.is_written = outcome == DONE;
     return outcome;
 }
 
 void
 rollback_note_primary(struct journal *self)
 {
-    struct rollback *rollback = &self->rollback;
+    struct rollback *rollback = &self->primary->rollback;
 
     if (!rollback->is_on || (rollback->is_written && rollback->seq == self->durable_seq))
         return;
@@ -52,7 +50,7 @@ rollback_note_primary(struct journal *self)
 enum outcome
 rollback_commit(struct journal *self, struct report *report)
 {
-    if (!self->rollback.is_written || !(self->primary.kind->traits & HAS_NO_NETWORK))
+    if (!self->primary->rollback.is_written || !(self->primary_kind->traits & HAS_NO_NETWORK))
         return DONE;
-    return catalog_set_number(self->catalog, PRIMARY_SEQ, self->rollback.seq, report);
+    return catalog_set_number(self->catalog, PRIMARY_SEQ, self->primary->rollback.seq, report);
 }

@@ -1,25 +1,14 @@
-/*
- * leader - keeps the promise that every member has every acknowledged change.
- *
- *     ABSENT ──FOLLOW──▶ ASKING ──is no member──▶ CATCHING_UP ──has the last row──▶ IN_STEP
- *        ▲                                                                             │
- *        └──────────────────────────── the session ends ───────────────────────────────┘
- *
- * A standby that catches up takes rows in any order, and may have half of a move. So the standby
- * leaves the members first. A standby in step gets each change whole, and the change waits for the
- * standby. Only then does the standby enter the members.
- *
- * The router keeps the lock of a path during that wait. So the content stays until the standbys have
- * fetched the content, and a large file delays no other path.
- *
- * An absent member stops all changes. That member leaves as soon as another standby is in step, and
- * not earlier: if the leader is the node in trouble, the member must be able to take over.
- */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/leader.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory.h"
 
+#include <openssl/rand.h>
+#include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 enum {
@@ -59,6 +48,16 @@ struct leader {
     struct held *held;
 };
 
+uint64_t
+node_draw_token(void)
+{
+    uint64_t token;
+
+    if (RAND_bytes((unsigned char *) &token, sizeof token) != 1)
+        memory_exhausted();
+    return token >> 1 | 1;
+}
+
 struct leader *
 leader_new(void)
 {
@@ -87,8 +86,8 @@ leader_free(struct leader **self)
 /* ---- standbys ------------------------------------------------------------------------------ */
 
 /* The standbys are the last backups. */
-static unsigned
-first_standby(const struct journal *self)
+unsigned
+leader_first_standby(const struct journal *self)
 {
     return self->backup_count + 1 - self->conf->cluster.node_count;
 }
@@ -96,7 +95,7 @@ first_standby(const struct journal *self)
 static unsigned
 node_of(const struct journal *self, unsigned b)
 {
-    const unsigned index = b - first_standby(self);
+    const unsigned index = b - leader_first_standby(self);
 
     return index + (index >= self->conf->cluster.own);
 }
@@ -104,9 +103,9 @@ node_of(const struct journal *self, unsigned b)
 static struct peer *
 peer_of(const struct journal *self, unsigned b)
 {
-    struct peer *peer = &self->node.leader->peers[node_of(self, b)];
+    struct peer *peer = &self->leader->peers[node_of(self, b)];
 
-    if (peer->session != self->feeds[b].session.number)
+    if (peer->session != self->feeds->at[b].session.number)
         peer->state = ABSENT;
     return peer;
 }
@@ -114,7 +113,7 @@ peer_of(const struct journal *self, unsigned b)
 static bool
 may_be_member(const struct journal *self, unsigned b)
 {
-    const struct leader *leader = self->node.leader;
+    const struct leader *leader = self->leader;
 
     return !leader->has_members || leader->members[node_of(self, b)] ||
         leader->wanted[node_of(self, b)];
@@ -130,14 +129,14 @@ bool
 leader_lacks(const struct journal *self, unsigned b)
 {
     return self->conf->backups[b].is_standby &&
-        !(leader_awaits(self, b) && self->node.leader->members[node_of(self, b)] != 0);
+        !(leader_awaits(self, b) && self->leader->members[node_of(self, b)] != 0);
 }
 
 void
 leader_hear_follow(struct journal *self, unsigned b, const struct message_follow *m)
 {
     struct peer *peer = peer_of(self, b);
-    struct standing *standing = &self->feeds[b].standing;
+    struct standing *standing = &self->feeds->at[b].standing;
     const bool is_valid = m->series == catalog_number(self->catalog, LINEAGE) &&
         m->cursor >= catalog_forgotten(self->catalog);
 
@@ -146,22 +145,29 @@ leader_hear_follow(struct journal *self, unsigned b, const struct message_follow
     *standing = (struct standing){ .series = standing->series,
         .listed = standing->series,
         .cursor = peer->base };
-    self->feeds[b].session =
+    self->feeds->at[b].session =
         (struct feed_session){ .number = m->session, .offered = peer->base, .has_batch = true };
 }
 
-static void
-admit(struct journal *self, unsigned b, struct peer *peer)
+bool
+leader_admit(struct journal *self, unsigned b, struct message_feed *feed)
 {
+    struct peer *peer = peer_of(self, b);
+
+    if (peer->state != ASKING || may_be_member(self, b))
+        return false;
     peer->state = CATCHING_UP;
-    feed_post(self, b,
-        (struct message){ .tag = FEED,
-            .feed = { .session = peer->session,
-                .series = peer->token,
-                .since = catalog_head(self->catalog),
-                .cursor = peer->base } },
-        NULL);
-    node_share(self, b);
+    *feed = (struct message_feed){ .session = peer->session,
+        .series = peer->token,
+        .since = catalog_head(self->catalog),
+        .cursor = peer->base };
+    return true;
+}
+
+bool
+leader_has_admitted(const struct journal *self, unsigned b)
+{
+    return peer_of(self, b)->state >= CATCHING_UP;
 }
 
 /* Under load, a standby would never see the last row. */
@@ -193,13 +199,15 @@ leader_hear_progress(struct journal *self, unsigned b, const struct message_prog
         consider_pause(self, peer, m->cursor);
 }
 
-/* A new ASSIGN ends the session. */
-static void
-drop_silent(struct journal *self)
+uint64_t
+leader_find_silent(struct journal *self)
 {
-    struct leader *leader = self->node.leader;
+    struct leader *leader = self->leader;
+    uint64_t silent = 0;
 
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+    if (leader->heard_ms == 0) /* the first call */
+        leader->heard_ms = leader->writable_ms = clock_ms();
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         const uint64_t heard_ms = peer_of(self, b)->heard_ms;
 
         if (!leader_awaits(self, b))
@@ -207,8 +215,9 @@ drop_silent(struct journal *self)
         leader->heard_ms = heard_ms > leader->heard_ms ? heard_ms : leader->heard_ms;
         if (leader->heard_ms >= heard_ms + SILENT_MS ||
             leader->writable_ms >= heard_ms + LAST_SILENT_MS)
-            feed_assign(self, b);
+            silent |= UINT64_C(1) << b;
     }
+    return silent;
 }
 
 bool
@@ -217,22 +226,12 @@ leader_is_cut_off(const struct leader *self)
     return clock_ms() >= self->heard_ms + SILENT_MS;
 }
 
-void
-leader_share(struct journal *self)
-{
-    if (self->node.leader->has_stable)
-        catalog_note_number(self->catalog, NODE_BASE, self->node.leader->stable);
-    for (unsigned b = first_standby(self); b < self->backup_count; b++)
-        if (peer_of(self, b)->state >= CATCHING_UP)
-            node_share(self, b);
-}
-
 /* ---- the members --------------------------------------------------------------------------- */
 
 void
 leader_take_members(struct journal *self, const uint64_t tokens[NODES_MAX])
 {
-    struct leader *leader = self->node.leader;
+    struct leader *leader = self->leader;
 
     if (!leader->has_members)
         memcpy(leader->wanted, tokens, sizeof leader->wanted);
@@ -251,17 +250,17 @@ leader_wanted_members(const struct leader *self)
 }
 
 /* etcd must confirm each wish before the next wish. */
-static void
-choose_members(struct journal *self)
+bool
+leader_choose_members(struct journal *self)
 {
-    struct leader *leader = self->node.leader;
-    bool has_standby = false;
+    struct leader *leader = self->leader;
+    bool has_standby = false, has_changed = false;
 
     if (!leader->has_members || memcmp(leader->members, leader->wanted, sizeof leader->wanted) != 0)
-        return;
-    for (unsigned b = first_standby(self); b < self->backup_count; b++)
+        return false;
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
         has_standby |= leader_awaits(self, b);
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         const struct peer *peer = peer_of(self, b);
         uint64_t *token = &leader->wanted[node_of(self, b)];
 
@@ -272,9 +271,9 @@ choose_members(struct journal *self)
             *token = 0;
             leader->released_ms = clock_ms();
         }
-        if (*token != leader->members[node_of(self, b)])
-            self->node.beat_ms = 0;
+        has_changed |= *token != leader->members[node_of(self, b)];
     }
+    return has_changed;
 }
 
 /* ---- changes ------------------------------------------------------------------------------- */
@@ -284,7 +283,7 @@ is_writable(const struct journal *self)
 {
     bool has_member = false;
 
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         if (may_be_member(self, b) && !leader_awaits(self, b))
             return false;
         has_member |= !leader_lacks(self, b);
@@ -301,7 +300,7 @@ leader_is_alone(const struct leader *self)
 bool
 leader_defers(const struct journal *self)
 {
-    return self->node.leader && (!self->node.leader->is_writable || self->node.leader->is_paused);
+    return self->leader && (!self->leader->is_writable || self->leader->is_paused);
 }
 
 /* A standby that has come into step after the change has the change, and no open offer. */
@@ -309,14 +308,13 @@ enum outcome
 leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, struct report *report)
 {
     if (!is_writable(self))
-        return report_set(report, leader_is_alone(self->node.leader) ? REFUSED : RETRY,
-            CAUSE_QUORUM,
+        return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
             "no second node has confirmed the change, so a takeover may undo the change. See knarr "
             "cluster");
-    if (with_all_earlier && self->node.leader->stable < position)
+    if (with_all_earlier && self->leader->stable < position)
         return RETRY;
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
-        const struct offer *offer = feed_offer_at(&self->feeds[b], position);
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
+        const struct offer *offer = feed_offer_at(&self->feeds->at[b], position);
 
         if (leader_awaits(self, b) && offer && !offer->is_applied)
             return RETRY;
@@ -324,26 +322,18 @@ leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, str
     return DONE;
 }
 
-static void
-steer_changes(struct journal *self)
+void
+leader_review_writable(struct journal *self)
 {
-    struct leader *leader = self->node.leader;
-    const bool has_deferred = leader_defers(self);
+    struct leader *leader = self->leader;
 
     leader->is_writable = is_writable(self);
     leader->is_paused = false;
-    for (unsigned b = first_standby(self); b < self->backup_count; b++)
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
         leader->is_paused |=
             peer_of(self, b)->state == CATCHING_UP && clock_ms() < peer_of(self, b)->paused_ms;
     if (leader->is_writable)
         leader->writable_ms = clock_ms();
-    if (leader_is_alone(leader))
-        changes_refuse_deferred(self,
-            &(struct report){ CAUSE_QUORUM,
-                "a change needs two complete nodes, and only the leader is complete now. Nothing "
-                "was changed. See knarr cluster" });
-    else if (has_deferred && !leader_defers(self))
-        changes_resume(self);
 }
 
 /* ---- backups ------------------------------------------------------------------------------- */
@@ -351,7 +341,7 @@ steer_changes(struct journal *self)
 uint64_t
 leader_stable(const struct journal *self)
 {
-    return self->node.leader ? self->node.leader->stable : 0;
+    return self->leader ? self->leader->stable : 0;
 }
 
 /* An ASSIGN waits, too: the next leader must know the life in the backup's marker. */
@@ -362,51 +352,55 @@ leader_holds_back(struct journal *self, unsigned b, const struct message *messag
     char name[MAILBOX_NAME_BYTES];
     struct held *held;
 
-    if (!self->node.leader || self->conf->backups[b].is_standby)
+    if (!self->leader || self->conf->backups[b].is_standby)
         return false;
     held = memory_new(sizeof *held);
     held->position = catalog_head(self->catalog);
     held->envelope = envelope_make(message, take);
     strcpy(held->mailbox, backup_mailbox(&self->conf->backups[b], name));
-    DL_APPEND(self->node.leader->held, held);
-    if (self->node.leader->has_stable && held->position <= self->node.leader->stable)
+    DL_APPEND(self->leader->held, held);
+    if (self->leader->has_stable && held->position <= self->leader->stable)
         host_wake_at(self->host, 0);
     return true;
 }
 
-static void
-advance_stable(struct journal *self)
+void
+leader_advance_stable(struct journal *self)
 {
     uint64_t stable = catalog_head(self->catalog);
 
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         if (!leader_awaits(self, b) && may_be_member(self, b))
             return;
-        if (leader_awaits(self, b) && self->feeds[b].standing.complete < stable)
-            stable = self->feeds[b].standing.complete;
+        if (leader_awaits(self, b) && self->feeds->at[b].standing.complete < stable)
+            stable = self->feeds->at[b].standing.complete;
     }
-    self->node.leader->stable = stable;
-    self->node.leader->has_stable = true;
+    self->leader->stable = stable;
+    self->leader->has_stable = true;
 }
 
 void
-leader_work(struct journal *self, bool is_beat)
+leader_announce_stable(struct journal *self)
 {
-    struct leader *leader = self->node.leader;
+    struct leader *leader = self->leader;
 
-    if (leader->heard_ms == 0)
-        leader->heard_ms = leader->writable_ms = clock_ms();
-    drop_silent(self);
-    choose_members(self);
-    advance_stable(self);
-    for (unsigned b = first_standby(self); b < self->backup_count; b++) {
-        if (peer_of(self, b)->state == ASKING && !may_be_member(self, b))
-            admit(self, b, peer_of(self, b));
-        self->feeds[b].session.has_batch |= is_beat && leader->told_stable != leader->stable;
-    }
-    if (is_beat)
-        leader->told_stable = leader->stable;
-    steer_changes(self);
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
+        self->feeds->at[b].session.has_batch |= leader->told_stable != leader->stable;
+    leader->told_stable = leader->stable;
+}
+
+void
+leader_save_stable(struct journal *self)
+{
+    if (self->leader->has_stable)
+        catalog_note_number(self->catalog, NODE_BASE, self->leader->stable);
+}
+
+void
+leader_send_stable(struct journal *self)
+{
+    struct leader *leader = self->leader;
+
     for (; leader->has_stable && leader->held && leader->held->position <= leader->stable;
          drop_held(leader))
         host_post(self->host, leader->held->mailbox, envelope_message(leader->held->envelope),

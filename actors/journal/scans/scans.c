@@ -11,8 +11,13 @@
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Downloads
  * cost money, so the scheduled scan of a bucket reads only the headers.
  */
+#include "actors/journal/scans/scans_internal.h"
+
 #include "actors/encryption/file_header.h"
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/state.h"
+#include "actors/journal/rows/findings.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -21,6 +26,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 enum {
@@ -30,20 +37,37 @@ enum {
     FORSAKEN_MS = 60000, /* then the client of an asked scan is gone */
 };
 
-struct scanning *
-scanning_of(struct journal *self, unsigned place)
+void
+scans_open(struct journal *self)
 {
-    return place > 0 ? &self->feeds[place - 1].scanning : &self->scanning;
+    self->scans = memory_new(sizeof *self->scans);
 }
 
-const char *
-scan_skipped_by(const struct journal *self, unsigned place)
+void
+scans_close(struct journal *self)
 {
-    if (place > 0 ? self->backups[place - 1].is_fresh
-                  : !(self->primary.kind->traits & IS_PERSISTENT))
-        return "a backup in memory";
-    return place == 0 || self->backups[place - 1].receives ? NULL
-                                                           : "a backup that receives no writes";
+    free(self->scans);
+}
+
+void
+scans_number_from(struct journal *self, uint64_t number)
+{
+    self->scans->count = number;
+}
+
+void
+scans_renumber(struct journal *self, const unsigned old_index[])
+{
+    struct scanning *old = memory_copy(self->scans->places, sizeof self->scans->places);
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct scanning *scan = scanning_of(self, 1 + b);
+
+        *scan = old_index[b] < BACKUPS_MAX ? old[1 + old_index[b]]
+                                           : (struct scanning){ .running = NO_SCAN };
+        findings_set_ticket(self, 1 + b, scan->order.ticket);
+    }
+    free(old);
 }
 
 /* ---- the schedule -------------------------------------------------------------------------- */
@@ -117,7 +141,7 @@ static bool
 awaits_first_scan(const struct journal *self, unsigned place)
 {
     return place > 0 && feed_is_filling(self, place - 1) &&
-        self->feeds[place - 1].standing.cursor >= self->feeds[place - 1].standing.since;
+        feed_of(self, place - 1)->standing.cursor >= feed_of(self, place - 1)->standing.since;
 }
 
 static void
@@ -129,12 +153,13 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
     scan->running = purpose;
     scan->ends_fill = awaits_first_scan(self, place);
     scan->order =
-        (struct message_scan){ .session = place > 0 ? self->feeds[place - 1].session.number : 0,
-            .ticket = (self->epoch << 32) + ++self->scans,
+        (struct message_scan){ .session = place > 0 ? feed_of(self, place - 1)->session.number : 0,
+            .ticket = (self->epoch << 32) + ++self->scans->count,
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
             .throttled = purpose == SCHEDULED_SCAN,
             .rewrites = purpose == TAKEOVER_SCAN };
+    findings_set_ticket(self, place, scan->order.ticket);
     strcpy(scan->after, after);
     send_order(self, place);
 }
@@ -165,7 +190,7 @@ follow_schedule(struct journal *self, unsigned place)
 {
     const uint64_t interval_s = self->conf->settings.scan_interval_s;
     const bool is_bucket =
-        place > 0 ? self->backups[place - 1].args.bucket : self->primary.args.bucket;
+        place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
     struct scanning *scan = scanning_of(self, place);
     struct catalog_scan saved;
     uint64_t age_s;
@@ -204,7 +229,7 @@ follow_takeover(struct journal *self, unsigned place)
         scan->takeover_ms = clock_ms() + delay_ms;
     if (clock_ms() < scan->takeover_ms)
         return scan->takeover_ms;
-    if (!self->feeds[place - 1].session.is_open ||
+    if (!feed_of(self, place - 1)->session.is_open ||
         (scan->running && scan->running != SCHEDULED_SCAN))
         return UINT64_MAX;
     begin(self, place, TAKEOVER_SCAN, SCAN_ENTRIES, "");
@@ -216,7 +241,7 @@ follow_takeover(struct journal *self, unsigned place)
 static uint64_t
 scan_work(struct journal *self, unsigned place)
 {
-    const struct feed *feed = place > 0 ? &self->feeds[place - 1] : NULL;
+    const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
     struct scanning *scan = scanning_of(self, place);
 
     if (scan->running && feed && feed->session.number != scan->order.session) {
@@ -224,7 +249,8 @@ scan_work(struct journal *self, unsigned place)
         scan->due_ms = 0;
     } else if (scan->running == ASKED_SCAN && clock_ms() > scan->heard_ms + SILENT_MS) {
         scan_give_up(self, place, "the location does not answer");
-    } else if (scan->running == ASKED_SCAN && clock_ms() > self->verifying.asked_ms + FORSAKEN_MS) {
+    } else if (scan->running == ASKED_SCAN &&
+        clock_ms() > self->scans->verifying.asked_ms + FORSAKEN_MS) {
         scan_give_up(self, place, "the client has stopped asking");
     }
     if (scan->running || scan_skipped_by(self, place) || (feed && !feed->session.is_open))
@@ -243,7 +269,7 @@ scans_work(struct journal *self)
 {
     uint64_t first_ms = UINT64_MAX;
 
-    if (self->redo || self->is_broken || self->is_finishing)
+    if (!journal_is_serving(self))
         return UINT64_MAX;
     for (unsigned place = 0; place <= self->backup_count; place++) {
         const uint64_t due_ms = scan_work(self, place);
@@ -388,8 +414,8 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         LOG(INFO, "takeover_scan_done", "place=%s files=%" PRIu64, place_name(self, place),
             m->files);
     }
-    if ((scan->running == SCHEDULED_SCAN || scan->running == TAKEOVER_SCAN) && !scan->wanted)
-        scan->wanted = OWN_REMEDIES;
+    if (scan->running == SCHEDULED_SCAN || scan->running == TAKEOVER_SCAN)
+        remedies_request(self, place);
     scan->asked.is_open &= scan->running != ASKED_SCAN;
     scan->running = NO_SCAN;
 }
@@ -428,20 +454,16 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
 
 /* The hub lets no worker speak for the primary. */
 void
-on_scanned(void *arg, struct envelope *envelope)
+scans_take_report(struct journal *self, const struct message_scanned *m, struct view seen)
 {
-    const struct message_scanned *m = &envelope_message(envelope)->scanned;
-    struct journal *self = arg;
     unsigned place = 0;
 
-    if (self->node.standby) /* the leader has ordered the scan */
-        standby_post(self, *envelope_message(envelope), envelope_body(envelope));
     if (m->session > 0 &&
         (!feed_find(self, m->backup, m->session, &place) ||
-            m->session != self->feeds[place].session.number))
+            m->session != feed_of(self, place)->session.number))
         return;
     place += m->session > 0;
     if (scanning_of(self, place)->running && scanning_of(self, place)->order.ticket == m->ticket &&
         !self->is_finishing)
-        take_report(self, place, m, body_view(envelope_body(envelope)));
+        take_report(self, place, m, seen);
 }

@@ -15,12 +15,21 @@
  * order. So recovery sees from that row whether the last checkpoint has caught a change.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/rows/rows.h"
 
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 
 #include <stdio.h>
 #include <string.h>
+
+void
+scan_open(struct journal *self)
+{
+    self->lost_position = catalog_number(self->catalog, LOST);
+    catalog_hide_lost(self->catalog, self->lost_position);
+}
 
 struct fingerprint
 row_fingerprint(const struct catalog_row *row)
@@ -40,6 +49,14 @@ rows_wanted(struct journal *self, const char *path)
     if (!journal_is_changing(self, path))
         catalog_row_get(self->catalog, path, &row);
     return row_fingerprint(&row);
+}
+
+/* False: a client has changed the path since, so the primary's file could not fit the row. */
+bool
+rows_is_current(struct journal *self, const char *path, uint64_t position, struct catalog_row *row)
+{
+    catalog_row_get(self->catalog, path, row);
+    return row->position == position && !row->is_doubted && !journal_is_changing(self, path);
 }
 
 bool
@@ -208,7 +225,7 @@ rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t
 
     if (catalog_row_get(self->catalog, path, &row) && row.seq == seq) {
         row.mtime_ns = mtime_ns;
-        row.position = self->migration.is_on && self->migration.request == 0 ? 0 : row.position;
+        row.position = self->migration_phase == MIGRATION_RUNS ? 0 : row.position;
         catalog_row_put(self->catalog, &row);
     }
     journal_touch(self);
@@ -243,7 +260,7 @@ rows_doubt(struct journal *self, const struct op *op)
 
     if (op->kind == RELEASE)
         return;
-    self->settling.refusals++;
+    settle_note_refusal(self);
     for (const char *const *path = paths; *path; path++)
         if (!is_atomic || !catalog_row_get(self->catalog, *path, &row))
             rows_doubt_path(self, *path);

@@ -1,15 +1,24 @@
-/* findings - the life of a finding. */
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/rows/findings.h"
+
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 
-#include <inttypes.h>
+#include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { PAGE_BYTES = 256 << 10, LOGGED_MAX = 100 /* findings of one kind in one place */ };
+
+struct findings {
+    uint64_t tickets[1 + BACKUPS_MAX]; /* of the newest scan of each place */
+    bool has_unsaved;                  /* changes since the last checkpoint */
+    char *remedies[REMEDIES_MAX];      /* paths on the primary with a remedy in progress */
+    size_t remedy_count;
+};
 
 static const struct {
     const char *word;
@@ -19,31 +28,24 @@ static const struct {
 #include "actors/catalog/findings.def"
 };
 
+void
+findings_open(struct journal *self)
+{
+    self->findings = memory_new(sizeof *self->findings);
+}
+
+void
+findings_close(struct journal *self)
+{
+    for (size_t i = 0; i < self->findings->remedy_count; i++)
+        free(self->findings->remedies[i]);
+    free(self->findings);
+}
+
 static bool
 is_fault(enum finding_kind kind)
 {
     return health_kinds[kinds[kind].code].is_problem;
-}
-
-uint32_t
-place_id(const struct journal *self, unsigned place)
-{
-    return place > 0 ? self->ids[place - 1] : 0;
-}
-
-const char *
-place_name(const struct journal *self, unsigned place)
-{
-    return place > 0 ? self->backups[place - 1].name : "primary";
-}
-
-bool
-place_find(const struct journal *self, struct view name, unsigned *place)
-{
-    for (*place = 0; *place <= self->backup_count; ++*place)
-        if (view_is(name, place_name(self, *place)))
-            return true;
-    return false;
 }
 
 bool
@@ -54,11 +56,29 @@ finding_is_wrong_copy(enum finding_kind kind)
 
 /* ---- a finding comes and goes -------------------------------------------------------------- */
 
-static void
-note_news(struct journal *self)
+void
+findings_mark_unsaved(struct journal *self)
 {
-    self->has_new_findings = true;
+    self->findings->has_unsaved = true;
     journal_touch(self);
+}
+
+bool
+findings_are_unsaved(const struct journal *self)
+{
+    return self->findings->has_unsaved;
+}
+
+void
+findings_committed(struct journal *self)
+{
+    self->findings->has_unsaved = false;
+}
+
+void
+findings_set_ticket(struct journal *self, unsigned place, uint64_t ticket)
+{
+    self->findings->tickets[place] = ticket;
 }
 
 /* A look that did not reach the content must not hide known damage. */
@@ -78,10 +98,10 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
         LOG(WARN, "finding", "place=%s kind=%s path=%s", place_name(self, place), kinds[kind].word,
             log_quote(path));
     if (finding.kind != kind)
-        note_news(self);
+        findings_mark_unsaved(self);
     finding.kind = kind;
     finding.size = size;
-    finding.scan = scanning_of(self, place)->order.ticket;
+    finding.scan = self->findings->tickets[place];
     catalog_finding_put(self->catalog, id, &finding);
 }
 
@@ -95,7 +115,7 @@ finding_clear(struct journal *self, unsigned place, const char *path)
     for (unsigned b = 0; place == 0 && b < self->backup_count; b++)
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
             catalog_finding_delete(self->catalog, self->ids[b], path);
-    note_news(self);
+    findings_mark_unsaved(self);
 }
 
 struct owner {
@@ -126,25 +146,13 @@ finding_owner(struct journal *self, unsigned place, const char *path,
     return strcmp(found, path) != 0;
 }
 
-void
-finding_note_copy(struct journal *self, unsigned b, const char *path, enum finding_kind kind)
-{
-    char owner[PATH_BYTES_MAX + 1];
-    struct catalog_row row;
-
-    if (!scan_skipped_by(self, 1 + b) && finding_owner(self, 1 + b, path, owner) &&
-        catalog_row_get(self->catalog, owner, &row) && !journal_is_changing(self, path) &&
-        !feed_is_pending(self, b, path))
-        finding_note(self, 1 + b, path, kind, row.size);
-}
-
 static void
 move_finding(struct journal *self, const struct op *op, const struct catalog_finding *finding)
 {
     struct catalog_finding moved = *finding;
 
     finding_clear(self, 0, finding->path);
-    moved.scan = self->scanning.order.ticket;
+    moved.scan = self->findings->tickets[0];
     if (op->to &&
         snprintf(moved.path, sizeof moved.path, "%s%s", op->to, finding->path + strlen(op->path)) <=
             PATH_BYTES_MAX)
@@ -170,6 +178,40 @@ findings_follow(struct journal *self, const struct op *op)
         move_finding(self, op, &finding);
 }
 
+/* ---- remedies in progress -------------------------------------------------------------------- */
+
+bool
+findings_begin_remedy(struct journal *journal, const char *path)
+{
+    struct findings *self = journal->findings;
+
+    assert(self->remedy_count < REMEDIES_MAX);
+    for (size_t i = 0; i < self->remedy_count; i++)
+        if (strcmp(self->remedies[i], path) == 0)
+            return false;
+    self->remedies[self->remedy_count++] = view_dup(view_of(path));
+    return true;
+}
+
+void
+findings_end_remedy(struct journal *journal, const char *path)
+{
+    struct findings *self = journal->findings;
+
+    for (size_t i = 0; i < self->remedy_count; i++)
+        if (strcmp(self->remedies[i], path) == 0) {
+            free(self->remedies[i]);
+            self->remedies[i] = self->remedies[--self->remedy_count];
+            return;
+        }
+}
+
+size_t
+findings_count_remedies(const struct journal *self)
+{
+    return self->findings->remedy_count;
+}
+
 /* ---- for clients --------------------------------------------------------------------------- */
 
 bool
@@ -193,10 +235,9 @@ findings_count_faults(struct journal *self, unsigned place)
 }
 
 struct place_facts
-findings_facts(struct journal *self, unsigned place)
+findings_facts(struct journal *self, unsigned place, bool is_scan_overdue)
 {
-    struct place_facts facts = { place_name(self, place),
-        .is_scan_overdue = scan_is_overdue(self, place) };
+    struct place_facts facts = { place_name(self, place), .is_scan_overdue = is_scan_overdue };
 
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
         facts.findings[kinds[kind].code] =

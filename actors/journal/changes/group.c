@@ -6,32 +6,17 @@
  * already happened. So that record is appended again, and its client keeps waiting.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/changes/changes_internal.h"
 
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
-#include "base/memory.h"
 
-#include <string.h>
 #include <utlist.h>
 
 enum {
     FULL_DELAY_MS = 1000, /* before the next attempt on a full disk */
 };
-
-void
-journal_append_abort(struct journal *self, const struct op *op)
-{
-    char header[RECORD_HEADER_ROOM];
-    const size_t length = message_pack(&(struct message){ .tag = ABORT, .abort = { op->seq } },
-        header, sizeof header);
-    struct report report;
-
-    if (wal_append(self->wal, RECORD_ABORT, self->next_seq - 1, (struct view){ header, length },
-            view_of(""), &report) != DONE)
-        journal_break(self, &report);
-}
 
 /* ---- no space --------------------------------------------------------------------- */
 
@@ -46,11 +31,11 @@ refuse_group(struct journal *self, const struct report *report)
 {
     struct op *op, *next;
 
-    DL_FOREACH_SAFE(self->group, op, next)
+    DL_FOREACH_SAFE(self->changes->group, op, next)
     {
-        DL_DELETE(self->group, op);
+        DL_DELETE(self->changes->group, op);
         HASH_DEL(self->ops, op);
-        journal_answer(self, op->request, RETRY, report);
+        change_answer(self, op, RETRY, report);
         op_free(&op);
     }
 }
@@ -62,18 +47,18 @@ group_failed(struct journal *self, const struct report *report)
 
     refuse_group(self, report);
     if (journal_is_full(self, report)) {
-        if (self->full_until_ms == 0)
+        if (self->changes->full_until_ms == 0)
             LOG(WARN, "journal_full", "reason=%s", log_quote(report->text));
-        for (op = self->aborted; op; op = op->next)
+        for (op = self->changes->aborted; op; op = op->next)
             journal_append_abort(self, op);
-        self->full_until_ms = clock_ms() + FULL_DELAY_MS;
+        self->changes->full_until_ms = clock_ms() + FULL_DELAY_MS;
         return;
     }
     journal_break(self, report);
-    DL_FOREACH_SAFE(self->aborted, op, next)
+    DL_FOREACH_SAFE(self->changes->aborted, op, next)
     {
-        DL_DELETE(self->aborted, op);
-        journal_answer(self, op->request, RETRY, report);
+        DL_DELETE(self->changes->aborted, op);
+        change_answer(self, op, RETRY, report);
         op_free(&op);
     }
 }
@@ -83,9 +68,9 @@ group_failed(struct journal *self, const struct report *report)
 uint64_t
 group_due_ms(const struct journal *self)
 {
-    if (self->is_broken || (!self->group && !self->aborted))
+    if (self->is_broken || (!self->changes->group && !self->changes->aborted))
         return UINT64_MAX;
-    return self->group ? 0 : self->full_until_ms;
+    return self->changes->group ? 0 : self->changes->full_until_ms;
 }
 
 void
@@ -102,19 +87,34 @@ group_commit(struct journal *self)
         group_failed(self, &report);
         return;
     }
-    durations_add(&self->sync_times, clock_ns() - began_ns);
+    durations_add(&self->changes->sync_times, clock_ns() - began_ns);
     fault_point("committed");
-    self->full_until_ms = 0;
-    DL_FOREACH_SAFE(self->aborted, op, next)
+    self->changes->full_until_ms = 0;
+    DL_FOREACH_SAFE(self->changes->aborted, op, next)
     {
-        DL_DELETE(self->aborted, op);
-        journal_answer(self, op->request, op->outcome, &op->report);
+        DL_DELETE(self->changes->aborted, op);
+        change_answer(self, op, op->outcome, &op->report);
         op_free(&op);
     }
-    DL_FOREACH_SAFE(self->group, op, next)
+    DL_FOREACH_SAFE(self->changes->group, op, next)
     {
-        DL_DELETE(self->group, op);
+        DL_DELETE(self->changes->group, op);
         self->durable_seq = op->seq;
         change_apply(self, op);
     }
+}
+
+/* Use up one seq. An ABORT makes the seq durable, and has no other effect. */
+enum outcome
+group_reserve_seq(struct journal *self, struct report *report)
+{
+    group_commit(self);
+    journal_append_abort(self, &(struct op){ .seq = self->next_seq++ });
+    if (wal_commit(self->wal, report) != DONE) {
+        if (!journal_is_full(self, report))
+            journal_break(self, report);
+        return RETRY;
+    }
+    self->durable_seq = self->next_seq - 1;
+    return DONE;
 }

@@ -1,0 +1,133 @@
+/*
+ * shared - the state that the next leader needs, apart from rows and files.
+ *
+ * The leader sends its table of backups and their numbers in a SHARED: at the start of a session, and
+ * with each checkpoint. The standby replaces its own copy.
+ */
+
+#include "actors/journal/cluster/node_internal.h"
+
+#include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/leader.h"
+#include "actors/journal/rows/rows.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The numbers whose names begin so describe the backups and the rows, not one node. */
+static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, "place/", "limit/", "accepted/",
+    "unplaced/", "restores", "lost", "forgotten", "arrange", "folder:", NULL };
+
+struct sharing_numbers {
+    struct catalog *catalog;
+    const char *const *beginning;
+    struct bytes *facts; /* NULL: clear the numbers */
+};
+
+static void
+visit_number(void *context, const char *rest)
+{
+    const struct sharing_numbers *self = context;
+    char *name = memory_print("%s%s", *self->beginning, rest);
+
+    if (self->facts)
+        message_append(
+            &(struct message){ .tag = SHARED_NUMBER,
+                .shared_number = { view_of(name), catalog_number(self->catalog, name) } },
+            self->facts);
+    else
+        catalog_note_number(self->catalog, name, 0);
+    free(name);
+}
+
+static void
+visit_numbers(struct catalog *catalog, struct bytes *facts)
+{
+    for (struct sharing_numbers self = { catalog, shared_names, facts }; *self.beginning;
+         self.beginning++)
+        catalog_numbers(catalog, *self.beginning, visit_number, &self);
+}
+
+static void
+pack_backup(void *facts, const struct catalog_backup *row)
+{
+    message_append(&(struct message){ .tag = SHARED_BACKUP,
+                       .shared_backup = { view_of(row->name), row->id, view_of(row->place_id),
+                           row->retired } },
+        facts);
+}
+
+static bool
+stop_before(void *position, const struct catalog_row *tombstone)
+{
+    if (tombstone->position <= *(uint64_t *) position)
+        *(uint64_t *) position = tombstone->position - 1;
+    return false;
+}
+
+/* A standby does not know the failed paths, which keep their tombstones. */
+void
+node_share(struct journal *self, unsigned b)
+{
+    struct message_shared m = { .session = feed_of(self, b)->session.number,
+        .counter = catalog_counter(self->catalog),
+        .key = self->conf->key_id,
+        .passed = catalog_forgotten(self->catalog),
+        .left = leader_awaits(self, b) || !feed_of(self, b)->session.is_open
+            ? 0
+            : feed_backlog(self, b)->rows };
+    struct bytes facts = { NULL, 0, 0 };
+    struct body body;
+
+    catalog_tombstones(self->catalog, "/", stop_before, &m.passed);
+    visit_numbers(self->catalog, &facts);
+    catalog_backups(self->catalog, pack_backup, &facts);
+    body_take(&body, &facts);
+    feed_post(self, b, (struct message){ .tag = SHARED, .shared = m }, &body);
+}
+
+static void
+take_shared_number(struct catalog *catalog, const struct message_shared_number *m)
+{
+    char *name = view_dup(m->name);
+
+    catalog_note_number(catalog, name, m->value);
+    free(name);
+}
+
+static void
+take_shared_backup(struct catalog *catalog, const struct message_shared_backup *m)
+{
+    struct catalog_backup row = { .id = (uint32_t) m->id, .retired = m->retired };
+
+    snprintf(row.name, sizeof row.name, "%.*s", VIEW(m->name));
+    snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
+    catalog_backup_put(catalog, &row);
+    catalog_failed_keep(catalog, row.id, 0); /* from a time as the leader */
+}
+
+void
+node_take_shared(struct journal *self, const struct message_shared *m, struct view facts)
+{
+    const uint64_t cluster = catalog_number(self->catalog, CLUSTER_ID);
+    struct message message;
+
+    self->node->left = m->left;
+    visit_numbers(self->catalog, NULL);
+    while (message_next(&facts, &message)) {
+        if (message.tag == SHARED_NUMBER)
+            take_shared_number(self->catalog, &message.shared_number);
+        else if (message.tag == SHARED_BACKUP)
+            take_shared_backup(self->catalog, &message.shared_backup);
+    }
+    if (catalog_number(self->catalog, CLUSTER_ID) != cluster)
+        catalog_note_number(self->catalog, NODE_VERSION, 0);
+    if (m->counter > catalog_counter(self->catalog))
+        catalog_set_counter(self->catalog, m->counter);
+    if (m->passed <= catalog_number(self->catalog, NODE_BASE))
+        catalog_forget_passed(self->catalog, m->passed);
+    scan_open(self);
+    journal_touch(self);
+}

@@ -1,0 +1,67 @@
+#include "actors/journal/core/numbers.h"
+
+#include <stdio.h>
+
+#define RESTORES "restores"
+
+enum { ACCEPTED_NAME_BYTES = 160 };
+
+/* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
+static void
+name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
+{
+    snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
+}
+
+void
+journal_note_restore(struct catalog *catalog)
+{
+    catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
+}
+
+void
+journal_note_judged(struct catalog *catalog, const char *place_id)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(place_id, name);
+    catalog_note_number(catalog, name, catalog_number(catalog, RESTORES));
+}
+
+enum outcome
+journal_note_accepted(struct catalog *catalog, const char *backup, struct report *report)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(backup, name);
+    return catalog_set_number(catalog, name, catalog_number(catalog, RESTORES), report);
+}
+
+bool
+journal_is_accepted(struct journal *self, const char *backup_or_place)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(backup_or_place, name);
+    return catalog_number(self->catalog, name) >= catalog_number(self->catalog, RESTORES);
+}
+
+uint64_t
+journal_passed_seq(struct catalog *catalog)
+{
+    return catalog_number(catalog, RESTORED);
+}
+
+enum outcome
+journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *report)
+{
+    return catalog_number(catalog, NEXT_SCAN) >= scan
+        ? DONE
+        : catalog_set_number(catalog, NEXT_SCAN, scan, report);
+}
+
+bool
+scan_is_incomplete(struct catalog *catalog)
+{
+    return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
+}

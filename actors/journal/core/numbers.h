@@ -1,0 +1,32 @@
+#ifndef ACTORS_JOURNAL_CORE_NUMBERS_H
+#define ACTORS_JOURNAL_CORE_NUMBERS_H
+
+/*
+ * numbers - named numbers in the catalog that several parts use.
+ *
+ * Through these numbers, a restore or a stop leaves work for the next start. journal.h declares the
+ * functions for other actors.
+ */
+
+#include "actors/journal/core/context.h"
+
+#define EPOCH "epoch"       /* as in struct journal */
+#define LINEAGE "lineage"   /* part of every series */
+#define NEXT_SCAN "scan"    /* the enum scan for the next start */
+#define RESTORED "restored" /* not 0 from a restore until the end of the next start */
+#define STOPPED "stopped"   /* the epoch of the last clean stop */
+#define LOST "lost"         /* the last position before the last scan that replaces rows */
+
+/* In a cluster; see cluster/node.h, and the message NODE. */
+#define CLUSTER_ID "cluster"
+#define NODE_BASE "node/base"
+#define NODE_TOKEN "node/token"
+#define NODE_VERSION "node/version"
+#define NODE_WAS_MEMBER "node/was_member"
+
+/* Return true if no restore has happened since this backup, or this place id, was accepted. */
+bool journal_is_accepted(struct journal *, const char *backup_or_place);
+/* Return true if the last start could not list some directories of the primary. */
+bool scan_is_incomplete(struct catalog *);
+
+#endif

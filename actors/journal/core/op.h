@@ -1,0 +1,70 @@
+#ifndef ACTORS_JOURNAL_CORE_OP_H
+#define ACTORS_JOURNAL_CORE_OP_H
+
+/*
+ * op - one change in memory, and its records in the log.
+ *
+ *     PROMISE   the whole change; a start repeats the change
+ *     ABORT     the primary has refused that change; a start skips the change
+ */
+
+#include "actors/catalog/catalog.h"
+#include "actors/runtime/actor.h"
+#include "backends/backend.h"
+
+#include <uthash.h>
+
+struct journal;
+
+enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2 };
+
+/* The leader's numbers for the row of a change at a standby. */
+struct stamp {
+    uint64_t position; /* 0: no row; UINT64_MAX: the leader has no row, so the row goes */
+    uint64_t seq, changed_ns;
+    enum change_kind kind; /* of the row; the change may have another kind */
+    bool is_awaited;       /* a client's change, in its order for the path */
+};
+
+/* A change between its COMMIT and the primary's answer. */
+struct op {
+    UT_hash_handle hh;      /* by seq */
+    struct op *prev, *next; /* in a list of struct changes */
+    uint64_t seq, request;
+    enum change_kind kind;
+    char *path, *to, *stage;
+    uint64_t size, mtime_ns, targets, acks, timeout_ms;
+    bool is_directory, only_if_empty; /* as in COMMIT */
+    uint64_t directory_version; /* lets recovery recognise the directory of a RENAME; 0: not read */
+    uint64_t content_id;        /* as in COMMIT */
+    uint32_t mode;
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+    bool waits;                       /* for all targets, as in COMMIT */
+    bool is_encrypted;                /* the body */
+    bool is_tail;                     /* the stage has only the new bytes of an append */
+    struct body body;                 /* of a RELEASE: the keepers */
+    char *attributes;                 /* as in COMMIT; or NULL */
+    size_t attribute_bytes;
+    uint64_t was_ns; /* as in COMMIT, like the next four */
+    bool lacks_base, creates, has_base;
+    struct fingerprint base;
+    struct stamp stamp;   /* only at a standby */
+    struct report report; /* the reason for an abort */
+    enum outcome outcome;
+};
+
+struct op *op_of_commit(const struct message_commit *, struct body *take_body);
+struct op *op_of_promise(const struct journal *, const struct message_promise *, uint64_t seq,
+    struct view body);
+void op_free(struct op **);
+
+void op_set_attributes(struct op *, struct view attributes);
+struct view op_attributes(const struct op *);
+void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *plain);
+bool op_renames_directory(const struct op *);
+
+/* Append a record. The next wal_commit() makes the record durable. */
+enum outcome append_promise(struct journal *, const struct op *, struct report *);
+void journal_append_abort(struct journal *, const struct op *); /* a failure breaks the journal */
+
+#endif

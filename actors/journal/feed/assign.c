@@ -1,0 +1,215 @@
+/*
+ * assign - a feed from its beginning to its end: the ASSIGN, the end of a session, and a reload.
+ *
+ * An ASSIGN tells a backup to open its place. The message names all other places, so the backup can
+ * refuse a disk that belongs to another backup.
+ */
+
+#include "actors/journal/feed/feed_internal.h"
+
+#include "actors/encryption/form.h"
+#include "backends/place/marker.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "conf/policy.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { KNOWNS_BYTES_MAX = 512 << 10 };
+
+struct knowns {
+    struct bytes packed;
+    const char *backup;
+    char after[PATH_BYTES_MAX + 2];
+};
+
+static void
+add_known(struct knowns *knowns, enum known_kind kind, struct view name, const char *place)
+{
+    message_append(
+        &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
+        &knowns->packed);
+}
+
+static void
+add_disk(void *context, const struct catalog_backup *row)
+{
+    struct knowns *knowns = context;
+
+    if (feed_is_disk_of(row, knowns->backup))
+        add_known(knowns, KNOWN_DISK, view_of(""), row->place_id);
+}
+
+/* The first path below an account leads on behind all its paths. */
+static void
+add_account(void *context, const struct catalog_row *row)
+{
+    struct knowns *knowns = context;
+    const size_t length = 1 + strcspn(row->path + 1, "/");
+
+    strcpy(knowns->after, row->path);
+    if (row->path[length] && row->path[length + 1] != '\xff')
+        strcpy(knowns->after + length, "/\xff");
+    if (!row->path[length] && row->kind == MKDIR)
+        add_known(knowns, KNOWN_ACCOUNT, view_of(row->path + 1), "");
+}
+
+static void
+pack_knowns(struct journal *self, unsigned backup, struct body *body)
+{
+    struct knowns knowns = { .backup = self->backups[backup].name };
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct catalog_backup row = { .place_id = "" };
+
+        catalog_backup_find(self->catalog, self->backups[b].name, &row);
+        add_known(&knowns, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
+            view_of(self->backups[b].name), row.place_id);
+    }
+    catalog_backups(self->catalog, add_disk, &knowns);
+    while (knowns.packed.length < KNOWNS_BYTES_MAX &&
+        catalog_rows(self->catalog, "/", knowns.after, 1, add_account, &knowns) > 0)
+        ;
+    body_take(body, &knowns.packed);
+}
+
+void
+feed_assign(struct journal *self, unsigned b)
+{
+    const struct journal_backup *backup = &self->backups[b];
+    struct feed *feed = &self->feeds->at[b];
+    const struct form form = form_of(self->conf, b);
+    struct bytes guard = { NULL, 0, 0 };
+    char marker[MARKER_TEXT_BYTES];
+    struct body knowns;
+
+    assert(feed->session.number == 0);
+    feed->assignment = ((self->epoch << 16) + ++self->feeds->assignments) << SESSION_BITS | 1;
+    feed->heard_ms = clock_ms();
+    feed->is_unheard = backup->receives;
+    form_make_guard(&form, &guard);
+    pack_knowns(self, b, &knowns);
+    feed_post(self, b,
+        (struct message){ .tag = ASSIGN,
+            .assign = { .session = feed->assignment,
+                .name = view_of(backup->name),
+                .receives = backup->receives,
+                .skips_syncs = self->primary_args.skips_syncs,
+                .guard = bytes_view(&guard),
+                .mixed = self->conf->keys && self->conf->allows_plain,
+                .marker = { marker,
+                    self->marker && self->marker->id[0] ? marker_print(self->marker, marker)
+                                                        : 0 } } },
+        &knowns);
+    bytes_free(&guard);
+    limits_send(self, b);
+}
+
+void
+feeds_number_from(struct journal *self, uint64_t number)
+{
+    self->feeds->assignments = number;
+}
+
+void
+feed_note_address(struct journal *self, unsigned b, struct view address)
+{
+    struct feed *feed = &self->feeds->at[b];
+
+    snprintf(feed->address, sizeof feed->address, "%.*s", VIEW(address));
+}
+
+/* ---- the end of a session, and of a feed ----------------------------------------------------- */
+
+static void
+forget_offers(struct feed *feed)
+{
+    struct offer *offer, *next;
+
+    HASH_ITER(hh, feed->session.offers, offer, next)
+    {
+        HASH_DEL(feed->session.offers, offer);
+        free(offer);
+    }
+    for (struct suspect *suspect = feed->suspects; suspect; suspect = suspect->hh.next)
+        suspect->is_offered = false;
+    bytes_free(&feed->session.pins);
+    feed->session = (struct feed_session){ .number = 0 };
+}
+
+void
+feed_end_session(struct journal *self, unsigned b)
+{
+    if (self->feeds->at[b].session.is_open)
+        self->feeds->at[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    pins_end(self, b);
+    forget_offers(&self->feeds->at[b]);
+}
+
+static void
+feed_fini(struct feed *feed)
+{
+    struct suspect *suspect, *next;
+
+    forget_offers(feed);
+    HASH_ITER(hh, feed->suspects, suspect, next)
+    {
+        HASH_DEL(feed->suspects, suspect);
+        free(suspect);
+    }
+}
+
+void
+feeds_open(struct journal *self)
+{
+    self->feeds = memory_new(sizeof *self->feeds);
+}
+
+void
+feeds_close(struct journal *self)
+{
+    waits_free(self);
+    limits_close(self);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        feed_fini(&self->feeds->at[b]);
+    free(self->feeds);
+}
+
+/* ---- a reload -------------------------------------------------------------------------------- */
+
+/* A worker learns that its actor has ended. */
+void
+feeds_renumber(struct journal *self, const struct conf *next, const unsigned old_index[])
+{
+    struct feed *old;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (conf_index_of(next, self->conf->backups[b].serial) < next->backup_count)
+            continue;
+        if (backup_has_worker(&self->conf->backups[b]))
+            feed_post(self, b, (struct message){ .tag = ASSIGN }, NULL);
+        pins_end(self, b);
+        feed_fini(&self->feeds->at[b]);
+        self->feeds->at[b].down.text[0] = '\0';
+    }
+    old = memory_copy(self->feeds->at, sizeof self->feeds->at);
+    for (size_t b = 0; b < next->backup_count; b++)
+        self->feeds->at[b] =
+            old_index[b] < BACKUPS_MAX ? old[old_index[b]] : (struct feed){ .failed = 0 };
+    free(old);
+}
+
+void
+feed_note_excludes(struct journal *self, unsigned b)
+{
+    self->feeds->at[b].standing.excludes = policies_digest(self->conf->backups[b].excludes);
+}
+
+void
+feed_unassign(struct journal *self, unsigned b)
+{
+    self->feeds->at[b].assignment = self->feeds->at[b].heard_ms = 0;
+}

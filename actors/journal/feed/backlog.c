@@ -1,0 +1,221 @@
+/*
+ * backlog - counts the pending rows of a backup, for the status and for the verdict.
+ *
+ * With rules, a pending file may have no copy on any other backup. Such files have counts of their
+ * own.
+ */
+
+#include "actors/journal/feed/feed_internal.h"
+
+#include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
+#include "base/clock.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    COUNTED_ROWS = 20000, /* a longer count is used again */
+    COUNT_SHARE = 100,    /* so counts take at most this part of the journal's time */
+    RENAMES_MAX = 16,     /* of one file, that a count follows back */
+};
+
+/* ---- pending files that no other backup has -------------------------------------------------- */
+
+/* True if the backup gets new rows without delay. */
+static bool
+is_following(const struct journal *self, unsigned b)
+{
+    return self->feeds->at[b].session.is_open && !limits_is_paused(self, b) &&
+        !feed_is_filling(self, b);
+}
+
+/*
+ * True if a rename has taken the file from a backup, and the backup `b` may lack that rename.
+ * Released content stays on its old target.
+ */
+static bool
+has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const uint64_t applied_seq = self->feeds->at[b].standing.complete_seq;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_redirected redirected;
+    uint64_t others, seq = row->seq + 1;
+
+    if (catalog_renamed_seq(self->catalog) <= applied_seq)
+        return false;
+    others = conf_durable_receivers(self->conf) & ~rules_backups(self->conf, row->path, row->size);
+    strcpy(path, row->path);
+    for (unsigned renames = 0; others && renames < RENAMES_MAX; renames++) {
+        if (!catalog_former_path(self->catalog, path, &seq) || seq <= applied_seq)
+            return false;
+        if (rules_backups(self->conf, path, row->size) & others)
+            return !catalog_redirected_get(self->catalog, row->path, &redirected) ||
+                !redirected.is_released;
+    }
+    return false;
+}
+
+/* True if a sync write of this file fails now, because too few of its backups are open. */
+static bool
+misses_quorum(const struct journal *self, const struct catalog_row *row)
+{
+    const uint64_t targets = rules_backups(self->conf, row->path, row->size);
+    uint64_t open = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        open += (targets >> b & 1) && self->feeds->at[b].session.is_open;
+    return open < rules_quorum(self->conf, targets);
+}
+
+static void
+add_file(struct file_count *files, const char *path)
+{
+    if (files->count++ == 0)
+        path_to_uri_or_path(path, files->example);
+}
+
+static void
+count_if_unprotected(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const uint64_t backups = conf_durable_receivers(self->conf);
+    struct backlog *backlog = &self->feeds->at[b].backlog;
+    bool is_on_its_way = false; /* to another backup */
+    bool is_excused = false;    /* by the away_days of another backup */
+
+    if (!row_is_file(row) || !(backups >> b & 1))
+        return;
+    if (self->conf->sync_type == SYNC_SYNC && !self->feeds->at[b].session.is_open)
+        backlog->blocks_writes |= misses_quorum(self, row);
+    for (unsigned other = 0; other < self->backup_count; other++) {
+        if (other == b || !(backups >> other & 1) || feed_excludes(self, other, row))
+            continue;
+        if (!feed_lacks(self, other, row))
+            return;
+        is_on_its_way |= is_following(self, other);
+        is_excused |= away_is_absent(self, other);
+    }
+    if (is_on_its_way && !is_following(self, b))
+        return; /* the backup at work counts the file */
+    if (!is_excused)
+        add_file(&backlog->unprotected, row->path);
+    if (has_left_a_backup(self, b, row))
+        add_file(&backlog->moved, row->path);
+}
+
+/* ---- all pending rows ------------------------------------------------------------------------ */
+
+struct count {
+    struct journal *journal;
+    unsigned backup;
+};
+
+static void
+note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
+{
+    if (backlog->oldest[0] && since_ns >= backlog->oldest_ns)
+        return;
+    backlog->oldest_ns = since_ns;
+    strcpy(backlog->oldest, path);
+}
+
+static bool
+count_row(void *context, const struct catalog_row *row)
+{
+    struct count *count = context;
+    struct journal *self = count->journal;
+    struct feed *feed = &self->feeds->at[count->backup];
+    struct catalog_failed failed;
+    struct catalog_row whole;
+
+    if (!feed_counts(self, count->backup, row) || feed_is_ahead(feed, row->position) ||
+        (feed->failed > 0 &&
+            catalog_failed_get(self->catalog, self->ids[count->backup], row->path, &failed)))
+        return true;
+    if (feed->backlog.rows++ == 0) {
+        catalog_row_get(self->catalog, row->path, &whole);
+        note_oldest(&feed->backlog, row->path, whole.changed_ns);
+        feed->backlog.hides_change = whole.previous_seq > feed->standing.complete_seq;
+    }
+    feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
+    count_if_unprotected(self, count->backup, row);
+    return true;
+}
+
+static bool
+count_failed(void *context, const struct catalog_failed *failed)
+{
+    const struct count *count = context;
+    struct backlog *backlog = &count->journal->feeds->at[count->backup].backlog;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0))
+        snprintf(backlog->reason, sizeof backlog->reason, "%s", failed->reason);
+    backlog->rows++;
+    backlog->bytes += failed->size;
+    backlog->faults += failed->failures > 0;
+    backlog->quarantined += failed->is_quarantined;
+    backlog->dead += failed->is_refused;
+    note_oldest(backlog, failed->path, failed->since_ns);
+    if (catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row) &&
+        !feed_excludes(count->journal, count->backup, &row))
+        count_if_unprotected(count->journal, count->backup, &row);
+    return true;
+}
+
+/* Between two long counts, the counters correct the number of rows. */
+const struct backlog *
+feed_backlog(struct journal *self, unsigned b)
+{
+    struct feed *feed = &self->feeds->at[b];
+    struct backlog *backlog = &feed->backlog;
+    const uint64_t began_ms = clock_ms(), balance = feed->counts.changes - feed->counts.applied;
+    struct count count = { self, b };
+
+    backlog->rows += balance - backlog->balance;
+    backlog->balance = balance;
+    if (began_ms < backlog->valid_ms && (int64_t) backlog->rows > COUNTED_ROWS &&
+        !feed_is_idle(self, b))
+        return backlog;
+    *backlog = (struct backlog){ .balance = balance };
+    if (!self->backups[b].receives)
+        return backlog;
+    catalog_outline_after(self->catalog, feed->standing.cursor, count_row, &count);
+    if (feed->failed > 0)
+        catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, &count);
+    backlog->rows += HASH_COUNT(feed->suspects);
+    backlog->rows += backlog->rows == 0 && !feed_is_idle(self, b); /* work that is not counted */
+    backlog->valid_ms = began_ms + COUNT_SHARE * (clock_ms() - began_ms);
+    return backlog;
+}
+
+/* A change that is neither applied nor pending was superseded. */
+void
+feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
+{
+    struct feed *feed = &self->feeds->at[b];
+    const uint64_t known = feed->counts.applied + lag->pending;
+
+    if (feed->counts.changes > known + feed->counts.superseded)
+        feed->counts.superseded = feed->counts.changes - known;
+    if (lag->pending > feed->counts.older)
+        feed->counts.older = known;
+    lag->older = feed_is_filling(self, b) ? feed->counts.older : 0;
+    lag->applied = feed->counts.applied;
+    lag->superseded = feed->counts.superseded;
+    lag->excluded = feed->counts.excluded;
+    lag->promised = known + lag->superseded + lag->excluded;
+    lag->failures = feed->counts.failures;
+    lag->whole_ms = feed_whole_age_ms(self, b);
+    lag->probe_ms =
+        feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
+    lag->address = view_of(feed->address);
+    lag->keep_days = feed->keep_days;
+    lag->versions_bytes = feed->versions_bytes;
+    lag->has_excludes = rules_has_excludes(self->conf, b);
+    lag->left_out = feed->standing.older_files;
+    lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
+    lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
+    lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);
+}

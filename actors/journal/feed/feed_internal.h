@@ -1,0 +1,87 @@
+#ifndef ACTORS_JOURNAL_FEED_FEED_INTERNAL_H
+#define ACTORS_JOURNAL_FEED_FEED_INTERNAL_H
+
+/*
+ * feed_internal - the state of all feeds, and the functions that only this folder calls.
+ */
+
+#include "actors/journal/feed/feed.h"
+
+enum { AHEAD_MAX = 32768 }; /* applied rows after the cursor that the journal remembers */
+
+/* A row of this session, until its result has come and the cursor has passed. */
+struct offer {
+    UT_hash_handle hh;
+    uint64_t position;
+    uint64_t unanswered, bytes;
+    bool is_in_turn, is_applied;
+    bool counts; /* in the status */
+};
+
+struct feeds {
+    struct feed at[BACKUPS_MAX];
+    unsigned prunes[BACKUPS_MAX]; /* unanswered; a reload ends them under their old index */
+    uint64_t assignments;         /* so far */
+    uint64_t checkpoint_position; /* the end of the catalog when the newest checkpoint began */
+    struct wait *waits;
+    struct limit_request *limit_requests;
+    bool has_new_limits; /* since the last checkpoint */
+};
+
+/* Return the offer of the row at this position, or NULL. */
+static inline struct offer *
+feed_offer_at(const struct feed *feed, uint64_t position)
+{
+    struct offer *offer;
+
+    HASH_FIND(hh, feed->session.offers, &position, sizeof position, offer);
+    return offer;
+}
+
+/* leader.c */
+void leader_hear_progress(struct journal *, unsigned backup, const struct message_progress *);
+enum outcome leader_judge(struct journal *, uint64_t position, bool with_all_earlier,
+    struct report *);
+/* 0 without a cluster. */
+uint64_t leader_stable(const struct journal *);
+bool leader_holds_back(struct journal *, unsigned backup, const struct message *message,
+    struct body *take);
+
+/* feed.c */
+void feed_log_state(struct journal *, unsigned backup);
+
+/* limits.c */
+void limits_load(struct journal *, unsigned backup);
+void limits_save(struct journal *, unsigned backup);
+void limits_follow_clock(struct journal *, unsigned backup);
+void limits_close(struct journal *);
+
+/* pending.c */
+bool feed_rules_exclude(const struct journal *, unsigned backup, const struct catalog_row *);
+bool feed_is_ahead(const struct feed *, uint64_t position); /* applied before its turn */
+bool feed_counts(const struct journal *, unsigned backup, const struct catalog_row *);
+
+/* away.c */
+void away_note_seen(struct journal *, unsigned backup, bool is_leaving);
+
+/* pins.c */
+uint64_t feed_whole_age_ms(struct journal *, unsigned backup); /* as in LAG */
+bool pins_begin(struct journal *, unsigned backup);
+void pins_review(struct journal *, unsigned backup, bool is_disk_full);
+void pins_end(struct journal *, unsigned backup);
+
+/* offers.c */
+/* Offer a row out of turn. The op may have the content, or is NULL. False: the row must wait. */
+bool feed_offer_now(struct journal *, unsigned backup, const struct catalog_row *,
+    const struct op *, bool is_awaited);
+void feeds_offer_change(struct journal *, const struct op *, uint64_t position);
+
+/* waits.c */
+void waits_note_applied(struct journal *, unsigned backup, const char *path, uint64_t position);
+void waits_note_moved(struct journal *, const char *path); /* a rename has replaced a failed row */
+void waits_free(struct journal *);
+
+/* places.c */
+bool feed_is_disk_of(const struct catalog_backup *, const char *backup);
+
+#endif

@@ -1,0 +1,54 @@
+#ifndef ACTORS_JOURNAL_FEED_LEADER_H
+#define ACTORS_JOURNAL_FEED_LEADER_H
+
+/*
+ * leader - keeps the promise that every member has every acknowledged change.
+ *
+ *     ABSENT ──FOLLOW──▶ ASKING ──is no member──▶ CATCHING_UP ──has the last row──▶ IN_STEP
+ *        ▲                                                                             │
+ *        └──────────────────────────── the session ends ───────────────────────────────┘
+ *
+ * A standby that catches up takes rows in any order, and may have half of a move. So the standby
+ * leaves the members first. A standby in step gets each change whole, and the change waits for the
+ * standby. Only then does the standby enter the members.
+ *
+ * The router keeps the lock of a path during that wait. So the content stays until the standbys have
+ * fetched the content, and a large file delays no other path.
+ *
+ * An absent member stops all changes. That member leaves as soon as another standby is in step, and
+ * not earlier: if the leader is the node in trouble, the member must be able to take over.
+ *
+ * cluster/node.h explains the stable position.
+ */
+
+#include "actors/journal/core/context.h"
+
+/* For any journal. */
+uint64_t node_draw_token(void);                              /* random, and not 0 */
+bool leader_defers(const struct journal *);                  /* new changes must wait */
+bool leader_awaits(const struct journal *, unsigned backup); /* a standby in step */
+bool leader_lacks(const struct journal *, unsigned backup);  /* a standby that is no member */
+
+/* Only for a leader. */
+struct leader *leader_new(void);
+void leader_free(struct leader **);
+unsigned leader_first_standby(const struct journal *);
+void leader_hear_follow(struct journal *, unsigned backup, const struct message_follow *);
+bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
+void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX]); /* from etcd */
+const uint64_t *leader_wanted_members(const struct leader *);                 /* for etcd */
+bool leader_is_cut_off(const struct leader *); /* no standby in step answers */
+bool leader_is_alone(const struct leader *);   /* for so long that changes are refused */
+void leader_save_stable(struct journal *);     /* before a checkpoint commits */
+
+/* The steps of each turn, in this order (cluster/node.c). */
+uint64_t leader_find_silent(struct journal *); /* the set of standbys that do not answer */
+bool leader_choose_members(struct journal *);  /* true: etcd must get other members */
+void leader_advance_stable(struct journal *);
+/* Let an asking standby catch up, if it is no member. True: the caller sends this FEED. */
+bool leader_admit(struct journal *, unsigned backup, struct message_feed *);
+void leader_announce_stable(struct journal *); /* with the next OFFERED */
+void leader_review_writable(struct journal *); /* for leader_defers() */
+void leader_send_stable(struct journal *);     /* messages that have waited for their position */
+
+#endif

@@ -1,0 +1,92 @@
+#ifndef ACTORS_JOURNAL_FEED_STATE_H
+#define ACTORS_JOURNAL_FEED_STATE_H
+
+/*
+ * state - what the journal knows of one backup.
+ *
+ * Other parts read this state through feed_of(). Only the files in feed/ change the state.
+ */
+
+#include "actors/journal/core/context.h"
+#include "base/names/uri.h"
+
+enum { SUSPECTS_MAX = 1024 }; /* further findings wait */
+
+/* A path whose copy must be read, because the copy may be damaged. */
+struct suspect {
+    UT_hash_handle hh;
+    uint64_t position; /* of its row */
+    bool is_offered;
+    char path[];
+};
+
+/* The catalog keeps these numbers for each place. */
+struct standing {
+    uint64_t series;                                /* of the following numbers */
+    uint64_t since;                                 /* as in SEGMENT */
+    uint64_t cursor, saved, complete, complete_seq; /* as in PROGRESS */
+    uint64_t whole_seq, whole_ns;    /* the same, but the time goes on while no change follows */
+    uint64_t listed;                 /* the series in which the extra files were reported */
+    uint64_t seen_s;                 /* the last time with an open place */
+    uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
+    uint64_t failed;     /* paths at the last checkpoint; a standby gets only this number */
+    uint64_t promoted_s; /* the marker of the place has at least this number */
+    uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
+};
+
+struct file_count {
+    uint64_t count;
+    char example[URI_BYTES_MAX + 1];
+};
+
+struct backlog {
+    uint64_t rows, bytes, faults, quarantined, dead;
+    struct file_count unprotected, moved; /* as in struct backup_facts */
+    bool blocks_writes;                   /* the same */
+    bool hides_change; /* the oldest row has replaced a change that the backup never got */
+    uint64_t oldest_ns;
+    char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
+    uint64_t valid_ms; /* a long count is used again until then */
+    uint64_t balance;  /* changes minus applied rows, when `rows` was right */
+};
+
+/* One opening of the place. */
+struct feed_session {
+    uint64_t number;               /* 0: the place is closed */
+    bool is_open;                  /* the first cursor has come */
+    bool has_newer;                /* as in PROGRESS */
+    bool knows_disk, shares_disk;  /* with the primary */
+    bool has_batch;                /* an OFFERED must follow */
+    uint64_t offered, offered_seq; /* as in the last OFFERED */
+    struct offer *offers;
+    uint64_t in_turn, out_of_turn, bytes; /* without a result */
+    uint64_t checks;                      /* offered suspects */
+    uint64_t pinned;                      /* the rows up to this position; 0: none */
+    struct bytes pins;                    /* their paths, each with a NUL */
+};
+
+enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LIMIT_NUMBERS };
+
+struct feed {
+    uint64_t assignment; /* the first session of the last ASSIGN */
+    struct feed_session session;
+    struct standing standing;
+    uint64_t failed; /* paths in the catalog */
+    struct suspect *suspects;
+    uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
+    uint64_t heard_ms, probe_ms;
+    char address[48];                     /* as in LAG */
+    uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
+    bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
+    struct report down;                   /* an empty text: the backup has reported no fault */
+    uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
+    struct backlog backlog;
+    struct {
+        uint64_t changes, applied, bytes, superseded, excluded, failures, older;
+    } counts;
+    struct {
+        uint64_t untold, quiet_ms, quiet_until_ms, down_ms, up_position, applied;
+    } log;
+};
+
+#endif

@@ -1,0 +1,52 @@
+#ifndef ACTORS_JOURNAL_HEALTH_HEALTH_INTERNAL_H
+#define ACTORS_JOURNAL_HEALTH_HEALTH_INTERNAL_H
+
+/*
+ * health_internal - the state behind the status and the verdict.
+ */
+
+#include "actors/journal/feed/state.h"
+#include "actors/journal/health/health.h"
+#include "actors/runtime/durations.h"
+#include "base/health/assess.h"
+
+/* The progress of the searches for files that no backup gets. */
+struct coverage {
+    uint64_t epoch;                          /* of the configuration for these positions */
+    uint64_t excluded_after, left_out_after; /* no row up to this position is such a file */
+};
+
+struct journal_health {
+    struct assessment *waiting; /* for the end of a test write */
+    struct coverage coverage;
+    struct watched_folder *folders;
+    const int *primary_directory; /* as in journal_args */
+    uint64_t silent_etcd;         /* as in ETCD_STATE */
+    uint64_t recovery_began_ns, recovery_ns;
+    struct durations checkpoint_times;
+};
+
+/* facts.c */
+void assessments_free(struct journal *);
+
+/* state.c */
+enum backup_state feed_state(struct journal *, unsigned backup, const struct backlog *,
+    struct report *reason);
+uint64_t feed_lag_ms(struct journal *, unsigned backup, const struct backlog *);
+const char *feed_gap(struct journal *, unsigned backup); /* as in LAG */
+
+/* coverage.c */
+/* Find a file that every backup excludes. */
+bool coverage_find_excluded(struct journal *, char uri[URI_BYTES_MAX + 1]);
+/* Find a file without a backup, which `backup` leaves out because of "history": false. */
+bool coverage_find_left_out(struct journal *, char uri[URI_BYTES_MAX + 1], unsigned *backup);
+
+/* writable.c */
+void writable_add_facts(struct journal *, struct health_facts *facts);
+
+/* folders.c */
+/* Return the facts of all watched folders. The caller frees the array. */
+struct folder_facts *folders_facts(struct journal *, size_t *count);
+void folders_close(struct journal *);
+
+#endif

@@ -1,0 +1,31 @@
+#ifndef ACTORS_JOURNAL_PRIMARY_PRIMARY_INTERNAL_H
+#define ACTORS_JOURNAL_PRIMARY_PRIMARY_INTERNAL_H
+
+/*
+ * primary_internal - the state of the work on the primary.
+ */
+
+#include "actors/journal/primary/primary.h"
+#include "backends/place/prefixes.h"
+
+/* The last write of the primary's highest change. */
+struct rollback {
+    uint64_t seq;
+    bool is_on, is_written;
+};
+
+struct primary {
+    struct backend *backend;
+    struct path_locks *locks;
+    struct fibers jobs, long_jobs, stage_jobs;
+    struct step *steps, *long_steps; /* oldest first */
+    struct step *due;                /* to begin, or to end */
+    uint64_t next_number;
+    struct staging *stagings;
+    struct fetch *fetches;
+    struct prefixes prefixes;
+    struct write_failure failure;
+    struct rollback rollback;
+};
+
+#endif

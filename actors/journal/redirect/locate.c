@@ -1,0 +1,203 @@
+/*
+ * locate - tells the reader which backups have the content of a released or damaged file.
+ *
+ * A LOCATE waits for the earlier changes of its path. The reader may have seen the primary's new file,
+ * and must then get the new row.
+ */
+
+#include "actors/journal/redirect/redirect_internal.h"
+
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/rows/rows.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { FORMER_PATHS_MAX = 64 }; /* at which a backup that lags is searched for a copy */
+
+struct naming {
+    struct view holders;
+    char names[REPORT_TEXT_BYTES / 2];
+};
+
+static void
+name_absent(void *context, const struct catalog_backup *row)
+{
+    struct naming *naming = context;
+    size_t used = strlen(naming->names);
+
+    if (catalog_is_holder(naming->holders, row->id))
+        snprintf(naming->names + used, sizeof naming->names - used, "%s%s", used ? ", " : "",
+            row->name);
+}
+
+struct search {
+    struct journal *journal;
+    struct unreachable *found;
+    bool has_retired, is_found;
+};
+
+static void
+see_backup(void *context, const struct catalog_backup *row)
+{
+    ((struct search *) context)->has_retired |= row->retired;
+}
+
+static void
+see_file(void *context, const struct catalog_redirected *redirected)
+{
+    struct search *search = context;
+    struct naming naming = { .holders = redirected->holders };
+
+    if (search->is_found)
+        return;
+    search->is_found = redirected->is_released && redirected->holders.length > 0 &&
+        !journal_targets(search->journal, redirected->holders);
+    if (!search->is_found) {
+        search->journal->redirects->reachable = redirected->content_id;
+        return;
+    }
+    catalog_backups(search->journal->catalog, name_absent, &naming);
+    strcpy(search->found->backups, naming.names);
+    path_to_uri_or_path(redirected->path, search->found->uri);
+}
+
+/* Each call continues the search of the previous call. */
+bool
+redirected_find_unreachable(struct journal *self, struct unreachable *found)
+{
+    enum { AT_ONCE = 256 };
+    struct search search = { .journal = self, .found = found };
+
+    if (self->redirects->are_used && !self->standby)
+        catalog_backups(self->catalog, see_backup, &search);
+    while (search.has_retired && !search.is_found &&
+        catalog_redirected_files(self->catalog, false, self->redirects->reachable, AT_ONCE,
+            see_file, &search) == AT_ONCE)
+        ;
+    return search.is_found;
+}
+
+/* Keepers that are up come first. Within both groups, keep the order of the targets. */
+static size_t
+order_keepers(struct journal *self, struct view holders, uint64_t order[BACKUPS_MAX])
+{
+    size_t count = 0;
+
+    for (unsigned down = 0; down < 2; down++)
+        for (size_t i = 0; i + 4 <= holders.length; i += 4) {
+            uint64_t set = journal_targets(self, (struct view){ holders.at + i, 4 });
+            unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
+
+            if (set && feed_of(self, b)->session.is_open != down && count < BACKUPS_MAX)
+                order[count++] = self->conf->backups[b].serial;
+        }
+    return count;
+}
+
+/* A backup that lags has its copy under a former name. */
+static void
+pack_paths(struct journal *self, const char *current, bool has_current, struct body *body)
+{
+    struct bytes paths = { NULL, 0, 0 };
+    char path[PATH_BYTES_MAX + 1];
+    uint64_t seq = self->next_seq;
+
+    strcpy(path, current);
+    if (has_current)
+        bytes_add(&paths, (struct view){ path, strlen(path) + 1 });
+    for (int i = 0; i < FORMER_PATHS_MAX && catalog_former_path(self->catalog, path, &seq); i++)
+        bytes_add(&paths, (struct view){ path, strlen(path) + 1 });
+    body_copy(body, bytes_view(&paths));
+    bytes_free(&paths);
+}
+
+static void
+send_located(struct journal *self, const struct message_locate *m)
+{
+    struct naming naming = { 0 };
+    uint64_t order[BACKUPS_MAX];
+    struct catalog_redirected redirected;
+    struct fingerprint wanted = { .size = 0 };
+    char *path = view_dup(m->path);
+    struct body paths;
+    size_t count = 0;
+
+    if (m->content_id == 0)
+        wanted = rows_wanted(self, path);
+    if (m->damaged) {
+        count = reads_for_damage(self, path, fingerprint_is_known(&wanted), order);
+    } else if (m->content_id &&
+        catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
+        redirected.path = path;
+        wanted = redirected_wanted(self, &redirected);
+        naming.holders = redirected.holders;
+        count = order_keepers(self, redirected.holders, order);
+        if (count == 0) /* no keeper is configured */
+            catalog_backups(self->catalog, name_absent, &naming);
+    }
+    if (m->repairs || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
+        journal_repair_primary(self, path); /* makes the finding, and leaves an edit alone */
+    body_init(&paths);
+    if (count > 0 && fingerprint_is_known(&wanted))
+        pack_paths(self, path, m->content_id != 0, &paths);
+    free(path);
+    host_post(self->host, "reader",
+        &(struct message){
+            .tag = LOCATED,
+            .located = { .ticket = m->ticket,
+                .holders = { (const char *) order, count * sizeof *order },
+                .absent = view_of(naming.names),
+                .wanted = fingerprint_view(&wanted) },
+        },
+        &paths);
+}
+
+struct locate {
+    struct locate *prev, *next;
+    uint64_t seq; /* the last change before the request */
+    struct message_locate asked;
+    char path[];
+};
+
+void
+on_locate(void *arg, struct envelope *envelope)
+{
+    const struct message_locate *m = &envelope_message(envelope)->locate;
+    struct locate *locate = memory_new(sizeof *locate + m->path.length + 1);
+    struct journal *self = arg;
+
+    locate->seq = self->next_seq - 1;
+    locate->asked = *m;
+    locate->asked.path.at = memcpy(locate->path, m->path.at, m->path.length);
+    DL_APPEND(self->redirects->locates, locate);
+}
+
+void
+locates_answer(struct journal *self)
+{
+    struct locate *locate, *next;
+
+    DL_FOREACH_SAFE(self->redirects->locates, locate, next)
+    {
+        if (journal_done_seq(self) < locate->seq && journal_is_changing(self, locate->path))
+            continue;
+        send_located(self, &locate->asked);
+        DL_DELETE(self->redirects->locates, locate);
+        free(locate);
+    }
+}
+
+void
+locates_free(struct journal *self)
+{
+    struct locate *locate, *next;
+
+    DL_FOREACH_SAFE(self->redirects->locates, locate, next)
+    {
+        free(locate);
+    }
+}

@@ -1,0 +1,190 @@
+/*
+ * recall - writes a file on the primary again, while the router holds the lock of its path.
+ *
+ *     the file is          its content comes from
+ *     -----------------    ------------------------------------------------
+ *     released             a holder
+ *     damaged or missing   any right copy
+ *     in an old form       the file itself, and gets the current encryption
+ */
+
+#include "actors/journal/redirect/redirect_internal.h"
+
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "backends/place/place.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+/* A RECALL that has not started yet. */
+struct recall {
+    struct recall *prev, *next;
+    uint64_t request;
+    char *path;
+    bool rewrites, is_damaged;
+};
+
+static void
+recall_free(struct recall *recall)
+{
+    free(recall->path);
+    free(recall);
+}
+
+void
+recalls_free(struct journal *self)
+{
+    struct recall *recall, *next;
+
+    DL_FOREACH_SAFE(self->redirects->later, recall, next)
+    {
+        recall_free(recall);
+    }
+}
+
+bool
+recalls_are_running(const struct journal *self)
+{
+    return self->redirects->recalls > 0;
+}
+
+static void
+send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
+    struct view reason)
+{
+    const bool was_right = cause == CAUSE_ALREADY_EXISTS; /* see step_repair() */
+
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = RECALLED,
+            .recalled = { .request = request,
+                .was_right = was_right,
+                .outcome = was_right ? DONE : outcome,
+                .cause = was_right ? CAUSE_NONE : cause,
+                .reason = reason },
+        },
+        NULL);
+}
+
+/* The file is no longer missing. Backups have passed over a row from before a restore. */
+static void
+note_mended(struct journal *self, const char *path, uint64_t content_id)
+{
+    char kept[REDIRECTED_PATH_BYTES];
+    struct catalog_row row;
+
+    redirected_path(kept, content_id);
+
+    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
+        rows_renew(self, row);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        finding_clear(self, 1 + b, kept);
+        if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
+            finding_clear(self, 1 + b, path);
+        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
+            NULL);
+    }
+    journal_touch(self);
+}
+
+/*
+ * A recall is not logged. After a crash before the next checkpoint, the file is released again, and
+ * the keepers still have the content.
+ */
+void
+recall_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)
+{
+    struct catalog_redirected redirected;
+    struct report report;
+
+    self->redirects->recalls--;
+    journal_touch(self); /* the next checkpoint makes the row durable */
+    if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&
+        redirected.content_id == task->content_id) {
+        redirected.is_released = false;
+        redirected.is_open = true;
+        catalog_redirected_put(self->catalog, &redirected, &report);
+        map_loses(self, task->path);
+        forget_asked(self, task->content_id);
+        if (task->rewrites)
+            migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
+                redirected.mode);
+        for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
+            feed_suspect(self, b, task->path); /* a copy may have the old encryption */
+    }
+    if (task->is_mend && m->outcome == DONE)
+        note_mended(self, task->path, task->content_id);
+    if (task->is_mend)
+        findings_end_remedy(self, task->path);
+    send_recalled(self, task->request, m->outcome, m->cause, m->reason);
+}
+
+static void
+start_recall(struct journal *self, const struct recall *recall)
+{
+    struct catalog_redirected redirected;
+    const bool is_released =
+        catalog_redirected_get(self->catalog, recall->path, &redirected) && redirected.is_released;
+    struct offload_task *task;
+    struct catalog_row row;
+
+    if (!is_released &&
+        (!recall->rewrites ||
+            (recall->is_damaged && !catalog_row_get(self->catalog, recall->path, &row) &&
+                !row.is_doubted))) {
+        findings_end_remedy(self, recall->path);
+        send_recalled(self, recall->request, DONE, CAUSE_NONE, view_of(""));
+        return;
+    }
+    for (unsigned b = 0; b < self->backup_count && is_released && recall->is_damaged; b++)
+        if (catalog_is_holder(redirected.holders, self->ids[b]) &&
+            feed_of(self, b)->session.is_open)
+            offload_task_prove(self, SETTING_ASIDE, b + 1, recall->path, redirected.content_id);
+    task = offload_task_start(self, RECALLING,
+        (struct step){ .run = is_released ? step_recall
+                : recall->is_damaged      ? step_repair
+                                          : step_rewrite,
+            .path = recall->path,
+            .is_long = true,
+            .content_id = is_released ? redirected.content_id : 0 });
+    self->redirects->recalls++;
+    task->request = recall->request;
+    task->rewrites = recall->rewrites;
+    task->is_mend = recall->is_damaged;
+}
+
+void
+redirected_catch_up(struct journal *self)
+{
+    struct recall *recall, *next;
+
+    DL_FOREACH_SAFE(self->redirects->later, recall, next)
+    {
+        DL_DELETE(self->redirects->later, recall);
+        start_recall(self, recall);
+        recall_free(recall);
+    }
+}
+
+/*
+ * Recovery takes the content away again for each record after the checkpoint. So the checkpoint in
+ * progress must not catch a recall that follows such a record.
+ */
+void
+on_recall(void *arg, struct envelope *envelope)
+{
+    const struct message_recall *m = &envelope_message(envelope)->recall;
+    struct journal *self = arg;
+    struct recall *recall = memory_new(sizeof *recall);
+
+    recall->request = m->request;
+    recall->path = view_dup(m->path);
+    recall->rewrites = m->rewrite;
+    recall->is_damaged = m->damaged;
+    DL_APPEND(self->redirects->later, recall);
+    if (!self->is_checkpointing || self->redirects->released_seq <= self->pending_seq)
+        redirected_catch_up(self);
+}

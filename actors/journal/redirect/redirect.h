@@ -1,0 +1,102 @@
+#ifndef ACTORS_JOURNAL_REDIRECT_REDIRECT_H
+#define ACTORS_JOURNAL_REDIRECT_REDIRECT_H
+
+/*
+ * redirect - files whose content is on backups instead of the primary.
+ *
+ *     redirected.c  the table of these files follows each change
+ *     crossing.c    a renamed directory brings its files under other rules
+ *     offload.c     content leaves the primary
+ *     recall.c      content returns; a damaged file is repaired in the same way
+ *     garbage.c     content that no file needs any more
+ *     migrate.c     existing files move to match new rules
+ *     locate.c      where the reader finds content
+ *     maps.c        the same table in OpenViking's form
+ *     tasks.c       unanswered requests to places
+ *
+ * A rule names the *targets* of a file. A backup that has the content now is a *holder*.
+ */
+
+#include "actors/backup/backup.h"
+#include "actors/journal/primary/primary.h"
+#include "base/names/uri.h"
+
+/* redirect.c */
+void redirects_open(struct journal *);
+void redirects_close(struct journal *);
+void redirected_open(struct journal *);          /* at a start, and after a reload */
+bool redirects_are_used(const struct journal *); /* now or in the past */
+void redirects_mark_used(struct journal *);
+
+/* table.c */
+void offload_soon(struct journal *); /* check the open files in this turn */
+/* Generate an id for content without a change number: new, and above every seq. */
+uint64_t content_id_generate(struct journal *);
+
+/* redirected.c and crossing.c */
+enum outcome redirected_check(struct journal *, struct op *, struct report *); /* of a RELEASE */
+enum outcome crossing_check(struct journal *, const struct op *, struct report *); /* of a RENAME */
+void redirected_note(struct journal *, const struct op *); /* the primary has applied the change */
+
+/* offload.c and tasks.c */
+uint64_t offload_work(struct journal *); /* returns the next due time */
+/* Take the result of a task. False: the place has no task with that number. */
+bool offload_answered(struct journal *, uint64_t store, const struct message_result *);
+void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */
+void offload_forget_backups(struct journal *);               /* after a reload */
+void offload_change_disk(struct journal *, unsigned backup);
+/* Remove a file that is held or set aside. Its finding goes when the place has answered. */
+void offload_prune_backup(struct journal *, unsigned backup, enum task_kind order,
+    const struct catalog_row *);
+void offload_prune_primary(struct journal *, struct step step);
+
+/* recall.c */
+void on_recall(void *, struct envelope *);
+void redirected_catch_up(struct journal *); /* after a checkpoint */
+bool recalls_are_running(const struct journal *);
+
+/* garbage.c */
+/* Remove the primary's file at a released path. Retry as often as necessary. */
+void garbage_tidy(struct journal *, const char *path, uint64_t content_id);
+/* The same after a failed change, if the path is released. */
+void redirected_doubt(struct journal *, const char *path);
+void garbage_committed(struct journal *);
+
+/* migrate.c */
+void migrate_open(struct journal *); /* at a start, and after a reload */
+void migrate_close(struct journal *);
+bool migrate_is_wished(struct catalog *);   /* and is not complete */
+void migrate_count_moved(struct journal *); /* a backup has changed a copy */
+bool migrate_awaits_checkpoint(const struct journal *);
+void migrate_commits(struct journal *); /* before a checkpoint commits */
+void migrate_committed(struct journal *);
+uint64_t migrate_work(struct journal *); /* returns the next due time */
+void on_migrate(void *, struct envelope *);
+
+/* locate.c */
+/* A released file whose content is only on backups that are not configured. */
+struct unreachable {
+    char uri[URI_BYTES_MAX + 1], backups[REPORT_TEXT_BYTES / 2];
+};
+bool redirected_find_unreachable(struct journal *, struct unreachable *found);
+void on_locate(void *, struct envelope *);
+void locates_answer(struct journal *); /* at the end of each turn */
+
+/* maps.c */
+enum map_state {
+    MAP_IS_CURRENT,
+    MAP_IS_OLD,
+    MAP_IS_FROZEN, /* may have information that exists nowhere else */
+};
+void maps_open(struct journal *);
+void map_changes(struct journal *, const char *path); /* a released file came or went */
+void map_write_later(struct journal *, const char *directory);
+void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
+bool map_is_frozen(const struct journal *, const char *directory);
+enum map_state map_state(struct journal *, const char *directory); /* at the last checkpoint */
+bool maps_are_current(struct catalog *);
+bool maps_write(struct journal *);  /* before the last flush of a checkpoint; false: no map */
+void maps_commit(struct journal *); /* before the commit: record the outdated maps */
+void maps_committed(struct journal *);
+
+#endif

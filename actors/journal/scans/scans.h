@@ -1,0 +1,38 @@
+#ifndef ACTORS_JOURNAL_SCANS_SCANS_H
+#define ACTORS_JOURNAL_SCANS_SCANS_H
+
+/*
+ * scans - looks for faults in each place, and acts on the findings (rows/findings.h).
+ *
+ *     scans.c         orders the scan of each place, and takes its reports
+ *     extra_files.c   files that only a backup has
+ *     remedies.c      repairs files, or adopts the files of other programs
+ *     verify.c        a client's run of scans and remedies
+ */
+
+#include "actors/journal/core/context.h"
+
+/* scans.c */
+void scans_open(struct journal *);
+void scans_close(struct journal *);
+void scans_number_from(struct journal *, uint64_t number);         /* for the next tickets */
+void scans_renumber(struct journal *, const unsigned old_index[]); /* after a reload */
+uint64_t scan_ended_s(struct journal *, unsigned place);           /* as in LAG */
+bool scan_is_overdue(struct journal *, unsigned place);
+uint64_t scans_work(struct journal *); /* returns the next due time */
+void scans_take_report(struct journal *, const struct message_scanned *, struct view seen);
+
+/* extra_files.c */
+void extras_found(struct journal *, unsigned backup, const char *path, uint64_t size,
+    bool is_directory);
+/* Record that the backup keeps a file which the primary lacks. */
+void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
+void on_prune_files(void *, struct envelope *);
+
+/* remedies.c */
+void remedies_request(struct journal *, unsigned place); /* a pass over its findings */
+
+/* verify.c */
+void on_verify_places(void *, struct envelope *);
+
+#endif

@@ -1,0 +1,73 @@
+#ifndef ACTORS_JOURNAL_SCANS_SCANS_INTERNAL_H
+#define ACTORS_JOURNAL_SCANS_SCANS_INTERNAL_H
+
+/*
+ * scans_internal - the state of the scans, of the remedies, and of a client's run.
+ */
+
+#include "actors/encryption/root_keys.h"
+#include "actors/journal/scans/scans.h"
+#include "actors/scan/scan.h"
+
+/* The scans of one place. */
+struct scanning {
+    enum scan_purpose { NO_SCAN, FIRST_SCAN, SCHEDULED_SCAN, TAKEOVER_SCAN, ASKED_SCAN } running;
+    struct message_scan order; /* of the newest scan, without `after` */
+    char after[PATH_BYTES_MAX + 1];
+    bool ends_fill; /* the scan began after the first pass of the backup */
+    enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
+    uint64_t heard_ms, failed_ms;
+    uint64_t takeover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
+    uint64_t due_ms, epoch; /* for the next look at the schedule */
+
+    struct asked_scan {
+        bool is_open, is_bucket;
+        uint64_t files, bytes, keys[KEY_COUNTS];
+        uint64_t plain_versions; /* in an encrypted place */
+        struct report unseen;
+    } asked;
+};
+
+/* A pass over the findings of one place. */
+struct remedies {
+    bool is_on;
+    unsigned place;
+    struct catalog_finding last;
+    bool is_asked, adopts; /* by a VERIFY */
+};
+
+struct verifying {
+    uint64_t run; /* as in VERIFY; 0: no client waits */
+    enum scan_depth depth;
+    enum verify_work work;
+    char tree[PATH_BYTES_MAX + 1]; /* for the remedies */
+    unsigned places;               /* that take part, from the primary on */
+    uint64_t epoch, position;      /* of the journal and the catalog, when the work began */
+    uint64_t began_ms, asked_ms, worked_ms;
+    bool has_saved; /* the work has asked for its checkpoint */
+    bool is_busy;   /* in the last answer */
+};
+
+struct scans {
+    struct scanning places[1 + BACKUPS_MAX];
+    uint64_t count; /* for the tickets */
+    struct remedies remedies;
+    struct verifying verifying;
+};
+
+static inline struct scanning *
+scanning_of(struct journal *self, unsigned place)
+{
+    return &self->scans->places[place];
+}
+
+/* scans.c */
+void scan_ask(struct journal *, unsigned place, enum scan_depth);
+void scan_give_up(struct journal *, unsigned place, const char *reason);
+
+/* remedies.c */
+enum outcome remedies_adopt(struct journal *, struct report *);
+bool remedies_are_busy(struct journal *);
+void remedies_work(struct journal *);
+
+#endif
