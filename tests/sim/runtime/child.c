@@ -27,8 +27,8 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 {
     FILE *const before = stdout;
 
-    self->heard = NULL;
-    stdout = open_memstream(&self->heard, &self->length);
+    self->received = NULL;
+    stdout = open_memstream(&self->received, &self->length);
     self->end = work(context) ? CHILD_SUCCEEDED : CHILD_FAILED;
     fclose(stdout);
     stdout = before;
@@ -38,11 +38,11 @@ void
 children_receive(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
 {
     for (size_t i = 0; i < count; i++) {
-        char *rest = at[i].heard, *line;
+        char *rest = at[i].received, *line;
 
         while ((line = strsep(&rest, "\n")))
             if (*line)
                 hear(context, line);
-        free(at[i].heard);
+        free(at[i].received);
     }
 }
