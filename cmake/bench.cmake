@@ -24,11 +24,11 @@ target_compile_options(bench_copies PRIVATE -fno-builtin
   $<$<C_COMPILER_ID:GNU>:-fno-tree-loop-distribute-patterns>)
 set_target_properties(bench_copies PROPERTIES
   OUTPUT_NAME copies LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
-add_library(bench_sealed SHARED bench/sealed.c)
-target_link_libraries(bench_sealed PRIVATE PkgConfig::CRYPTO)
-set_target_properties(bench_sealed PROPERTIES
-  OUTPUT_NAME sealed LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
-bench(sealing SOURCES bench/sealing.c ${measuring} LIBRARIES knarr_base)
+add_library(bench_encrypted_bytes SHARED bench/encrypted_bytes.c)
+target_link_libraries(bench_encrypted_bytes PRIVATE PkgConfig::CRYPTO)
+set_target_properties(bench_encrypted_bytes PROPERTIES
+  OUTPUT_NAME encrypted_bytes LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+bench(encrypt SOURCES bench/encrypt.c ${measuring} LIBRARIES knarr_base)
 bench(objects SOURCES bench/objects.c ${measuring} LIBRARIES knarr_backends)
 bench(journal SOURCES bench/journal.c ${measuring} LIBRARIES knarr_base)
 bench(policy SOURCES bench/policy.c LIBRARIES knarr_conf)

@@ -67,7 +67,7 @@ vault_fini(struct vault *self)
 
 /* The text of an error: {"errors": ["permission denied"]}. */
 static const char *
-complaint(const json_t *answer)
+error_text(const json_t *answer)
 {
     const char *text = json_string_value(json_array_get(json_object_get(answer, "errors"), 0));
 
@@ -75,7 +75,7 @@ complaint(const json_t *answer)
 }
 
 static enum outcome
-refused(const struct vault *self, int status, const json_t *answer, const char *path,
+report_status(const struct vault *self, int status, const json_t *answer, const char *path,
     struct report *report)
 {
     static const struct {
@@ -93,7 +93,7 @@ refused(const struct vault *self, int status, const json_t *answer, const char *
         i++;
     return report_set(report, i < 3 ? rows[i].outcome : RETRY, i < 3 ? rows[i].cause : CAUSE_IO,
         "Vault at %.200s answers %d to /v1/%.200s: %.200s", self->conf->address, status, path,
-        complaint(answer));
+        error_text(answer));
 }
 
 static enum outcome
@@ -110,7 +110,7 @@ send_call(const struct vault *self, struct http_call *call, struct report *repor
  * may contain keys, so the function wipes both.
  */
 static enum outcome
-ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data,
+request(const struct vault *self, const char *path, json_t *take_sent, json_t **data,
     struct report *report)
 {
     const size_t slash = strlen(self->conf->address);
@@ -129,7 +129,7 @@ ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data
 
     *data = json_incref(json_object_get(answer, "data"));
     if (outcome == DONE && call.status / 100 != 2)
-        outcome = refused(self, call.status, answer, path, report);
+        outcome = report_status(self, call.status, answer, path, report);
     json_decref(answer);
     json_decref(take_sent);
     if (body)
@@ -152,7 +152,7 @@ wipe(json_t *text)
 /* ---- the transit engine -------------------------------------------------------------------- */
 
 static enum outcome
-nonsense(const struct vault *self, const char *what, struct report *report)
+report_bad_secret(const struct vault *self, const char *what, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED, "Vault at %.200s: %s in %.100s/%.100s",
         self->conf->address, what, self->conf->kv_mount_point, self->conf->encrypted_root_key_key);
@@ -160,12 +160,12 @@ nonsense(const struct vault *self, const char *what, struct report *report)
 
 /* Decrypts a stored root key: base64 of Vault's ciphertext. */
 static enum outcome
-decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
+decrypt(const struct vault *self, const json_t *encrypted, uint8_t root[KEY_BYTES],
     struct report *report)
 {
     uint8_t ciphertext[CIPHERTEXT_MAX + 1] = { 0 }, key[KEY_BYTES + 1];
-    const char *text = json_string_value(kept);
-    const size_t length = json_string_length(kept);
+    const char *text = json_string_value(encrypted);
+    const size_t length = json_string_length(encrypted);
     char *path = memory_print("%s/decrypt/%s", self->conf->mount_point, self->conf->root_key_name);
     json_t *data = NULL, *plain, *sent = NULL;
     enum outcome outcome;
@@ -173,13 +173,13 @@ decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
     if (text && length > 0 && length <= CIPHERTEXT_MAX &&
         base64_decode(ciphertext, (struct view){ text, length }) > 0)
         sent = json_pack("{s:s}", "ciphertext", (const char *) ciphertext);
-    outcome = sent ? ask(self, path, sent, &data, report)
-                   : nonsense(self, "there is no encrypted root key", report);
+    outcome = sent ? request(self, path, sent, &data, report)
+                   : report_bad_secret(self, "there is no encrypted root key", report);
     plain = json_object_get(data, "plaintext");
     if (outcome == DONE &&
         (json_string_length(plain) != BASE64_KEY ||
             base64_decode(key, view_of(json_string_value(plain))) != KEY_BYTES))
-        outcome = nonsense(self, "it is not a key of 32 bytes", report);
+        outcome = report_bad_secret(self, "it is not a key of 32 bytes", report);
     if (outcome == DONE)
         memcpy(root, key, KEY_BYTES);
     OPENSSL_cleanse(key, sizeof key);
@@ -203,12 +203,12 @@ prepare_transit(const struct vault *self)
 
     for (int tries = 0; tries < 2; tries++) {
         enum outcome outcome =
-            ask(self, key, json_pack("{s:s}", "type", "aes256-gcm96"), &data, &report);
+            request(self, key, json_pack("{s:s}", "type", "aes256-gcm96"), &data, &report);
 
         json_decref(data);
         if (outcome == DONE || report.cause != CAUSE_NOT_FOUND)
             break;
-        ask(self, mount, json_pack("{s:s}", "type", "transit"), &data, &report);
+        request(self, mount, json_pack("{s:s}", "type", "transit"), &data, &report);
         json_decref(data);
     }
     free(mount);
@@ -217,7 +217,7 @@ prepare_transit(const struct vault *self)
 
 /* Creates a root key, encrypted for the secret. */
 static enum outcome
-make_root(const struct vault *self, json_t **kept, struct report *report)
+make_root(const struct vault *self, json_t **encrypted, struct report *report)
 {
     char *path = memory_print("%s/encrypt/%s", self->conf->mount_point, self->conf->root_key_name);
     uint8_t root[KEY_BYTES];
@@ -229,14 +229,14 @@ make_root(const struct vault *self, json_t **kept, struct report *report)
     if (RAND_priv_bytes(root, KEY_BYTES) != 1)
         memory_exhausted();
     base64_encode(text, root, KEY_BYTES);
-    outcome = ask(self, path, json_pack("{s:s}", "plaintext", text), &data, report);
+    outcome = request(self, path, json_pack("{s:s}", "plaintext", text), &data, report);
     ciphertext = json_object_get(data, "ciphertext");
     if (outcome == DONE &&
         (json_string_length(ciphertext) == 0 || json_string_length(ciphertext) > CIPHERTEXT_MAX))
-        outcome = nonsense(self, "Vault encrypted nothing for", report);
+        outcome = report_bad_secret(self, "Vault encrypted nothing for", report);
     if (outcome == DONE) {
         base64_encode(encoded, json_string_value(ciphertext), json_string_length(ciphertext));
-        *kept = json_string(encoded);
+        *encrypted = json_string(encoded);
     }
     OPENSSL_cleanse(root, sizeof root);
     OPENSSL_cleanse(text, sizeof text);
@@ -260,7 +260,7 @@ read_secret(const struct vault *self, json_t **fields, json_int_t *version, stru
 {
     char *path = secret_path(self);
     json_t *data = NULL;
-    enum outcome outcome = ask(self, path, NULL, &data, report);
+    enum outcome outcome = request(self, path, NULL, &data, report);
 
     free(path);
     *version = json_integer_value(
@@ -279,7 +279,7 @@ write_secret(const struct vault *self, json_t *take_fields, json_int_t version,
            *sent = self->conf->kv_version == 2
         ? json_pack("{s:{s:I}, s:o}", "options", "cas", version, "data", take_fields)
         : take_fields;
-    enum outcome outcome = ask(self, path, sent, &data, report);
+    enum outcome outcome = request(self, path, sent, &data, report);
 
     json_decref(data);
     free(path);
@@ -289,7 +289,8 @@ write_secret(const struct vault *self, json_t *take_fields, json_int_t version,
 /* ---- keeping the key --------------------------------------------------------------------- */
 
 static enum outcome
-open_all(const struct vault *self, const json_t *fields, struct keys **keys, struct report *report)
+decrypt_all(const struct vault *self, const json_t *fields, struct keys **keys,
+    struct report *report)
 {
     const json_t *retired = json_object_get(fields, RETIRED);
     uint8_t root[KEY_BYTES];
@@ -300,7 +301,7 @@ open_all(const struct vault *self, const json_t *fields, struct keys **keys, str
     for (size_t i = 0; outcome == DONE && i < json_array_size(retired) && i < ROOTS_MAX; i++) {
         outcome = decrypt(self, json_array_get(retired, i), root, report);
         if (outcome == DONE)
-            keys_add_old(*keys, root);
+            keys_add_retired(*keys, root);
     }
     OPENSSL_cleanse(root, sizeof root);
     if (outcome != DONE)
@@ -320,7 +321,7 @@ vault_read(const struct conf *conf, struct keys **keys, struct report *report)
     vault_init(&self, conf);
     outcome = read_secret(&self, &fields, &version, report);
     if (outcome == DONE)
-        outcome = open_all(&self, fields, keys, report);
+        outcome = decrypt_all(&self, fields, keys, report);
     json_decref(fields);
     vault_fini(&self);
     return outcome;
@@ -330,7 +331,7 @@ static enum outcome
 vault_make(const struct conf *conf, struct report *report)
 {
     struct vault self;
-    json_t *fields = NULL, *kept = NULL;
+    json_t *fields = NULL, *encrypted = NULL;
     json_int_t version;
     enum outcome outcome;
 
@@ -341,9 +342,9 @@ vault_make(const struct conf *conf, struct report *report)
             "Vault at %.200s has a root key already", self.conf->address);
     } else if (report->cause == CAUSE_NOT_FOUND) {
         prepare_transit(&self);
-        outcome = make_root(&self, &kept, report);
+        outcome = make_root(&self, &encrypted, report);
         if (outcome == DONE)
-            outcome = write_secret(&self, json_pack("{s:o}", FIELD, kept), version, report);
+            outcome = write_secret(&self, json_pack("{s:o}", FIELD, encrypted), version, report);
     }
     json_decref(fields);
     vault_fini(&self);
@@ -354,7 +355,7 @@ vault_make(const struct conf *conf, struct report *report)
 static enum outcome
 retire(const struct vault *self, json_t *fields, struct report *report)
 {
-    json_t *retired = json_object_get(fields, RETIRED), *kept = NULL;
+    json_t *retired = json_object_get(fields, RETIRED), *encrypted = NULL;
     enum outcome outcome;
 
     if (json_array_size(retired) >= ROOTS_MAX - 1)
@@ -362,7 +363,7 @@ retire(const struct vault *self, json_t *fields, struct report *report)
             "the secret has %zu retired keys already: run `knarr key audit`, and remove its "
             "field " RETIRED " if none is needed",
             json_array_size(retired));
-    outcome = make_root(self, &kept, report);
+    outcome = make_root(self, &encrypted, report);
     if (outcome != DONE)
         return outcome;
     if (!json_is_array(retired)) {
@@ -370,7 +371,7 @@ retire(const struct vault *self, json_t *fields, struct report *report)
         retired = json_object_get(fields, RETIRED);
     }
     json_array_insert(retired, 0, json_object_get(fields, FIELD));
-    json_object_set_new(fields, FIELD, kept);
+    json_object_set_new(fields, FIELD, encrypted);
     return DONE;
 }
 
@@ -386,7 +387,7 @@ vault_rotate(const struct conf *conf, struct report *report)
     vault_init(&self, conf);
     outcome = read_secret(&self, &fields, &version, report);
     if (outcome == DONE) /* the current key must be readable before it is retired */
-        outcome = open_all(&self, fields, &keys, report);
+        outcome = decrypt_all(&self, fields, &keys, report);
     if (outcome == DONE)
         outcome = retire(&self, fields, report);
     if (outcome == DONE)

@@ -39,15 +39,15 @@ struct translation {
     size_t at;    /* in the pattern */
     size_t depth; /* of braces */
     char *regex;
-    size_t length, room;
+    size_t length, capacity;
 };
 
 static void
 add(struct translation *t, const char *bytes, size_t length)
 {
-    if (t->room - t->length < length + PIECE_BYTES) {
-        t->room = 2 * t->room + length + PIECE_BYTES;
-        t->regex = memory_resize(t->regex, t->room);
+    if (t->capacity - t->length < length + PIECE_BYTES) {
+        t->capacity = 2 * t->capacity + length + PIECE_BYTES;
+        t->regex = memory_resize(t->regex, t->capacity);
     }
     memcpy(t->regex + t->length, bytes, length);
     t->length += length;

@@ -100,37 +100,37 @@ grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struc
 /* ---- scanning ------------------------------------------------------------------------ */
 
 void
-scan_init(struct scan *self, struct pattern *pattern, const struct position *position)
+grep_init(struct grep *self, struct pattern *pattern, const struct grep_position *position)
 {
-    *self = (struct scan){ .position = *position, .pattern = pattern };
-    self->bytes = memory_resize(NULL, SCAN_BYTES);
+    *self = (struct grep){ .position = *position, .pattern = pattern };
+    self->bytes = memory_resize(NULL, GREP_BUFFER_BYTES);
 }
 
 void
-scan_fini(struct scan *self)
+grep_fini(struct grep *self)
 {
     free(self->bytes);
     self->bytes = NULL;
 }
 
 void *
-scan_room(struct scan *self, size_t *bytes)
+grep_buffer(struct grep *self, size_t *bytes)
 {
     memmove(self->bytes, self->bytes + self->at, self->used - self->at);
     self->used -= self->at;
     self->at = 0;
-    *bytes = SCAN_BYTES - self->used;
+    *bytes = GREP_BUFFER_BYTES - self->used;
     return self->bytes + self->used;
 }
 
 uint64_t
-scan_offset(const struct scan *self)
+grep_offset(const struct grep *self)
 {
     return self->position.offset + (self->used - self->at);
 }
 
 void
-scan_feed(struct scan *self, size_t bytes, bool is_at_end)
+grep_feed(struct grep *self, size_t bytes, bool is_at_end)
 {
     bool is_first = self->position.offset == 0 && self->used == 0;
 
@@ -143,7 +143,7 @@ scan_feed(struct scan *self, size_t bytes, bool is_at_end)
 }
 
 static void
-advance(struct scan *self, size_t bytes)
+advance(struct grep *self, size_t bytes)
 {
     self->at += bytes;
     self->position.offset += bytes;
@@ -162,8 +162,8 @@ cut(struct view line)
     return (struct view){ line.at, length };
 }
 
-static enum scan_step
-search(struct scan *self, struct view line)
+static enum grep_step
+search(struct grep *self, struct view line)
 {
     enum pattern_result result;
 
@@ -172,49 +172,49 @@ search(struct scan *self, struct view line)
     result = pattern_match(self->pattern, line, 0);
     self->text = cut(line);
     if (result == PATTERN_MATCHES)
-        return SCAN_MATCH;
-    return result == PATTERN_FAILS ? SCAN_PAUSE : SCAN_GAVE_UP;
+        return GREP_MATCH;
+    return result == PATTERN_FAILS ? GREP_PAUSE : GREP_GAVE_UP;
 }
 
 /* Process one line, or the part that is available. */
-static enum scan_step
-next_line(struct scan *self)
+static enum grep_step
+next_line(struct grep *self)
 {
     const char *start = self->bytes + self->at;
     size_t left = self->used - self->at;
     const char *newline = memchr(start, '\n', left);
     size_t length = newline ? (size_t) (newline - start) : left;
-    struct position here = self->position;
+    struct grep_position here = self->position;
     bool was_skipping = here.is_skipping;
 
-    if (!newline && !self->is_at_end && left < SCAN_BYTES && !was_skipping)
-        return SCAN_HUNGRY;
+    if (!newline && !self->is_at_end && left < GREP_BUFFER_BYTES && !was_skipping)
+        return GREP_NEEDS_INPUT;
     if (left == 0)
-        return self->is_at_end ? SCAN_OVER : SCAN_HUNGRY;
+        return self->is_at_end ? GREP_OVER : GREP_NEEDS_INPUT;
     advance(self, length + (newline != NULL));
     self->position.is_skipping = !newline;
     self->position.line += newline != NULL;
     if (was_skipping)
-        return SCAN_PAUSE;
+        return GREP_PAUSE;
     self->match = here;
     return search(self, (struct view){ start, length });
 }
 
 /* May be cut off, so this function changes nothing but the fields of the scan. */
 static void
-next_lines(void *scan)
+next_lines(void *grep)
 {
-    struct scan *self = scan;
+    struct grep *self = grep;
 
-    self->step = SCAN_PAUSE;
-    for (int i = 0; i < PAUSE_LINES && self->step == SCAN_PAUSE; i++)
+    self->step = GREP_PAUSE;
+    for (int i = 0; i < PAUSE_LINES && self->step == GREP_PAUSE; i++)
         self->step = next_line(self);
 }
 
-enum scan_step
-scan_next(struct scan *self)
+enum grep_step
+grep_next(struct grep *self)
 {
-    const struct scan before = *self;
+    const struct grep before = *self;
 
     for (int i = 0; i < TRIES; i++) {
         if (pattern_try(self->pattern, next_lines, self))

@@ -44,7 +44,7 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
         .length = length };
     struct content_hash *hash = content_hash_new();
     struct summing summing;
-    struct report untold;
+    struct report ignored;
     uint64_t served_by;
     bool is_read;
 
@@ -52,7 +52,8 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
     do {
         if (reading.offset > UNPAUSED_BYTES)
             fiber_pause(fiber);
-        is_read = source_read(sources, fiber, READ_STORED, &reading, &served_by, &untold) == DONE &&
+        is_read =
+            source_read(sources, fiber, READ_STORED, &reading, &served_by, &ignored) == DONE &&
             reading.entry.version == file->entry.version;
         reading.got = is_read ? reading.got : 0;
         content_hash_add(hash, reading.into, reading.got);

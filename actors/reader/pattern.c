@@ -10,7 +10,7 @@ enum {
     JIT_STACK_LEAST = 32 << 10,
     JIT_STACK_MOST = 1 << 20,
 
-    LOOK_BYTES = 2 << 20,       /* that the steps can scan between two looks at the clock */
+    CHECK_BYTES = 2 << 20,      /* that the steps can scan between two looks at the clock */
     SET_BYTES = 8,              /* of a long [set] cost as much as one more scan */
     ALLOWED_NS = 100 * 1000000, /* less than the time of a page, which begins a new count */
     ALLOWED_NS_PER_BYTE = 2000,
@@ -41,7 +41,7 @@ struct pattern {
  * the thread's clock includes the work between two matches.  False: give up.
  */
 static bool
-look(struct pattern *self)
+check_time(struct pattern *self)
 {
     const uint64_t matching_ns = self->matching_ns + clock_ns() - self->began_ns;
     const uint64_t thread_ns = clock_thread_ns() - self->thread_ns;
@@ -68,7 +68,7 @@ on_callout(pcre2_callout_block *step, void *context)
         self->began_ns = clock_ns();
     self->is_timed = true;
     self->scanned_bytes += (step->subject_length + 1) * (step->next_item_length / SET_BYTES + 1);
-    return self->scanned_bytes < LOOK_BYTES || look(self) ? 0 : PCRE2_ERROR_CALLOUT;
+    return self->scanned_bytes < CHECK_BYTES || check_time(self) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
 struct pattern *

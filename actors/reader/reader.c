@@ -116,7 +116,7 @@ has_time(void *context)
 
     if (ns < SLICE_NS)
         return task->used_ns <= SHARE_NS;
-    task->used_ns += task->reader->sources.proved.is_near ? ns : SLICE_NS;
+    task->used_ns += task->reader->sources.verified.is_near ? ns : SLICE_NS;
     return await_turn(task) && task->used_ns <= SHARE_NS;
 }
 
@@ -179,7 +179,7 @@ woken(void *state)
 
 /* The job outlives the message, so the views get bytes of their own. */
 static char *
-keep_texts(struct search_args *args)
+copy_texts(struct search_args *args)
 {
     struct view *const views[] = { &args->path, &args->pattern, &args->after, &args->user };
     char *texts = memory_new(
@@ -204,7 +204,7 @@ caller_of(const struct search_args *args)
 
 /* A user's patterns leave as many places free as the user has.  Listings leave a part of that. */
 static bool
-has_room(const struct reader *self, uint64_t caller, enum search_kind kind)
+has_capacity(const struct reader *self, uint64_t caller, enum search_kind kind)
 {
     const bool is_pattern = kind == SEARCH_GLOB || kind == SEARCH_GREP;
     size_t own = 0;
@@ -224,7 +224,7 @@ begin_search(struct reader *self, uint64_t number, const struct search_args *arg
     if (readable_path(args->path, report) != DONE)
         return REFUSED;
     caller = caller_of(args);
-    if (!has_room(self, caller, args->kind))
+    if (!has_capacity(self, caller, args->kind))
         return report_set(report, RETRY, CAUSE_BUSY, "%zu searches are under way already",
             self->searches.running_count);
     task = memory_new(sizeof *task);
@@ -232,7 +232,7 @@ begin_search(struct reader *self, uint64_t number, const struct search_args *arg
     DL_APPEND2(self->tasks, task, older, newer);
     task->args.has_time = has_time;
     task->args.context = task;
-    task->texts = keep_texts(&task->args);
+    task->texts = copy_texts(&task->args);
     fiber_start(&self->searches, search, NULL, task);
     return DONE;
 }
@@ -418,7 +418,7 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
 
     self->host = host;
     self->sources = (struct sources){ host, args->catalog, args->kind,
-        .proved.is_near = args->kind->traits & HAS_NO_NETWORK };
+        .verified.is_near = args->kind->traits & HAS_NO_NETWORK };
     backend.is_reader = true;
     backend.pool = host_pool(host);
     outcome = args->kind->open(&self->sources.primary, &backend, report);
@@ -445,7 +445,7 @@ reader_close(void *state)
     fibers_cancel(&self->inspections);
     scanner_stop(&self->sources.scanner);
     self->sources.kind->close(&self->sources.primary);
-    verified_copies_fini(&self->sources.proved);
+    verified_copies_fini(&self->sources.verified);
     free(self->spare);
 }
 
@@ -454,7 +454,7 @@ on_source(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    sources_hear(&self->sources, envelope);
+    sources_receive(&self->sources, envelope);
 }
 
 static void

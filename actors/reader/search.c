@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PAGE_LEAST = 4 << 10, BEHIND = '>', BEHIND_DETAILS = '/' /* begins no name */ };
+enum { PAGE_BYTES_MIN = 4 << 10, AFTER_MARK = '>', AFTER_MARK_DETAILS = '/' /* begins no name */ };
 
 struct search {
     const struct search_args *args;
@@ -26,12 +26,12 @@ struct search {
     bool descends; /* into the current entry */
     struct children children;
     struct glob *glob;
-    struct pattern *grep;
+    struct pattern *pattern;       /* of a GREP; else NULL */
     char last[PATH_BYTES_MAX + 1]; /* the last processed path, relative */
 };
 
 static enum outcome
-give_up(struct search *self)
+refuse_slow_pattern(struct search *self)
 {
     return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "the pattern takes too long; use a simpler pattern, or search fewer files");
@@ -54,23 +54,23 @@ pause_match(void *context)
 }
 
 static char
-behind(const struct search *self)
+after_mark(const struct search *self)
 {
-    return self->args->kind == SEARCH_DETAILS ? BEHIND_DETAILS : BEHIND;
+    return self->args->kind == SEARCH_DETAILS ? AFTER_MARK_DETAILS : AFTER_MARK;
 }
 
 /* The next page begins after the last processed entry. */
 static enum outcome
-end_page_behind(struct search *self)
+end_page_after(struct search *self)
 {
     self->page->next = self->args->kind == SEARCH_DETAILS && self->args->depth <= 1
         ? view_dup(view_of(self->last))
-        : memory_print("%c%s", behind(self), self->last);
+        : memory_print("%c%s", after_mark(self), self->last);
     return DONE;
 }
 
 static enum outcome
-end_page_within(struct search *self, const struct position *position)
+end_page_within(struct search *self, const struct grep_position *position)
 {
     self->page->next = memory_print("%" PRIu64 " %" PRIu64 " %d %s", position->offset,
         position->line, position->is_skipping, self->last);
@@ -88,14 +88,14 @@ page_add(struct search *self, const struct message *message)
     if (self->args->limit > 0 && page->count == self->args->limit)
         return false;
     if (!page->bytes) {
-        page->room = PAGE_LEAST;
-        page->bytes = memory_new(page->room);
+        page->capacity = PAGE_BYTES_MIN;
+        page->bytes = memory_new(page->capacity);
     }
-    length = message_pack(message, page->bytes + page->length, page->room - page->length);
-    while (length == 0 && page->room < PAGE_BYTES_MAX) {
-        page->room *= 2;
-        page->bytes = memory_resize(page->bytes, page->room);
-        length = message_pack(message, page->bytes + page->length, page->room - page->length);
+    length = message_pack(message, page->bytes + page->length, page->capacity - page->length);
+    while (length == 0 && page->capacity < PAGE_BYTES_MAX) {
+        page->capacity *= 2;
+        page->bytes = memory_resize(page->bytes, page->capacity);
+        length = message_pack(message, page->bytes + page->length, page->capacity - page->length);
     }
     page->length += length;
     page->count += length > 0;
@@ -103,11 +103,11 @@ page_add(struct search *self, const struct message *message)
 }
 
 static bool
-add_match(struct search *self, const char *path, const struct scan *scan)
+add_match(struct search *self, const char *path, const struct grep *grep)
 {
     char uri[URI_BYTES_MAX + 1];
     struct message message = { .tag = MATCH,
-        .match = { .line = scan->match.line + 1, .text = scan->text } };
+        .match = { .line = grep->match.line + 1, .text = grep->text } };
 
     if (!path_to_uri(view_of(path), uri))
         return true; /* hidden from clients */
@@ -118,38 +118,38 @@ add_match(struct search *self, const char *path, const struct scan *scan)
 /* ---- lines of a file ------------------------------------------------------------------------ */
 
 static enum outcome
-feed(struct search *self, const char *path, struct scan *scan)
+feed(struct search *self, const char *path, struct grep *grep)
 {
-    struct reading reading = { .path = path, .offset = scan_offset(scan) };
+    struct reading reading = { .path = path, .offset = grep_offset(grep) };
     enum outcome outcome;
 
-    reading.into = scan_room(scan, &reading.length);
+    reading.into = grep_buffer(grep, &reading.length);
     outcome = source_read(self->sources, self->fiber, READ_RECORDED, &reading, NULL, self->report);
     if (outcome == DONE)
-        scan_feed(scan, reading.got, reading.got < reading.length);
+        grep_feed(grep, reading.got, reading.got < reading.length);
     return outcome;
 }
 
 static enum outcome
-scan_file(struct search *self, const char *path, const struct position *position)
+grep_file(struct search *self, const char *path, const struct grep_position *position)
 {
     enum outcome outcome = DONE;
-    enum scan_step step;
-    struct scan scan;
+    enum grep_step step;
+    struct grep grep;
 
-    scan_init(&scan, self->grep, position);
-    while (outcome == DONE && !self->page->next && (step = scan_next(&scan)) != SCAN_OVER) {
-        if (step == SCAN_GAVE_UP)
-            outcome = give_up(self);
-        else if (step == SCAN_HUNGRY)
-            outcome = feed(self, path, &scan);
-        else if (step == SCAN_MATCH && !add_match(self, path, &scan))
-            end_page_within(self, &scan.match);
-        if (outcome == DONE && !self->page->next && scan.position.offset != position->offset &&
+    grep_init(&grep, self->pattern, position);
+    while (outcome == DONE && !self->page->next && (step = grep_next(&grep)) != GREP_OVER) {
+        if (step == GREP_GAVE_UP)
+            outcome = refuse_slow_pattern(self);
+        else if (step == GREP_NEEDS_INPUT)
+            outcome = feed(self, path, &grep);
+        else if (step == GREP_MATCH && !add_match(self, path, &grep))
+            end_page_within(self, &grep.match);
+        if (outcome == DONE && !self->page->next && grep.position.offset != position->offset &&
             !has_time(self))
-            end_page_within(self, &scan.position);
+            end_page_within(self, &grep.position);
     }
-    scan_fini(&scan);
+    grep_fini(&grep);
     return outcome;
 }
 
@@ -173,7 +173,7 @@ relative_path(const struct search *self)
 }
 
 static bool
-is_closed(const struct search *self)
+is_forbidden(const struct search *self)
 {
     const struct view path = view_of(self->path);
     struct view rest = path, account, scope, owner;
@@ -226,7 +226,7 @@ take_entry(struct search *self)
 }
 
 static void
-deal_with(struct search *self, struct view relative)
+note_processed(struct search *self, struct view relative)
 {
     memcpy(self->last, relative.at, relative.length);
     self->last[relative.length] = '\0';
@@ -252,30 +252,30 @@ visit_for_details(struct search *self, const struct child *child, struct attribu
     message.entry.name = relative_path(self);
     message.entry.hash = content_hash_view(child->is_settled ? child->hash : file.recorded.hash);
     if (!page_add(self, &message))
-        return end_page_behind(self);
-    deal_with(self, relative_path(self));
-    return has_time(self) ? DONE : end_page_behind(self);
+        return end_page_after(self);
+    note_processed(self, relative_path(self));
+    return has_time(self) ? DONE : end_page_after(self);
 }
 
 static enum outcome
 visit(struct search *self)
 {
-    if (is_closed(self)) {
+    if (is_forbidden(self)) {
         self->descends = false;
         return DONE; /* the page must not end here: the next page would enter the directory */
     }
     if (!take_entry(self))
-        return end_page_behind(self);
+        return end_page_after(self);
     if (self->glob && glob_gave_up(self->glob))
-        return give_up(self);
-    deal_with(self, relative_path(self));
-    if (self->grep && !self->entry->is_directory) {
-        const enum outcome outcome = scan_file(self, self->path, &(struct position){ 0 });
+        return refuse_slow_pattern(self);
+    note_processed(self, relative_path(self));
+    if (self->pattern && !self->entry->is_directory) {
+        const enum outcome outcome = grep_file(self, self->path, &(struct grep_position){ 0 });
 
         if (unless_gone(self, outcome) != DONE || self->page->next)
             return outcome;
     }
-    return has_time(self) ? DONE : end_page_behind(self);
+    return has_time(self) ? DONE : end_page_after(self);
 }
 
 /* ---- the tree, depth first ------------------------------------------------------------------- */
@@ -293,7 +293,7 @@ static enum outcome
 visit_children(struct search *self)
 {
     const size_t length = strlen(self->path), prefix = length > 1 ? length : 0;
-    const uint64_t wanted = self->glob || self->grep ? 0 : self->args->limit;
+    const uint64_t wanted = self->glob || self->pattern ? 0 : self->args->limit;
     struct children *children = &self->children;
     enum outcome outcome;
 
@@ -359,7 +359,7 @@ resume_at(struct search *self, struct view after)
 
 /* Parse the position in "OFFSET LINE SKIPPING a/b". Returns its length, or 0 if invalid. */
 static size_t
-parse_position(struct view after, struct position *position)
+parse_position(struct view after, struct grep_position *position)
 {
     char *text = view_dup(after);
     int used = 0, skipping = 0;
@@ -377,34 +377,34 @@ parse_position(struct view after, struct position *position)
 static enum outcome
 later_page(struct search *self, struct view after)
 {
-    const bool is_within = after.at[0] != behind(self);
-    struct position position = { 0 };
+    const bool is_within = after.at[0] != after_mark(self);
+    struct grep_position position = { 0 };
     enum outcome outcome = DONE;
     size_t prefix = 1;
 
     if (is_within)
-        prefix = self->grep ? parse_position(after, &position) : 0;
+        prefix = self->pattern ? parse_position(after, &position) : 0;
     after = (struct view){ after.at + prefix, after.length - prefix };
     if (prefix == 0 || !resume_at(self, after))
         return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "`after` is not what a page of this request said");
-    deal_with(self, after);
+    note_processed(self, after);
     if (is_within && after.length == 0)
-        return scan_file(self, self->start, &position);
-    if (is_within && !is_closed(self))
-        outcome = unless_gone(self, scan_file(self, self->path, &position));
+        return grep_file(self, self->start, &position);
+    if (is_within && !is_forbidden(self))
+        outcome = unless_gone(self, grep_file(self, self->path, &position));
     return outcome == DONE ? walk_on(self) : outcome;
 }
 
 static bool
 is_below_file(struct search *self)
 {
-    struct report untold;
+    struct report ignored;
     struct file parent;
 
     do
         self->path[path_parent(view_of(self->path)).length] = '\0';
-    while (files_find(self->sources->catalog, self->fiber, self->path, &parent, NULL, &untold) ==
+    while (files_find(self->sources->catalog, self->fiber, self->path, &parent, NULL, &ignored) ==
         REFUSED);
     return parent.entry.version != 0 && !parent.entry.is_directory;
 }
@@ -418,19 +418,20 @@ fill_page(struct search *self, struct view after)
         files_find(self->sources->catalog, self->fiber, self->start, &start, NULL, self->report);
 
     strcpy(self->path, self->start);
-    if (outcome == RETRY || (outcome == REFUSED && (self->grep || !is_below_file(self))))
+    if (outcome == RETRY || (outcome == REFUSED && (self->pattern || !is_below_file(self))))
         return outcome;
-    if (!start.entry.is_directory && !self->grep)
+    if (!start.entry.is_directory && !self->pattern)
         return report_set(self->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
             self->start);
-    if (after.length > 0 && (self->args->kind != SEARCH_DETAILS || after.at[0] == BEHIND_DETAILS))
+    if (after.length > 0 &&
+        (self->args->kind != SEARCH_DETAILS || after.at[0] == AFTER_MARK_DETAILS))
         return later_page(self, after);
     if (after.length > NAME_BYTES_MAX)
         return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "`after` is longer than a name");
     snprintf(self->children.after, sizeof self->children.after, "%.*s", VIEW(after));
     return start.entry.is_directory ? walk_on(self)
-                                    : scan_file(self, self->start, &(struct position){ 0 });
+                                    : grep_file(self, self->start, &(struct grep_position){ 0 });
 }
 
 enum outcome
@@ -447,14 +448,14 @@ search_run(struct sources *sources, struct fiber *fiber, const struct search_arg
     if (args->kind == SEARCH_GLOB)
         outcome = glob_open(&search.glob, args->pattern, pause, report);
     if (args->kind == SEARCH_GREP)
-        outcome = grep_compile(&search.grep, args->pattern, args->ignore_case, pause, report);
+        outcome = grep_compile(&search.pattern, args->pattern, args->ignore_case, pause, report);
     if (outcome == DONE)
         outcome = fill_page(&search, args->after);
     /* A scope without files is an empty directory for clients. */
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && path_is_scope(args->path))
         outcome = DONE;
     glob_close(&search.glob);
-    pattern_free(&search.grep);
+    pattern_free(&search.pattern);
     free(search.children.attributes);
     free(search.start);
     return outcome;

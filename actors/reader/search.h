@@ -34,7 +34,7 @@ struct search_args {
 
 struct page {
     char *bytes; /* a sequence of packed messages; or NULL */
-    size_t length, room;
+    size_t length, capacity;
     uint64_t count;
     char *next; /* the `after` of the next page; NULL: this is the last page */
 };

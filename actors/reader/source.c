@@ -11,11 +11,11 @@
 #include <utlist.h>
 
 enum {
-    PATIENCE_MS = 1000,       /* for a backup, if another backup remains */
-    LAST_PATIENCE_MS = 10000, /* for the last backup */
-    OPENING_MS = 3000,        /* after a start, places may not be open yet */
-    CLOSING_MS = 2000,        /* at a reload, the old backups end before that */
-    BACKOFF_MS = 20,          /* between attempts during that time */
+    TIMEOUT_MS = 1000,       /* for a backup, if another backup remains */
+    LAST_TIMEOUT_MS = 10000, /* for the last backup */
+    OPENING_MS = 3000,       /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,       /* at a reload, the old backups end before that */
+    BACKOFF_MS = 20,         /* between attempts during that time */
 };
 
 struct question {
@@ -36,7 +36,7 @@ struct job {
     struct report *report;
     struct file file;
     uint64_t served_by;
-    bool mends, is_edited; /* as in LOCATE */
+    bool repairs, is_edited; /* as in LOCATE */
     bool begins_again;
 };
 
@@ -66,7 +66,7 @@ end_question(struct question *question)
 }
 
 void
-sources_hear(struct sources *self, struct envelope *envelope)
+sources_receive(struct sources *self, struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
 
@@ -75,7 +75,7 @@ sources_hear(struct sources *self, struct envelope *envelope)
     for (struct question *question = self->questions; question; question = question->next) {
         if (m->tag == HASHING) {
             if (question->backup == 1 + m->hashing.backup)
-                question->due_ms = clock_ms() + LAST_PATIENCE_MS;
+                question->due_ms = clock_ms() + LAST_TIMEOUT_MS;
         } else if (!question->answer &&
             question->ticket ==
                 (m->tag == LOCATED ? m->located.ticket : m->backup_response.request)) {
@@ -116,7 +116,7 @@ locate(struct job *job, bool is_damaged)
                 .content_id = job->file.content_id,
                 .path = view_of(job->reading->path),
                 .damaged = is_damaged,
-                .repairs = job->mends,
+                .repairs = job->repairs,
                 .edited = job->is_edited } },
         NULL);
     return await_answer(job, 0, UINT64_MAX);
@@ -134,9 +134,9 @@ static bool
 has_changed(struct job *job)
 {
     const struct file old = job->file;
-    struct report untold;
+    struct report ignored;
 
-    files_find(job->all->catalog, job->fiber, job->reading->path, &job->file, NULL, &untold);
+    files_find(job->all->catalog, job->fiber, job->reading->path, &job->file, NULL, &ignored);
     return job->file.position != old.position || job->file.content_id != old.content_id ||
         job->file.is_doubted != old.is_doubted;
 }
@@ -144,7 +144,7 @@ has_changed(struct job *job)
 /* ---- from backups --------------------------------------------------------------------------- */
 
 static struct envelope *
-ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t patience_ms)
+ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t timeout_ms)
 {
     const struct reading *reading = job->reading;
     struct body paths;
@@ -165,7 +165,7 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
                 .wanted =
                     reading->shows_damage ? view_of("") : fingerprint_view(&job->file.recorded) } },
         &paths);
-    return await_answer(job, 1 + backup, clock_ms() + patience_ms);
+    return await_answer(job, 1 + backup, clock_ms() + timeout_ms);
 }
 
 /*
@@ -249,7 +249,7 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
          i++) {
         struct envelope *answer =
-            ask_backup(job, backups[i], located, i + 1 < count ? PATIENCE_MS : LAST_PATIENCE_MS);
+            ask_backup(job, backups[i], located, i + 1 < count ? TIMEOUT_MS : LAST_TIMEOUT_MS);
 
         if (answer) {
             outcome = take_answer(job, answer, why);
@@ -325,20 +325,20 @@ read_released(struct job *job)
 
 /* A file with block checksums is rarely wrong, and a bucket would deliver the file twice. */
 static enum outcome
-prove(struct job *job)
+verify_primary(struct job *job)
 {
-    const uint64_t checked_bytes = job->all->proved.is_near ? VERIFIED_FIRST_BYTES : 0;
+    const uint64_t checked_bytes = job->all->verified.is_near ? VERIFIED_FIRST_BYTES : 0;
     struct reading again = *job->reading;
 
     again.if_version = again.entry.version;
     again.shows_damage = true;
-    return read_verified(&job->all->proved, source_primary(job->all, job->fiber), &again,
+    return read_verified(&job->all->verified, source_primary(job->all, job->fiber), &again,
         &job->file.recorded, again.is_unchecked ? VERIFIED_FIRST_DISK_BYTES : checked_bytes,
         job->report);
 }
 
 static bool
-needs_proof(const struct job *job)
+needs_verification(const struct job *job)
 {
     return job->choice == READ_VERIFIED || job->reading->is_unchecked;
 }
@@ -349,10 +349,10 @@ is_recorded(struct job *job, enum outcome *outcome)
 {
     const bool fits = file_fits(&job->file, &job->reading->entry);
 
-    if (!fingerprint_is_known(&job->file.recorded) || (fits && !needs_proof(job)) ||
+    if (!fingerprint_is_known(&job->file.recorded) || (fits && !needs_verification(job)) ||
         job->reading->entry.size != job->file.entry.size)
         return fits;
-    *outcome = prove(job);
+    *outcome = verify_primary(job);
     return *outcome == DONE;
 }
 
@@ -405,14 +405,14 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
         reading->entry = job->file.entry;
     else if (job->choice != READ_STORED)
         take_as_stored(reading);
-    job->mends = !is_edited;
+    job->repairs = !is_edited;
     job->is_edited = is_edited;
     return read_backups(job, outcome);
 }
 
 /*  Content may leave and return between two looks, so a missing file counts only the second time. */
 static enum outcome
-read_primary(struct job *job, bool is_second_look)
+read_primary(struct job *job, bool is_second_try)
 {
     struct reading *reading = job->reading;
     struct envelope *located;
@@ -430,8 +430,9 @@ read_primary(struct job *job, bool is_second_look)
     located = locate(job, false);
     envelope_close(&located);
     if (has_changed(job)) /* under constant writes, no read might ever fit its row */
-        return stored == DONE && !needs_proof(job) ? take_as_stored(reading) : begin_again(job);
-    if (is_absent(outcome, job->report) && !is_second_look)
+        return stored == DONE && !needs_verification(job) ? take_as_stored(reading)
+                                                          : begin_again(job);
+    if (is_absent(outcome, job->report) && !is_second_try)
         return read_primary(job, true);
     if (stored == DONE && outcome != DONE && job->report->cause == CAUSE_BUSY)
         return begin_again(job); /* a mend has replaced the file during the proof */
@@ -452,7 +453,7 @@ read_once(struct job *job)
     const enum outcome outcome =
         files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report);
 
-    job->mends = job->is_edited = job->begins_again = false;
+    job->repairs = job->is_edited = job->begins_again = false;
     if (outcome == RETRY)
         return outcome;
     if (job->file.content_id)

@@ -28,7 +28,7 @@ struct sources {
     const struct backend_kind *kind;
     struct backend *primary;
 
-    struct verified_copies proved;
+    struct verified_copies verified;
     struct scanner *scanner;
     struct question *questions; /* without an answer */
     uint64_t next_ticket;
@@ -59,7 +59,7 @@ source_primary(const struct sources *self, struct fiber *fiber)
 /* May clients and backups see the path? REFUSED for an illegal or internal path. */
 enum outcome readable_path(struct view path, struct report *);
 
-void sources_hear(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
+void sources_receive(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
 /* At a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
 void sources_renew(struct sources *);
 void sources_woken(struct sources *);                             /* for timeouts */

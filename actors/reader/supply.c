@@ -31,7 +31,7 @@ struct supply {
     uint64_t offset, end; /* in the bytes that are read */
     uint64_t size;        /* of the stored file */
     uint64_t credit;
-    bool has_news, is_cancelled, may_read, is_pinned;
+    bool may_send, is_cancelled, may_read, is_pinned;
     struct entry entry;
     bool passes_stored;    /* the primary's encrypted bytes pass unchanged */
     struct stream *stream; /* NULL: plain bytes pass, and the backup checks them */
@@ -72,8 +72,8 @@ send_bytes(struct supply *self, struct bytes *take, struct view hash)
     do {
         size_t length = rest.length < most ? rest.length : most;
 
-        self->has_news = self->credit > 0 || length == 0 || self->is_cancelled;
-        self->is_cancelled |= !fiber_wait(self->fiber, &self->has_news);
+        self->may_send = self->credit > 0 || length == 0 || self->is_cancelled;
+        self->is_cancelled |= !fiber_wait(self->fiber, &self->may_send);
         if (self->is_cancelled)
             break;
         length = length < self->credit ? length : (size_t) self->credit;
@@ -350,7 +350,7 @@ wake(struct supply *self, uint64_t credit)
 {
     self->credit += credit;
     self->is_cancelled |= credit == 0;
-    self->has_news = true;
+    self->may_send = true;
     fiber_wake_later(self->fiber);
 }
 

@@ -9,7 +9,7 @@
 #include "base/names/object.h"
 
 struct choice {
-    struct wish wish;
+    struct attempt attempt;
     struct candidate *all, *end;
     const struct candidate *lacking; /* the newest row without content; or NULL */
     bool was_removed;                /* by the newest row */
@@ -21,8 +21,9 @@ is_wanted(const struct choice *self)
     const bool is_removed = self->all < self->end && self->all->row.kind == REMOVE &&
         self->all->source == SOURCE_PRIMARY;
 
-    for (const struct candidate *one = self->all; one < self->end && !is_removed; one++)
-        if (one->rank != RANK_OLDER && one->row.kind != REMOVE)
+    for (const struct candidate *candidate = self->all; candidate < self->end && !is_removed;
+         candidate++)
+        if (candidate->rank != RANK_OLDER && candidate->row.kind != REMOVE)
             return true;
     return false;
 }
@@ -38,7 +39,7 @@ complete_hash(const struct choice *self, struct message_item *row)
             continue;
         if (row->hash.length == 0 ? same->size == row->size && same->mtime_ns == row->mtime_ns
                                   : other->source == SOURCE_PRIMARY && row->seq > 0 &&
-                    row->seq <= self->wish.run->fork_seq) {
+                    row->seq <= self->attempt.run->fork_seq) {
             row->hash = same->hash;
             row->size = same->size;
         }
@@ -46,52 +47,55 @@ complete_hash(const struct choice *self, struct message_item *row)
 }
 
 static bool
-has_recorded_copy(const struct wish *wish)
+has_recorded_copy(const struct attempt *attempt)
 {
-    struct copy_location found[LOCATIONS_MAX];
+    struct copy_address found[COPIES_MAX];
     bool has_copy = false;
 
-    for (size_t i = plan_locations(wish->run->plan, AT_PATH, wish, found); i-- > 0;
+    for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;
          free(found[i].path))
-        has_copy |= found[i].is_recorded && wish->run->sources[found[i].source].answers;
+        has_copy |= found[i].is_recorded && attempt->run->sources[found[i].source].answers;
     return has_copy;
 }
 
 /* For a file outside the sample, a drill believes the manifest. */
 static bool
-bring_file(struct wish *wish)
+bring_file(struct attempt *attempt)
 {
-    struct run *run = wish->run;
+    struct restore_run *run = attempt->run;
 
-    wish_describe(wish);
-    if (run->target)
-        return target_put_file(wish);
-    return (run->stride > 1 && has_recorded_copy(wish)) || fetch_anywhere(wish);
+    attempt_fill_row(attempt);
+    if (run->destination)
+        return destination_put_file(attempt);
+    return (run->stride > 1 && has_recorded_copy(attempt)) || fetch_anywhere(attempt);
 }
 
 /* NULL: no version has come back. Later rows below a path show that the path is a directory. */
 static const struct candidate *
 bring_newest(struct choice *self)
 {
-    struct wish *wish = &self->wish;
+    struct attempt *attempt = &self->attempt;
     struct view failed = { NULL, 0 };
 
-    for (struct candidate *one = self->all; one < self->end && wish->run->outcome == DONE; one++) {
-        if (run_is_whole(wish->run) && one->rank != RANK_BASE)
+    for (struct candidate *candidate = self->all;
+         candidate < self->end && attempt->run->outcome == DONE; candidate++) {
+        if (run_is_whole(attempt->run) && candidate->rank != RANK_BASE)
             break;
-        if (one->row.kind == PUT && one->rank != RANK_OWN &&
-            plan_wants_below(wish->run->plan, wish->path, one->row.seq + 1))
-            one->row = (struct message_item){ .seq = one->row.seq, .kind = MKDIR, .mode = 0755 };
-        wish->version = &one->row;
-        if (one->row.kind == MKDIR)
-            return one;
-        complete_hash(self, &one->row);
-        if (one->row.kind == REMOVE || (failed.length > 0 && view_equal(failed, one->row.hash)))
+        if (candidate->row.kind == PUT && candidate->rank != RANK_OWN &&
+            inventory_wants_below(attempt->run->inventory, attempt->path, candidate->row.seq + 1))
+            candidate->row =
+                (struct message_item){ .seq = candidate->row.seq, .kind = MKDIR, .mode = 0755 };
+        attempt->version = &candidate->row;
+        if (candidate->row.kind == MKDIR)
+            return candidate;
+        complete_hash(self, &candidate->row);
+        if (candidate->row.kind == REMOVE ||
+            (failed.length > 0 && view_equal(failed, candidate->row.hash)))
             continue;
-        if (bring_file(wish))
-            return one;
-        failed = one->row.hash;
-        self->lacking = self->lacking ? self->lacking : one;
+        if (bring_file(attempt))
+            return candidate;
+        failed = candidate->row.hash;
+        self->lacking = self->lacking ? self->lacking : candidate;
     }
     return NULL;
 }
@@ -104,73 +108,74 @@ is_pending(struct choice *self)
 {
     bool is_announced = false;
 
-    for (const struct candidate *one = self->all; one < self->end; one++)
-        is_announced |= one->row.seq == self->lacking->row.seq && one->row.kind == PUT &&
-            one->rank == RANK_LATER && !one->row.excluded && one->row.state != ITEM_APPLIED &&
-            one->row.failures == 0;
-    return is_announced && !has_recorded_copy(&self->wish);
+    for (const struct candidate *candidate = self->all; candidate < self->end; candidate++)
+        is_announced |= candidate->row.seq == self->lacking->row.seq &&
+            candidate->row.kind == PUT && candidate->rank == RANK_LATER &&
+            !candidate->row.excluded && candidate->row.state != ITEM_APPLIED &&
+            candidate->row.failures == 0;
+    return is_announced && !has_recorded_copy(&self->attempt);
 }
 
 /* No backup gets the parts of unfinished S3 uploads. */
 static void
 note_lack(struct choice *self, const struct candidate *taken)
 {
-    struct wish *wish = &self->wish;
-    struct run *run = wish->run;
+    struct attempt *attempt = &self->attempt;
+    struct restore_run *run = attempt->run;
     const uint64_t seq = self->lacking->row.seq;
 
-    wish->version = &self->lacking->row;
-    if (self->was_removed || path_is_in_uploads(view_of(wish->path))) {
-        if (run->target && !taken)
-            target_remove_row(run, wish->path);
+    attempt->version = &self->lacking->row;
+    if (self->was_removed || path_is_in_uploads(view_of(attempt->path))) {
+        if (run->destination && !taken)
+            destination_remove_row(run, attempt->path);
         return;
     }
-    if (run->is_served && is_pending(self))
-        summary_note(run, NOTE_PENDING, wish->path, NULL);
-    else if (run->is_served && !run->is_recheck)
-        plan_add_suspect(run->plan, wish->path, seq);
+    if (run->is_beside_server && is_pending(self))
+        summary_note(run, NOTE_PENDING, attempt->path, NULL);
+    else if (run->is_beside_server && !run->is_recheck)
+        inventory_add_suspect(run->inventory, attempt->path, seq);
     else
-        summary_note(run, taken ? NOTE_OLDER : NOTE_MISSING, wish->path, NULL);
-    if (run->target && !taken)
-        target_put_missing(wish);
-    else if (run->target && seq > 0 && seq < run->target->passed_seq)
-        run->target->passed_seq = seq;
+        summary_note(run, taken ? NOTE_OLDER : NOTE_MISSING, attempt->path, NULL);
+    if (run->destination && !taken)
+        destination_put_missing(attempt);
+    else if (run->destination && seq > 0 && seq < run->destination->passed_seq)
+        run->destination->passed_seq = seq;
 }
 
 static void
 note_file(const struct choice *self)
 {
-    const struct wish *wish = &self->wish;
-    struct run *run = wish->run;
+    const struct attempt *attempt = &self->attempt;
+    struct restore_run *run = attempt->run;
     struct summary *summary = &run->summary;
 
     summary->found.files++;
-    summary->found.bytes += wish->row.size;
-    if (!run_is_whole(run) && wish->row.changed_ns > summary->moment_ns)
-        summary->moment_ns = wish->row.changed_ns;
+    summary->found.bytes += attempt->row.size;
+    if (!run_is_whole(run) && attempt->row.changed_ns > summary->moment_ns)
+        summary->moment_ns = attempt->row.changed_ns;
     if (self->was_removed)
-        summary_note(run, NOTE_RETURNED, wish->path, NULL);
-    if (plan_wants_below(run->plan, wish->path, 0)) {
-        summary_note(run, NOTE_DISPLACED, wish->path, NULL);
-        plan_drop_below(run->plan, wish->path);
+        summary_note(run, NOTE_RETURNED, attempt->path, NULL);
+    if (inventory_wants_below(run->inventory, attempt->path, 0)) {
+        summary_note(run, NOTE_DISPLACED, attempt->path, NULL);
+        inventory_drop_below(run->inventory, attempt->path);
     }
 }
 
 static void
 choose(struct choice *self)
 {
-    struct run *run = self->wish.run;
+    struct restore_run *run = self->attempt.run;
     const struct candidate *taken;
 
     if (run->stride > 1 && self->all->row.kind == PUT && run->turn++ % run->stride == 0) {
-        plan_add_later(run->plan, self->wish.path);
+        inventory_add_later(run->inventory, self->attempt.path);
         return;
     }
     self->was_removed = self->all->row.kind == REMOVE;
     taken = bring_newest(self);
     run->summary.done.files += !run->is_recheck && (!taken || taken->row.kind == PUT);
-    if (taken && taken->row.kind == MKDIR && run->target)
-        target_put_directory(&self->wish);
+    if (taken && taken->row.kind == MKDIR && run->destination)
+        destination_put_directory(&self->attempt);
     if (taken && taken->row.kind == PUT && !run->is_recheck)
         note_file(self);
     if (self->lacking && run->outcome == DONE)
@@ -180,19 +185,19 @@ choose(struct choice *self)
 enum outcome
 choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
 {
-    struct run *run = owner;
-    struct choice self = { .wish = { .run = run, .fiber = fiber, .path = path } };
+    struct restore_run *run = owner;
+    struct choice self = { .attempt = { .run = run, .fiber = fiber, .path = path } };
     struct bytes found = { NULL, 0, 0 };
 
     (void) report;
-    plan_candidates(run->plan, path, &found);
+    inventory_candidates(run->inventory, path, &found);
     self.end = (void *) bytes_more(&found, 1);
     self.all = (void *) found.at;
     if (is_wanted(&self) &&
-        (!run->is_recheck || plan_has_suspect(run->plan, path, self.all->row.seq)))
+        (!run->is_recheck || inventory_has_suspect(run->inventory, path, self.all->row.seq)))
         choose(&self);
-    else if (run->target)
-        target_remove_row(run, path);
+    else if (run->destination)
+        destination_remove_row(run, path);
     while (self.end > self.all)
         free((--self.end)->packed);
     bytes_free(&found);

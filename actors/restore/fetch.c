@@ -17,8 +17,8 @@
 enum { PIECE_BYTES = 1 << 20, PAST_VERSIONS_MAX = 256 };
 
 struct transfer {
-    struct wish *wish;
-    struct source *source;
+    struct attempt *attempt;
+    struct restore_source *source;
     struct reading reading;
     struct attributes attributes; /* of the copy */
     struct bytes piece;           /* as it was read, and then plain */
@@ -28,29 +28,29 @@ struct transfer {
 };
 
 static void
-take_attributes(struct wish *wish, struct view stored)
+take_attributes(struct attempt *attempt, struct view stored)
 {
-    const struct form plain = form_plain(wish->run->conf->keys);
+    const struct form plain = form_plain(attempt->run->conf->keys);
 
-    form_attributes(&plain, wish->path, stored, &wish->attributes);
-    wish->row.attributes = attributes_if_valid(&wish->attributes);
+    form_attributes(&plain, attempt->path, stored, &attempt->attributes);
+    attempt->row.attributes = attributes_if_valid(&attempt->attributes);
 }
 
 void
-wish_describe(struct wish *wish)
+attempt_fill_row(struct attempt *attempt)
 {
-    const struct message_item *version = wish->version;
+    const struct message_item *version = attempt->version;
 
-    wish->row = (struct catalog_row){ .path = wish->path,
+    attempt->row = (struct catalog_row){ .path = attempt->path,
         .seq = version->seq,
         .changed_ns = version->changed_ns,
         .kind = (enum change_kind) version->kind,
         .size = version->size,
         .mtime_ns = version->mtime_ns,
         .mode = version->mode & 0777 };
-    if (!wish->run->conf->keys)
-        content_hash_from(wish->row.hash, version->hash);
-    take_attributes(wish, version->attributes);
+    if (!attempt->run->conf->keys)
+        content_hash_from(attempt->row.hash, version->hash);
+    take_attributes(attempt, version->attributes);
 }
 
 /* ---- one location -------------------------------------------------------------------------- */
@@ -73,9 +73,10 @@ read_piece(struct transfer *self, struct report *report)
     self->piece.length = 0;
     reading->into = bytes_more(&self->piece, reading->length);
     do
-        outcome = blocking_read(source_place(self->source, self->wish->fiber), reading, report);
+        outcome = blocking_read(source_place(self->source, self->attempt->fiber), reading, report);
     while (outcome != DONE &&
-        source_may_return(self->wish->run, self->source, self->wish->fiber, &until_ms, report));
+        source_await_retry(self->attempt->run, self->source, self->attempt->fiber, &until_ms,
+            report));
     reading->attributes = NULL;
     self->piece.length = reading->got;
     return outcome == DONE && reading->got == 0 && (reading->offset > 0 || reading->entry.size > 0)
@@ -87,28 +88,28 @@ read_piece(struct transfer *self, struct report *report)
 static enum outcome
 open_copy(struct transfer *self, struct report *report)
 {
-    const struct conf *conf = self->wish->run->conf;
+    const struct conf *conf = self->attempt->run->conf;
     const struct conf_backend *backup = self->source->backup;
     const struct entry *entry = &self->reading.entry;
-    struct catalog_row *row = &self->wish->row;
+    struct catalog_row *row = &self->attempt->row;
     uint64_t size = entry->size;
     bool is_encrypted = false;
 
     if (backup && !form_examine_copy(conf, backup, bytes_view(&self->piece), &is_encrypted, &size))
         return refuse(self, report);
-    if (self->wish->version->hash.length == 0 && row->size == SIZE_UNKNOWN) {
+    if (self->attempt->version->hash.length == 0 && row->size == SIZE_UNKNOWN) {
         row->mtime_ns = entry->mtime_ns;
         row->mode = entry->has_no_mode ? 0644 : entry->mode & 0777;
     }
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
     if (size < row->size ||
-        (self->wish->version->hash.length == 0 &&
+        (self->attempt->version->hash.length == 0 &&
             (size != row->size || !mtime_is_near(entry->mtime_ns, row->mtime_ns))))
         return refuse(self, report);
-    if (self->wish->version->excluded)
-        take_attributes(self->wish, attributes_view(&self->attributes));
-    self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->wish->run->host),
-        .fiber = self->wish->fiber,
+    if (self->attempt->version->excluded)
+        take_attributes(self->attempt, attributes_view(&self->attributes));
+    self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->attempt->run->host),
+        .fiber = self->attempt->fiber,
         .path = row->path,
         .size = row->size,
         .is_encrypted = is_encrypted,
@@ -123,7 +124,7 @@ has_more(const struct transfer *self)
     const struct reading *reading = &self->reading;
 
     return self->left > 0 ||
-        (self->wish->version->hash.length == 0 &&
+        (self->attempt->version->hash.length == 0 &&
             reading->offset + reading->got < reading->entry.size);
 }
 
@@ -137,10 +138,10 @@ pass_piece(struct transfer *self, struct report *report)
     if (outcome != DONE)
         return outcome == REFUSED ? refuse(self, report) : outcome;
     self->left -= self->piece.length;
-    self->wish->run->summary.done.bytes += self->piece.length;
+    self->attempt->run->summary.done.bytes += self->piece.length;
     if (is_last && self->left > 0) /* a shorter file has replaced the copy */
         return refuse(self, report);
-    if (self->wish->writes)
+    if (self->attempt->writes)
         upload_write(&self->upload, bytes_view(&self->piece));
     return DONE;
 }
@@ -149,21 +150,22 @@ pass_piece(struct transfer *self, struct report *report)
 static enum outcome
 pass_all(struct transfer *self, struct report *report)
 {
-    struct wish *wish = self->wish;
+    struct attempt *attempt = self->attempt;
     enum outcome outcome = pass_piece(self, report);
 
     while (outcome == DONE && self->upload.outcome == DONE && has_more(self)) {
         outcome = read_piece(self, report);
         if (outcome == DONE)
             outcome = pass_piece(self, report);
-        if (!self->source->backup && wish->row.size > 16 * PIECE_BYTES) /* as in verify_copy() */
-            fiber_pause(wish->fiber);
+        if (!self->source->backup && attempt->row.size > 16 * PIECE_BYTES) /* as in verify_copy() */
+            fiber_pause(attempt->fiber);
     }
     if (outcome != DONE || self->upload.outcome != DONE)
         return outcome;
-    stream_plain_hash(self->stream, wish->row.hash);
-    return wish->version->hash.length == 0 ||
-            form_recognizes(wish->run->conf->keys, wish->path, wish->row.hash, wish->version->hash)
+    stream_plain_hash(self->stream, attempt->row.hash);
+    return attempt->version->hash.length == 0 ||
+            form_recognizes(attempt->run->conf->keys, attempt->path, attempt->row.hash,
+                attempt->version->hash)
         ? DONE
         : refuse(self, report);
 }
@@ -172,23 +174,23 @@ pass_all(struct transfer *self, struct report *report)
 static enum outcome
 write_all(struct transfer *self, struct report *report)
 {
-    struct wish *wish = self->wish;
-    struct run *run = wish->run;
+    struct attempt *attempt = self->attempt;
+    struct restore_run *run = attempt->run;
     enum outcome outcome;
 
     self->upload.change = (struct change){ .kind = PUT,
-        .path = wish->path,
+        .path = attempt->path,
         .seq = ++run->number,
-        .size = wish->row.size,
-        .mode = wish->row.mode,
-        .mtime_ns = copy_mtime_ns(wish->row.mtime_ns),
-        .attributes = wish->row.attributes };
-    upload_start(&self->upload, source_place(&run->sources[SOURCE_PRIMARY], wish->fiber));
+        .size = attempt->row.size,
+        .mode = attempt->row.mode,
+        .mtime_ns = copy_mtime_ns(attempt->row.mtime_ns),
+        .attributes = attempt->row.attributes };
+    upload_start(&self->upload, source_place(&run->sources[SOURCE_PRIMARY], attempt->fiber));
     outcome = pass_all(self, report);
     if (outcome != DONE)
         return upload_end(&self->upload, outcome, report);
     if (self->upload.outcome == DONE)
-        outcome = target_make_way(run, wish->fiber, wish->path, report);
+        outcome = destination_make_way(run, attempt->fiber, attempt->path, report);
     outcome = upload_end(&self->upload, outcome, report);
     if (outcome != DONE && report->cause != CAUSE_INVALID_PATH)
         run_check(run, outcome, report);
@@ -198,15 +200,15 @@ write_all(struct transfer *self, struct report *report)
 static void
 note_failure(const struct transfer *self, bool is_recorded, const struct report *report)
 {
-    struct wish *wish = self->wish;
-    struct run *run = wish->run;
+    struct attempt *attempt = self->attempt;
+    struct restore_run *run = attempt->run;
 
-    wish->has_hope |=
+    attempt->may_have_copy |=
         (is_recorded || report->cause != CAUSE_DAMAGED) && !cause_is_absent(report->cause);
-    if (is_recorded && run->is_served && !run->is_recheck)
-        plan_add_suspect(run->plan, wish->path, wish->version->seq);
+    if (is_recorded && run->is_beside_server && !run->is_recheck)
+        inventory_add_suspect(run->inventory, attempt->path, attempt->version->seq);
     else if (is_recorded && self->source->answers)
-        summary_note(run, NOTE_DAMAGED, wish->path, report->text);
+        summary_note(run, NOTE_DAMAGED, attempt->path, report->text);
     if (is_recorded && run->is_recheck && self->source->answers && self->source->backup &&
         (report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause)))
         host_post(run->host, "journal",
@@ -217,35 +219,34 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
 }
 
 bool
-fetch_from(struct wish *wish, const struct copy_location *location)
+fetch_from(struct attempt *attempt, const struct copy_address *copy)
 {
-    const bool has_hash = wish->version->hash.length > 0;
+    const bool has_hash = attempt->version->hash.length > 0;
     const size_t length =
-        (size_t) MIN(form_size_max(MIN(wish->version->size, PIECE_BYTES)), PIECE_BYTES);
-    struct transfer self = { .wish = wish, .source = &wish->run->sources[location->source] };
+        (size_t) MIN(form_size_max(MIN(attempt->version->size, PIECE_BYTES)), PIECE_BYTES);
+    struct transfer self = { .attempt = attempt, .source = &attempt->run->sources[copy->source] };
     struct report report;
     enum outcome outcome;
 
-    if (!self.source->answers || wish->run->outcome != DONE ||
-        (!has_hash &&
-            (strcmp(location->path, wish->path) != 0 || self.source->limit != UINT64_MAX)))
+    if (!self.source->answers || attempt->run->outcome != DONE ||
+        (!has_hash && (strcmp(copy->path, attempt->path) != 0 || self.source->limit != UINT64_MAX)))
         return false;
-    self.reading = (struct reading){ .path = location->path,
-        .owner = wish->path,
+    self.reading = (struct reading){ .path = copy->path,
+        .owner = attempt->path,
         .length = length,
         .shows_damage = has_hash,
-        .attributes = wish->version->excluded ? &self.attributes : NULL };
-    wish_describe(wish);
+        .attributes = attempt->version->excluded ? &self.attributes : NULL };
+    attempt_fill_row(attempt);
     outcome = read_piece(&self, &report);
     if (outcome == DONE)
         outcome = open_copy(&self, &report);
     if (outcome == DONE)
-        outcome = (wish->writes ? write_all : pass_all)(&self, &report);
+        outcome = (attempt->writes ? write_all : pass_all)(&self, &report);
     if (outcome != DONE)
-        note_failure(&self, location->is_recorded, &report);
+        note_failure(&self, copy->is_recorded, &report);
     else if (!has_hash && self.source->backup)
-        summary_note(wish->run, NOTE_UNPROVED, wish->path, self.source->name);
-    self.source->has_given |= outcome == DONE;
+        summary_note(attempt->run, NOTE_UNVERIFIED, attempt->path, self.source->name);
+    self.source->has_supplied |= outcome == DONE;
     stream_free(&self.stream);
     bytes_free(&self.piece);
     return outcome == DONE;
@@ -255,16 +256,16 @@ fetch_from(struct wish *wish, const struct copy_location *location)
 
 /* `tried` is by source, for the path itself. */
 static bool
-fetch_listed(struct wish *wish, enum search_scope scope, bool *tried)
+fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
 {
-    struct copy_location found[LOCATIONS_MAX];
-    const size_t count = plan_locations(wish->run->plan, scope, wish, found);
+    struct copy_address found[COPIES_MAX];
+    const size_t count = inventory_copies(attempt->run->inventory, scope, attempt, found);
     bool is_done = false;
 
     for (size_t i = 0; i < count; free(found[i++].path)) {
-        const bool is_own = strcmp(found[i].path, wish->path) == 0;
+        const bool is_own = strcmp(found[i].path, attempt->path) == 0;
 
-        is_done = is_done || fetch_from(wish, &found[i]);
+        is_done = is_done || fetch_from(attempt, &found[i]);
         tried[found[i].source] |= is_own;
     }
     return is_done;
@@ -272,45 +273,45 @@ fetch_listed(struct wish *wish, enum search_scope scope, bool *tried)
 
 /* A bucket has an overwritten file only among the versions of keep_days. */
 static bool
-fetch_past(struct wish *wish, unsigned index)
+fetch_past(struct attempt *attempt, unsigned index)
 {
-    const struct source *source = &wish->run->sources[index];
+    const struct restore_source *source = &attempt->run->sources[index];
     uint64_t at_ns = source->backup->keep_days > 0 ? PAST_NEWEST : 0;
     bool is_done = false;
-    struct report untold;
+    struct report ignored;
 
     for (int i = 0; i < PAST_VERSIONS_MAX && at_ns > 0 && source->answers && !is_done; i++) {
-        const struct copy_location location = { index, past_path(at_ns, wish->path), false };
-        struct lookup version = { .path = location.path };
+        const struct copy_address copy = { index, past_path(at_ns, attempt->path), false };
+        struct lookup version = { .path = copy.path };
         const bool is_there =
-            blocking_lookup(source_place(source, wish->fiber), &version, &untold) == DONE;
+            blocking_lookup(source_place(source, attempt->fiber), &version, &ignored) == DONE;
 
-        is_done = is_there && !version.entry.is_directory && fetch_from(wish, &location);
+        is_done = is_there && !version.entry.is_directory && fetch_from(attempt, &copy);
         at_ns = is_there && version.entry.since_ns - 1 < at_ns ? version.entry.since_ns - 1 : 0;
-        free(location.path);
+        free(copy.path);
     }
     return is_done;
 }
 
 /* A retired key gives the same content another hash, but a rename keeps the time. */
 bool
-fetch_anywhere(struct wish *wish)
+fetch_anywhere(struct attempt *attempt)
 {
-    struct run *run = wish->run;
+    struct restore_run *run = attempt->run;
     bool tried[SOURCE_BACKUPS + BACKUPS_MAX] = { [SOURCE_JOURNAL] = true };
-    struct copy_location own = { .path = view_dup(view_of(wish->path)) };
-    bool is_done = fetch_listed(wish, AT_PATH, tried);
+    struct copy_address own = { .path = view_dup(view_of(attempt->path)) };
+    bool is_done = fetch_listed(attempt, AT_PATH, tried);
 
     for (; own.source < run->source_count && !is_done; own.source++)
-        is_done = !tried[own.source] && fetch_from(wish, &own);
+        is_done = !tried[own.source] && fetch_from(attempt, &own);
     free(own.path);
-    is_done = is_done || fetch_listed(wish, BY_HASH, tried) ||
-        (run->conf->keys && fetch_listed(wish, BY_TIME, tried));
+    is_done = is_done || fetch_listed(attempt, BY_HASH, tried) ||
+        (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count && !is_done; i++)
-        is_done = fetch_past(wish, i);
+        is_done = fetch_past(attempt, i);
     if (is_done && !run->is_recheck) {
         run->summary.fetched.files++;
-        run->summary.fetched.bytes += wish->row.size;
+        run->summary.fetched.bytes += attempt->row.size;
     }
     return is_done;
 }

@@ -21,7 +21,7 @@ enum { EPOCH_SHIFT = 32 };
 
 /* The last change that the source knows of. */
 static uint64_t
-top_of(const struct source *source)
+last_seq_of(const struct restore_source *source)
 {
     const struct server_run *last = marker_last_run(&source->marker);
 
@@ -31,16 +31,16 @@ top_of(const struct source *source)
 }
 
 static uint64_t
-end_of(const struct source *source, const struct server_run *server_run)
+end_of(const struct restore_source *source, const struct server_run *server_run)
 {
     if (server_run == marker_last_run(&source->marker))
-        return top_of(source);
+        return last_seq_of(source);
     return server_run->until > 0 ? server_run->until - 1 : server_run[1].since;
 }
 
 /* A place without a marker counts as a part of any workspace. */
 static bool
-are_related(const struct source *one, const struct source *other)
+are_related(const struct restore_source *one, const struct restore_source *other)
 {
     return !one->marker.workspace[0] || !other->marker.workspace[0] ||
         strcmp(one->marker.workspace, other->marker.workspace) == 0;
@@ -48,10 +48,10 @@ are_related(const struct source *one, const struct source *other)
 
 /* The last change that both histories have. */
 static uint64_t
-shared_seq(const struct source *one, const struct source *other)
+shared_seq(const struct restore_source *one, const struct restore_source *other)
 {
     if (one->marker.run_count == 0 || other->marker.run_count == 0)
-        return MIN(top_of(one), top_of(other));
+        return MIN(last_seq_of(one), last_seq_of(other));
     for (size_t i = other->marker.run_count; i-- > 0;) {
         const struct server_run *server_run =
             marker_find_run(&one->marker, other->marker.runs[i].id);
@@ -63,32 +63,33 @@ shared_seq(const struct source *one, const struct source *other)
 }
 
 static bool
-includes(const struct source *one, const struct source *other)
+includes(const struct restore_source *one, const struct restore_source *other)
 {
-    return are_related(one, other) && top_of(other) <= shared_seq(one, other);
+    return are_related(one, other) && last_seq_of(other) <= shared_seq(one, other);
 }
 
 /* ---- the line ------------------------------------------------------------------------------ */
 
 /* The catalog knows only its last run. A marker has the earlier runs. */
 static void
-trace_catalog(struct run *self)
+trace_catalog(struct restore_run *self)
 {
-    const struct known_primary *known = &self->target->known;
+    const struct known_primary *known = &self->destination->known;
     struct marker *own = &self->sources[SOURCE_PRIMARY].marker;
     struct catalog_backup row;
     uint64_t top = 0;
 
-    *own = self->target->place.marker;
+    *own = self->destination->place.marker;
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct source *source = &self->sources[i];
+        const struct restore_source *source = &self->sources[i];
 
         if (source->has_rows && !marker_find_run(own, known->run_id) &&
             (marker_find_run(&source->marker, known->run_id) ||
-                (top_of(source) >= top &&
-                    catalog_backup_by_place(self->target->catalog, source->marker.id, &row)))) {
+                (last_seq_of(source) >= top &&
+                    catalog_backup_by_place(self->destination->catalog, source->marker.id,
+                        &row)))) {
             *own = source->marker;
-            top = top_of(source);
+            top = last_seq_of(source);
         }
     }
     if (!marker_find_run(own, known->run_id) && known->run_id != 0)
@@ -97,44 +98,47 @@ trace_catalog(struct run *self)
     while (own->run_count > 0 && marker_last_run(own)->id != known->run_id)
         own->run_count--;
     own->seq = known->last_seq;
-    own->promoted_s = self->target->place.marker.promoted_s;
+    own->promoted_s = self->destination->place.marker.promoted_s;
 }
 
-static const struct source *
-find_line(const struct run *self, bool *is_guess)
+static const struct restore_source *
+find_line(const struct restore_run *self, bool *is_guess)
 {
-    const struct source *line =
+    const struct restore_source *line =
         self->sources[SOURCE_PRIMARY].has_rows ? self->sources : self->named;
 
     *is_guess = !line || !line->has_rows;
     if (*is_guess)
         line = NULL;
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct source *source = &self->sources[i];
+        const struct restore_source *source = &self->sources[i];
 
         if (source->has_rows &&
-            (!line || (top_of(source) > top_of(line) && (*is_guess || includes(source, line)))))
+            (!line ||
+                (last_seq_of(source) > last_seq_of(line) && (*is_guess || includes(source, line)))))
             line = source;
     }
     return line;
 }
 
 static enum outcome
-judge_fork(struct run *self, struct source *source, bool is_guess, struct report *report)
+handle_fork(struct restore_run *self, struct restore_source *source, bool is_guess,
+    struct report *report)
 {
-    const struct source *line = self->line;
+    const struct restore_source *line = self->line;
     const bool is_related = are_related(line, source);
 
     if (source == self->named && self->sources[SOURCE_PRIMARY].has_rows) {
         self->fork_seq = shared_seq(&self->sources[SOURCE_PRIMARY], source);
         return DONE;
     }
-    if (is_guess && (!is_related || top_of(line) >> EPOCH_SHIFT == top_of(source) >> EPOCH_SHIFT))
+    if (is_guess &&
+        (!is_related || last_seq_of(line) >> EPOCH_SHIFT == last_seq_of(source) >> EPOCH_SHIFT))
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Name the backup that "
             "counts, for example: knarr %s %s",
             line->name, line->marker.used_by, source->name, source->marker.used_by,
-            self->target ? "restore" : "drill", line->name);
+            self->destination ? "restore" : "drill", line->name);
     source->limit = shared_seq(line, source);
     source->has_rows = is_related;
     if (self->is_recheck)
@@ -156,23 +160,23 @@ judge_fork(struct run *self, struct source *source, bool is_guess, struct report
 
 /* The point of a fast backup may have a redirected file that the slow target still lacks. */
 static bool
-outruns_named(const struct run *self, const struct source *source)
+is_ahead_of_named(const struct restore_run *self, const struct restore_source *source)
 {
     return run_is_whole(self) && self->named && self->named->whole_ns > 0 &&
-        source->borrowed_seq > self->named->whole_seq;
+        source->excluded_seq > self->named->whole_seq;
 }
 
-static const struct source *
-find_whole(const struct run *self)
+static const struct restore_source *
+find_whole(const struct restore_run *self)
 {
-    const struct source *best = NULL;
+    const struct restore_source *best = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct source *source = &self->sources[i];
+        const struct restore_source *source = &self->sources[i];
 
         if (source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit &&
             (self->fork_seq == UINT64_MAX || source == self->named) &&
-            !outruns_named(self, source) && (!best || source->whole_seq > best->whole_seq))
+            !is_ahead_of_named(self, source) && (!best || source->whole_seq > best->whole_seq))
             best = source;
     }
     return best;
@@ -180,16 +184,18 @@ find_whole(const struct run *self)
 
 /* Until the next start, the rows that the last restore has passed over still count as later. */
 static void
-choose_base(struct run *self)
+choose_base(struct restore_run *self)
 {
-    const struct source *catalog = &self->sources[SOURCE_PRIMARY], *whole = find_whole(self);
-    const uint64_t passed_seq = catalog->has_rows ? journal_passed_seq(self->target->catalog) : 0;
+    const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY],
+                                *whole = find_whole(self);
+    const uint64_t passed_seq =
+        catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
 
     self->base = catalog;
     if (!catalog->has_rows || run_is_whole(self) ||
         (whole && self->fork_seq == UINT64_MAX && whole->whole_seq > shared_seq(catalog, whole)))
         self->base = whole;
-    for (struct source *source = self->sources;
+    for (struct restore_source *source = self->sources;
          self->base && source < self->sources + self->source_count; source++) {
         source->floor = self->base == whole ? whole->whole_seq : shared_seq(catalog, source);
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
@@ -201,34 +207,36 @@ choose_base(struct run *self)
 
 /* A restore from no manifest would only begin an empty workspace. */
 static enum outcome
-check_sources(const struct run *self, struct report *report)
+check_sources(const struct restore_run *self, struct report *report)
 {
     const json_t *first = json_array_get(self->summary.names[NOTE_BACKUP], 0);
     bool is_seen = false;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct source *source = &self->sources[i];
+        const struct restore_source *source = &self->sources[i];
 
         is_seen |= source->has_rows;
         if (source->has_rows &&
             (!source->has_gap || source->highest > 0 ||
-                (self->target && (self->target->catalog || self->target->takes_unlisted))))
+                (self->destination &&
+                    (self->destination->catalog || self->destination->takes_unlisted))))
             return DONE;
     }
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
         first ? json_string_value(first) : "the configuration has no lasting backup",
-        is_seen && !self->is_served ? ". To take the files as they are: knarr restore --unlisted"
-                                    : "");
+        is_seen && !self->is_beside_server
+            ? ". To take the files as they are: knarr restore --unlisted"
+            : "");
 }
 
 /* Without a base, only a backup that has got all older rows can name the missing files. */
 static void
-warn_of_filling(struct run *self)
+warn_of_filling(struct restore_run *self)
 {
-    const struct source *filling = NULL;
+    const struct restore_source *filling = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct source *source = &self->sources[i];
+        const struct restore_source *source = &self->sources[i];
 
         if (source->has_rows && !source->has_gap && !source->is_filling)
             return;
@@ -242,7 +250,7 @@ warn_of_filling(struct run *self)
 }
 
 enum outcome
-history_choose(struct run *self, struct report *report)
+history_choose(struct restore_run *self, struct report *report)
 {
     enum outcome outcome = check_sources(self, report);
     bool is_guess;
@@ -255,7 +263,7 @@ history_choose(struct run *self, struct report *report)
         self->sources[i].limit = UINT64_MAX;
         if (i >= SOURCE_BACKUPS && self->sources[i].has_rows &&
             !includes(self->line, &self->sources[i]))
-            outcome = judge_fork(self, &self->sources[i], is_guess, report);
+            outcome = handle_fork(self, &self->sources[i], is_guess, report);
     }
     if (outcome != DONE)
         return outcome;
@@ -266,16 +274,16 @@ history_choose(struct run *self, struct report *report)
             "has comes back");
     if (!self->base && !self->is_recheck)
         warn_of_filling(self);
-    if (self->target)
+    if (self->destination)
         summary_open_log(self);
     return DONE;
 }
 
 enum rank
-history_rank(const struct run *self, unsigned index, uint64_t seq, enum row_role role)
+history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum row_role role)
 {
     const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
-    const struct source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
+    const struct restore_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
     const enum rank plain = source == self->base && role == ROLE_WHOLE ? RANK_BASE : RANK_OLDER;
 
     if (role == ROLE_NONE || !source->has_rows || seq > source->limit)
@@ -305,7 +313,7 @@ insert_server_run(struct marker *own, struct server_run server_run)
 }
 
 static void
-add_lives(struct marker *own, const struct source *source, uint64_t restored_seq)
+add_server_runs(struct marker *own, const struct restore_source *source, uint64_t restored_seq)
 {
     for (size_t i = 0; i < source->marker.run_count; i++) {
         struct server_run server_run = source->marker.runs[i];
@@ -324,26 +332,28 @@ add_lives(struct marker *own, const struct source *source, uint64_t restored_seq
  * backups that were read. An unseen backup with later changes is ahead, and stays untouched.
  */
 void
-history_conclude(struct run *self)
+history_conclude(struct restore_run *self)
 {
-    struct restore_target *target = self->target;
+    struct restore_destination *destination = self->destination;
     uint64_t restored_seq = 0;
 
-    for (const struct source *source = self->sources; source < self->sources + self->source_count;
-         source++) {
+    for (const struct restore_source *source = self->sources;
+         source < self->sources + self->source_count; source++) {
         const uint64_t seq =
-            source->backup ? MAX(source->highest, source->marker.seq) : top_of(source);
+            source->backup ? MAX(source->highest, source->marker.seq) : last_seq_of(source);
 
-        target->highest_seq = MAX(target->highest_seq, top_of(source));
-        if (source->has_rows && (source->backup || (target->is_complete && !target->is_whole)))
+        destination->highest_seq = MAX(destination->highest_seq, last_seq_of(source));
+        if (source->has_rows &&
+            (source->backup || (destination->is_complete && !destination->is_whole)))
             restored_seq = MAX(restored_seq, MIN(seq, source->limit));
     }
-    for (const struct source *source = self->sources; source < self->sources + self->source_count;
-         source++)
+    for (const struct restore_source *source = self->sources;
+         source < self->sources + self->source_count; source++)
         if (source->has_rows && source->limit == UINT64_MAX && are_related(self->line, source)) {
-            add_lives(&target->marker, source, restored_seq);
-            target->marker.promoted_s = MAX(target->marker.promoted_s, source->marker.promoted_s);
+            add_server_runs(&destination->marker, source, restored_seq);
+            destination->marker.promoted_s =
+                MAX(destination->marker.promoted_s, source->marker.promoted_s);
             if (source->marker.workspace[0])
-                memcpy(target->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
+                memcpy(destination->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
         }
 }

@@ -19,15 +19,15 @@ enum {
 struct restore {
     struct host *host;
     struct restore_args args;
-    struct conf *conf; /* held */
-    struct run *run;   /* or NULL */
-    uint64_t request;  /* that waits for the next summary; or 0 */
-    char next[24];     /* `after` of the client's next request */
-    uint64_t due_ms;   /* to answer the request; without a request, to end the run */
+    struct conf *conf;       /* held */
+    struct restore_run *run; /* or NULL */
+    uint64_t request;        /* that waits for the next summary; or 0 */
+    char next[24];           /* `after` of the client's next request */
+    uint64_t due_ms;         /* to answer the request; without a request, to end the run */
 };
 
 bool
-run_check(struct run *self, enum outcome outcome, const struct report *report)
+run_check(struct restore_run *self, enum outcome outcome, const struct report *report)
 {
     if (self->outcome == DONE && outcome != DONE) {
         self->outcome = outcome;
@@ -41,7 +41,7 @@ run_check(struct run *self, enum outcome outcome, const struct report *report)
 static void
 on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
 {
-    struct run *self = owner;
+    struct restore_run *self = owner;
 
     (void) arg;
     run_check(self, outcome, report);
@@ -50,7 +50,7 @@ on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *
 }
 
 static void
-start_job(struct run *self, fiber_job *job, void *arg)
+start_job(struct restore_run *self, fiber_job *job, void *arg)
 {
     self->job_count++;
     fiber_start(&self->jobs, job, on_job_ended, arg);
@@ -58,7 +58,7 @@ start_job(struct run *self, fiber_job *job, void *arg)
 
 /* True: the run goes on. */
 static bool
-await_jobs(struct run *self, size_t most)
+await_jobs(struct restore_run *self, size_t most)
 {
     while (self->job_count > most && pool_wait(&self->waiter, NO_DEADLINE))
         ;
@@ -66,7 +66,7 @@ await_jobs(struct run *self, size_t most)
 }
 
 static bool
-for_each_backup(struct run *self, fiber_job *job)
+for_each_backup(struct restore_run *self, fiber_job *job)
 {
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count && self->outcome == DONE; i++)
         if (self->sources[i].answers)
@@ -76,15 +76,16 @@ for_each_backup(struct run *self, fiber_job *job)
 
 /* A parent is complete before its children begin. */
 static bool
-for_each_path(struct run *self, enum path_list list)
+for_each_path(struct restore_run *self, enum path_list list)
 {
     char path[PATH_BYTES_MAX + 1] = "";
-    struct report untold;
+    struct report ignored;
 
     for (size_t n = 1;
-         await_jobs(self, FILES_AT_ONCE - 1) && plan_next_path(self->plan, list, path); n++) {
-        if (plan_wants_below(self->plan, path, 0))
-            choice_make(self->waiter.fiber, self, view_dup(view_of(path)), &untold);
+         await_jobs(self, FILES_AT_ONCE - 1) && inventory_next_path(self->inventory, list, path);
+         n++) {
+        if (inventory_wants_below(self->inventory, path, 0))
+            choice_make(self->waiter.fiber, self, view_dup(view_of(path)), &ignored);
         else
             start_job(self, choice_make, view_dup(view_of(path)));
         if (n % TURN_PATHS == 0)
@@ -96,7 +97,7 @@ for_each_path(struct run *self, enum path_list list)
 /* ---- the steps ----------------------------------------------------------------------------- */
 
 static bool
-make_plan(struct run *self, struct report *report)
+make_inventory(struct restore_run *self, struct report *report)
 {
     return for_each_backup(self, source_load) &&
         run_check(self, sources_load_catalog(self, report), report) &&
@@ -114,7 +115,7 @@ sample_stride(struct amount all)
 
 /* The sample is read in one go, so its time tells the time for all files. */
 static bool
-read_sample(struct run *self)
+read_sample(struct restore_run *self)
 {
     self->stride = 1;
     self->summary.planned_ms = clock_ms();
@@ -123,11 +124,11 @@ read_sample(struct run *self)
 
 /* Warn if the key file lacks the server's key. The server has its key in memory, but a restore needs the file. */
 static void
-check_key_file(struct run *self)
+check_key_file(struct restore_run *self)
 {
     struct report report;
 
-    if (self->is_served && key_store_check_file(self->conf, &report) != DONE)
+    if (self->is_beside_server && key_store_check_file(self->conf, &report) != DONE)
         summary_note(self, NOTE_KEY, NULL, report.text);
 }
 
@@ -136,30 +137,30 @@ check_key_file(struct run *self)
  * newer row. So a fault counts only if the same row fails again with fresh manifests.
  */
 static void
-recheck(struct run *self, struct report *report)
+recheck(struct restore_run *self, struct report *report)
 {
     char path[PATH_BYTES_MAX + 1] = "";
 
-    if (!plan_next_path(self->plan, PATHS_SUSPECT, path) ||
+    if (!inventory_next_path(self->inventory, PATHS_SUSPECT, path) ||
         !pool_wait(&self->waiter, clock_ms() + RECHECK_MS))
         return;
     self->is_recheck = true;
-    plan_forget_rows(self->plan);
-    if (make_plan(self, report))
+    inventory_forget_rows(self->inventory);
+    if (make_inventory(self, report))
         for_each_path(self, PATHS_SUSPECT);
 }
 
 static void
-take_steps(struct run *self, struct fiber *fiber, struct report *report)
+take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 {
-    uint64_t room_bytes;
+    uint64_t needed_bytes;
 
-    if (!make_plan(self, report) || !for_each_backup(self, source_find_unlisted))
+    if (!make_inventory(self, report) || !for_each_backup(self, source_find_unlisted))
         return;
-    self->summary.planned = plan_measure(self->plan, &room_bytes);
+    self->summary.planned = inventory_measure(self->inventory, &needed_bytes);
     self->summary.planned_ms = clock_ms();
     self->summary.done.files = 0;
-    if (self->stride == 0 && !self->target) {
+    if (self->stride == 0 && !self->destination) {
         self->stride = sample_stride(self->summary.planned);
         self->summary.planned.bytes /= self->stride;
     }
@@ -169,13 +170,13 @@ take_steps(struct run *self, struct fiber *fiber, struct report *report)
                 "nothing can be restored: the backups that were seen have no file and no whole "
                 "point"),
             report);
-    if (self->target && self->outcome == DONE)
-        run_check(self, target_begin(self, room_bytes, report), report);
+    if (self->destination && self->outcome == DONE)
+        run_check(self, destination_begin(self, needed_bytes, report), report);
     if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();
-    if (self->target)
-        run_check(self, target_finish(self, fiber, report), report);
+    if (self->destination)
+        run_check(self, destination_finish(self, fiber, report), report);
     else
         recheck(self, report);
 }
@@ -183,7 +184,7 @@ take_steps(struct run *self, struct fiber *fiber, struct report *report)
 static enum outcome
 run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct run *self = owner;
+    struct restore_run *self = owner;
 
     (void) arg;
     self->waiter = (struct waiter){ .pool = host_pool(self->host), .fiber = fiber };
@@ -193,31 +194,31 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return DONE;
 }
 
-static struct run *
+static struct restore_run *
 run_new(const struct restore *restore, const struct message_drill *m)
 {
-    struct run *self = memory_new(sizeof *self);
+    struct restore_run *self = memory_new(sizeof *self);
     struct report report;
 
     self->host = restore->host;
     self->conf = restore->conf;
-    self->target = restore->args.target;
-    self->is_served = restore->args.is_served;
+    self->destination = restore->args.destination;
+    self->is_beside_server = restore->args.is_beside_server;
     self->stride = m->all;
     self->turn = clock_ns() / 1000;
     self->steps = (struct fibers){ .owner = self, .limit = 1 };
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->summary = (struct summary){ .began_ms = clock_ms(), .log = -1 };
-    self->plan = restore_plan_new(self);
+    self->inventory = inventory_new(self);
     run_check(self, sources_open(self, m->backup, &report), &report);
     fiber_start(&self->steps, run_job, NULL, NULL);
     return self;
 }
 
 static void
-run_free(struct run **run)
+run_free(struct restore_run **run)
 {
-    struct run *self = *run;
+    struct restore_run *self = *run;
 
     if (!self)
         return;
@@ -225,7 +226,7 @@ run_free(struct run **run)
     fibers_cancel(&self->jobs);
     fibers_cancel(&self->steps);
     sources_close(self);
-    restore_plan_free(&self->plan);
+    inventory_free(&self->inventory);
     summary_fini(&self->summary);
     free(self);
     *run = NULL;
@@ -236,7 +237,7 @@ run_free(struct run **run)
 static void
 send_answer(struct restore *self, struct message_page_response m, struct body *take)
 {
-    host_post(self->host, self->args.is_served ? "router" : "supervisor",
+    host_post(self->host, self->args.is_beside_server ? "router" : "supervisor",
         &(struct message){ .tag = PAGE_RESPONSE, .page_response = m }, take);
 }
 
@@ -254,7 +255,7 @@ send_busy(struct restore *self, uint64_t request, const char *reason)
 static void
 send_summary(struct restore *self)
 {
-    const struct run *run = self->run;
+    const struct restore_run *run = self->run;
     char *json = summary_print(run);
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
@@ -273,7 +274,7 @@ send_summary(struct restore *self)
             .reason = view_of(run->report.text) },
         &body);
     self->request = 0;
-    self->due_ms = self->args.is_served ? clock_ms() + ABANDONED_MS : NO_DEADLINE;
+    self->due_ms = self->args.is_beside_server ? clock_ms() + ABANDONED_MS : NO_DEADLINE;
     if (run->is_over || run->outcome != DONE)
         run_free(&self->run);
 }
@@ -298,7 +299,7 @@ on_drill(void *arg, struct envelope *envelope)
 static void
 on_accessed(void *arg, struct envelope *envelope)
 {
-    struct run *run = ((struct restore *) arg)->run;
+    struct restore_run *run = ((struct restore *) arg)->run;
 
     for (unsigned i = SOURCE_BACKUPS; run && i < run->source_count; i++)
         if (run->sources[i].route.backup == envelope_message(envelope)->accessed.backup)
@@ -322,7 +323,7 @@ static void
 restore_after_batch(void *arg)
 {
     struct restore *self = arg;
-    struct run *run = self->run;
+    struct restore_run *run = self->run;
     const uint64_t began_ms = clock_ms();
 
     if (!run)

@@ -7,7 +7,7 @@
  *               PAGE_RESPONSE            with the summary, to the router or the supervisor
  *               BAD_COPY                to the journal, for a wrong copy that a drill has met
  *
- *     markers, manifests ──▶ the base ──▶ plan ──▶ each path: its newest row ──▶ the primary,
+ *     markers, manifests ──▶ the base ──▶ inventory ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                             whose content some copy has    or nothing
  *
  * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
@@ -27,7 +27,7 @@ struct conf;
 #define RESTORE_LOG "restore.log" /* in .knarr: every path that the last restore has named */
 
 /* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */
-struct restore_target {
+struct restore_destination {
     const struct backend_kind *kind;
     struct backend_args args;
     struct place place; /* before the restore */
@@ -38,7 +38,7 @@ struct restore_target {
     bool is_whole, takes_unlisted;
 
     /* Called before the first change. Opens a new catalog, if necessary. */
-    enum outcome (*begin)(struct restore_target *, struct report *);
+    enum outcome (*begin)(struct restore_destination *, struct report *);
 
     /* Results. */
     struct marker marker; /* the history that came back */
@@ -49,8 +49,8 @@ struct restore_target {
 
 struct restore_args {
     const struct conf *conf;
-    bool is_served;                /* the backups follow a journal, and change meanwhile */
-    struct restore_target *target; /* NULL: drills */
+    bool is_beside_server; /* the backups follow a journal, and change meanwhile */
+    struct restore_destination *destination; /* NULL: drills */
 };
 
 extern const struct actor_kind restore_actor;

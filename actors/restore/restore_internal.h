@@ -5,7 +5,7 @@
  *     sources.c   reads markers, manifests, the catalog and the journal
  *     segments.c  reads a manifest ahead
  *     history.c   which sources belong together, and which rows count
- *     plan.c      the rows and copies of all sources, by path
+ *     inventory.c      the rows and copies of all sources, by path
  *     choice.c    what happens to one path
  *     fetch.c     finds, decrypts and proves content
  *     target.c    writes the primary and its rows
@@ -29,21 +29,21 @@
 /* The backups follow, the preferred backup first. The rows of the catalog count as the primary's. */
 enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
 
-struct source {
+struct restore_source {
     const char *name;
     const struct conf_backend *backup; /* or NULL */
     struct proxy_route route;
     struct blocking place; /* without a fiber */
     bool answers;          /* content may be read */
-    bool has_rows;         /* the plan has the rows, and the fields below are set */
-    bool has_given;        /* content */
+    bool has_rows;         /* the inventory has the rows, and the fields below are set */
+    bool has_supplied;     /* content */
     bool is_filling;       /* the backup has not got all older rows yet */
     bool has_gap;          /* the manifest is missing or damaged */
 
     struct marker marker;
     uint64_t highest;             /* seq of any row */
     uint64_t whole_seq, whole_ns; /* the time 0: no whole point */
-    uint64_t borrowed_seq;        /* of its newest excluded file that the named backup gets */
+    uint64_t excluded_seq;        /* of its newest excluded file that the named backup gets */
     uint64_t floor;               /* the base knows the changes up to this seq */
     uint64_t limit;               /* later changes belong to a fork */
 };
@@ -74,15 +74,15 @@ struct candidate {
 };
 
 /* A file that may have the wanted content, or may begin with that content. */
-struct copy_location {
+struct copy_address {
     unsigned source;
     char *path;
     bool is_recorded; /* other bytes are damage */
 };
 
 /* One attempt to bring a version back. */
-struct wish {
-    struct run *run;
+struct attempt {
+    struct restore_run *run;
     struct fiber *fiber;
     const char *path;
     const struct message_item *version;
@@ -91,7 +91,7 @@ struct wish {
     /* Results. */
     struct catalog_row row; /* in plain form */
     struct attributes attributes;
-    bool has_hope; /* a copy is there, though damaged or unreadable */
+    bool may_have_copy; /* a copy is there, though damaged or unreadable */
 };
 
 enum note_kind {
@@ -101,7 +101,7 @@ enum note_kind {
     NOTE_OLDER,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
-    NOTE_UNPROVED,
+    NOTE_UNVERIFIED,
     NOTE_RETURNED,
     NOTE_DISPLACED,
     NOTE_UNLISTED,
@@ -126,20 +126,21 @@ struct summary {
     uint64_t log_bytes, name_bytes;
 };
 
-struct run {
+struct restore_run {
     struct host *host;
     const struct conf *conf;
-    struct restore_target *target; /* NULL: a drill */
-    bool is_served;
+    struct restore_destination *destination; /* NULL: a drill */
+    bool is_beside_server;
     bool is_recheck; /* the second pass of a drill beside a server */
     uint64_t stride; /* a sample reads one of so many files */
     uint64_t turn;   /* counts the files, from a random start */
 
-    struct source sources[SOURCE_BACKUPS + BACKUPS_MAX];
+    struct restore_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
     unsigned source_count;
-    const struct source *named, *line, *base; /* each may be NULL; `line` has the latest history */
-    uint64_t fork_seq;                        /* of the merged fork; else UINT64_MAX */
-    struct plan *plan;
+    const struct restore_source *named, *line,
+        *base;         /* each may be NULL; `line` has the latest history */
+    uint64_t fork_seq; /* of the merged fork; else UINT64_MAX */
+    struct inventory *inventory;
 
     struct fibers steps, jobs; /* the first kind starts the second */
     struct waiter waiter;      /* of the steps */
@@ -153,90 +154,92 @@ struct run {
 };
 
 static inline struct blocking
-source_place(const struct source *source, struct fiber *fiber)
+source_place(const struct restore_source *source, struct fiber *fiber)
 {
     return (struct blocking){ source->place.kind, source->place.backend, fiber };
 }
 
 static inline bool
-run_is_whole(const struct run *self)
+run_is_whole(const struct restore_run *self)
 {
-    return self->target && self->target->is_whole;
+    return self->destination && self->destination->is_whole;
 }
 
 /* restore.c. Any outcome but DONE ends the run. True: the run goes on. */
-bool run_check(struct run *, enum outcome, const struct report *);
+bool run_check(struct restore_run *, enum outcome, const struct report *);
 
-/* sources.c. The argument of a job is a struct source. */
-enum outcome sources_open(struct run *, struct view preferred, struct report *);
-void sources_close(struct run *);
+/* sources.c. The argument of a job is a struct restore_source. */
+enum outcome sources_open(struct restore_run *, struct view preferred, struct report *);
+void sources_close(struct restore_run *);
 fiber_job source_load, source_find_unlisted;
-enum outcome sources_load_catalog(struct run *, struct report *);
+enum outcome sources_load_catalog(struct restore_run *, struct report *);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
-bool source_may_return(struct run *, struct source *, struct fiber *, uint64_t *until_ms,
-    const struct report *);
+bool source_await_retry(struct restore_run *, struct restore_source *, struct fiber *,
+    uint64_t *until_ms, const struct report *);
 
 /* segments.c: as manifest_open(). */
 struct manifest;
-enum outcome segments_read(const struct source *, struct fiber *, const char *index,
+enum outcome segments_read(const struct restore_source *, struct fiber *, const char *index,
     struct manifest *, struct report *);
 
 /* history.c */
-enum outcome history_choose(struct run *, struct report *); /* sets `line` and `base` */
-enum rank history_rank(const struct run *, unsigned source, uint64_t seq, enum row_role);
-void history_conclude(struct run *); /* sets the target's marker */
+enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and `base` */
+enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role);
+void history_conclude(struct restore_run *); /* sets the target's marker */
 
-/* plan.c. A failure ends the run. */
+/* inventory.c. A failure ends the run. */
 /* PATHS_LATER, children first: the directories of a restore, or the sample of a drill. */
 enum path_list { PATHS_ALL, PATHS_SUSPECT, PATHS_LATER };
 enum search_scope { AT_PATH, BY_HASH, BY_TIME };
-enum { LOCATIONS_MAX = 64 };
+enum { COPIES_MAX = 64 };
 
-struct plan *restore_plan_new(struct run *);
-void restore_plan_free(struct plan **);
-void plan_forget_rows(struct plan *);
+struct inventory *inventory_new(struct restore_run *);
+void inventory_free(struct inventory **);
+void inventory_forget_rows(struct inventory *);
 /* The row has the client's path. `at` is the path of the copy. */
-void plan_add_row(struct plan *, unsigned source, struct message_item, enum row_role, enum presence,
-    const char *at);
-bool plan_lists(struct plan *, const char *path);
+void inventory_add_row(struct inventory *, unsigned source, struct message_item, enum row_role,
+    enum presence, const char *at);
+bool inventory_lists(struct inventory *, const char *path);
 /* The path after `path`, which is empty at first. */
-bool plan_next_path(struct plan *, enum path_list, char path[PATH_BYTES_MAX + 1]);
+bool inventory_next_path(struct inventory *, enum path_list, char path[PATH_BYTES_MAX + 1]);
 /* Append an array, the best first. The caller frees `packed` of each candidate. */
-void plan_candidates(struct plan *, const char *path, struct bytes *candidates);
+void inventory_candidates(struct inventory *, const char *path, struct bytes *candidates);
 /* The best first. The caller frees each path. */
-size_t plan_locations(struct plan *, enum search_scope, const struct wish *,
-    struct copy_location found[LOCATIONS_MAX]);
-bool plan_wants_below(struct plan *, const char *path, uint64_t least_seq);
-void plan_drop_below(struct plan *, const char *path);
-void plan_add_later(struct plan *, const char *path);
-void plan_add_suspect(struct plan *, const char *path, uint64_t seq);
-bool plan_has_suspect(struct plan *, const char *path, uint64_t seq);
+size_t inventory_copies(struct inventory *, enum search_scope, const struct attempt *,
+    struct copy_address found[COPIES_MAX]);
+bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_seq);
+void inventory_drop_below(struct inventory *, const char *path);
+void inventory_add_later(struct inventory *, const char *path);
+void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
+bool inventory_has_suspect(struct inventory *, const char *path, uint64_t seq);
 /* All wanted files, and the bytes that certainly need room on the primary. */
-struct amount plan_measure(struct plan *, uint64_t *room_bytes);
+struct amount inventory_measure(struct inventory *, uint64_t *needed_bytes);
 
 /* choice.c. The argument is a path, which the job frees. */
 fiber_job choice_make;
 
-/* fetch.c. True: the content is proved, and the wish has its row. */
-bool fetch_from(struct wish *, const struct copy_location *);
-bool fetch_anywhere(struct wish *);
-void wish_describe(struct wish *); /* sets the row as far as the version tells */
+/* fetch.c. True: the content is proved, and the attempt has its row. */
+bool fetch_from(struct attempt *, const struct copy_address *);
+bool fetch_anywhere(struct attempt *);
+void attempt_fill_row(struct attempt *); /* sets the row as far as the version tells */
 
 /* target.c */
-enum outcome target_begin(struct run *, uint64_t room_bytes, struct report *);
-bool target_put_file(struct wish *);
-void target_put_directory(struct wish *);
-void target_put_missing(struct wish *);
-void target_remove_row(struct run *, const char *path);
+enum outcome destination_begin(struct restore_run *, uint64_t needed_bytes, struct report *);
+bool destination_put_file(struct attempt *);
+void destination_put_directory(struct attempt *);
+void destination_put_missing(struct attempt *);
+void destination_remove_row(struct restore_run *, const char *path);
 /* Set aside whatever lies at the path. */
-enum outcome target_make_way(struct run *, struct fiber *, const char *path, struct report *);
-enum outcome target_finish(struct run *, struct fiber *, struct report *);
+enum outcome destination_make_way(struct restore_run *, struct fiber *, const char *path,
+    struct report *);
+enum outcome destination_finish(struct restore_run *, struct fiber *, struct report *);
 
 /* summary.c. `path` or `detail` may be NULL. */
-void summary_note(struct run *, enum note_kind, const char *path, const char *detail);
-void summary_warn(struct run *, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void summary_open_log(struct run *);
-char *summary_print(const struct run *); /* JSON; the caller frees the text */
+void summary_note(struct restore_run *, enum note_kind, const char *path, const char *detail);
+void summary_warn(struct restore_run *, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void summary_open_log(struct restore_run *);
+char *summary_print(const struct restore_run *); /* JSON; the caller frees the text */
 void summary_fini(struct summary *);
 
 #endif

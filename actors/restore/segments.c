@@ -13,7 +13,7 @@
 enum { AHEAD = 32, SMALL_BYTES = 128 << 10 };
 
 struct ahead {
-    const struct source *source;
+    const struct restore_source *source;
     uint64_t first; /* the number of the first slot; 0: none */
     struct slot {
         size_t length; /* 0: failed, or too large */
@@ -30,11 +30,11 @@ fill_slot(struct fiber *fiber, size_t index, void *context)
         .into = self->slots[index].bytes,
         .length = SMALL_BYTES,
         .shows_damage = true };
-    struct report untold;
+    struct report ignored;
 
     snprintf(path, sizeof path, MANIFEST_DIRECTORY "/%016" PRIx64, self->first + index);
     self->slots[index].length =
-        blocking_read(source_place(self->source, fiber), &reading, &untold) == DONE &&
+        blocking_read(source_place(self->source, fiber), &reading, &ignored) == DONE &&
             reading.got == reading.entry.size
         ? reading.got
         : 0;
@@ -78,7 +78,7 @@ ahead_directory(struct backend *backend)
 }
 
 enum outcome
-segments_read(const struct source *source, struct fiber *fiber, const char *index,
+segments_read(const struct restore_source *source, struct fiber *fiber, const char *index,
     struct manifest *manifest, struct report *report)
 {
     static const struct backend_kind kind = { .traits = IS_PERSISTENT,

@@ -22,13 +22,13 @@ enum {
     FIRST_ANSWER_MS = 10000,
     SILENCE_MS = 30000,
     BUCKET_SILENCE_MS = 300000, /* a bucket answers only after a whole piece */
-    RETURN_MS = 12000,          /* for a worker to notice a new server, and to connect */
-    AGAIN_MS = 200,
+    RECONNECT_MS = 12000,       /* for a worker to notice a new server, and to connect */
+    BACKOFF_MS = 200,
 };
 
 /* Return the index of a backup in the configuration. */
 static unsigned
-backup_index(const struct run *self, const struct source *source)
+backup_index(const struct restore_run *self, const struct restore_source *source)
 {
     return (unsigned) (source->backup - self->conf->backups);
 }
@@ -36,11 +36,11 @@ backup_index(const struct run *self, const struct source *source)
 /* ---- opening ------------------------------------------------------------------------------- */
 
 static void
-add_backup(struct run *self, const struct conf_backend *backup)
+add_backup(struct restore_run *self, const struct conf_backend *backup)
 {
-    struct source *source = &self->sources[self->source_count++];
+    struct restore_source *source = &self->sources[self->source_count++];
     char name[MAILBOX_NAME_BYTES];
-    struct report untold;
+    struct report ignored;
 
     source->name = backup->name;
     source->backup = backup;
@@ -48,20 +48,20 @@ add_backup(struct run *self, const struct conf_backend *backup)
     source->route = (struct proxy_route){ .host = self->host,
         .backup = backup->serial,
         .for_restore = true,
-        .is_unassigned = !self->is_served,
-        .silence_ms = self->is_served ? SILENCE_MS : FIRST_ANSWER_MS };
+        .is_unassigned = !self->is_beside_server,
+        .silence_ms = self->is_beside_server ? SILENCE_MS : FIRST_ANSWER_MS };
     strcpy(source->route.mailbox, backup_mailbox(backup, name));
     source->place.kind = &proxy_kind;
     proxy_kind.open(&source->place.backend,
         &(struct backend_args){ .name = backup->name,
             .route = &source->route,
             .pool = host_pool(self->host) },
-        &untold);
+        &ignored);
 }
 
 /* The named backup comes first, and then the disks. */
 enum outcome
-sources_open(struct run *self, struct view preferred, struct report *report)
+sources_open(struct restore_run *self, struct view preferred, struct report *report)
 {
     const struct conf_backend *const all = self->conf->backups,
                                      *end = all + self->conf->backup_count;
@@ -77,28 +77,28 @@ sources_open(struct run *self, struct view preferred, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "there is no backup '%.*s' in %.200s. Without a name, all backups are read",
             VIEW(preferred), self->conf->file);
-    for (int is_far = 0; is_far < 2; is_far++)
+    for (int has_network = 0; has_network < 2; has_network++)
         for (const struct conf_backend *backup = all; backup < end; backup++) {
             const unsigned traits = place_kind(backup->kind)->traits;
 
             if (!view_is(preferred, backup->name) && backup->receives && !backup->is_standby &&
-                (traits & IS_PERSISTENT) && is_far == !(traits & HAS_NO_NETWORK))
+                (traits & IS_PERSISTENT) && has_network == !(traits & HAS_NO_NETWORK))
                 add_backup(self, backup);
         }
     return DONE;
 }
 
 void
-sources_close(struct run *self)
+sources_close(struct restore_run *self)
 {
-    for (struct source *source = self->sources; source < self->sources + self->source_count;
+    for (struct restore_source *source = self->sources; source < self->sources + self->source_count;
          source++)
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
 }
 
 static void
-give_up(struct run *self, struct source *source, const struct report *why)
+give_up(struct restore_run *self, struct restore_source *source, const struct report *why)
 {
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
@@ -112,27 +112,27 @@ give_up(struct run *self, struct source *source, const struct report *why)
 }
 
 bool
-source_may_return(struct run *self, struct source *source, struct fiber *fiber, uint64_t *until_ms,
-    const struct report *why)
+source_await_retry(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    uint64_t *until_ms, const struct report *why)
 {
     if (!source->backup || (why->cause != CAUSE_NETWORK && why->cause != CAUSE_TIMEOUT))
         return false;
     if (*until_ms == 0)
-        *until_ms = clock_ms() + RETURN_MS;
+        *until_ms = clock_ms() + RECONNECT_MS;
     if (why->cause == CAUSE_TIMEOUT || clock_ms() >= *until_ms ||
-        (!source->has_rows && (self->is_served || !backup_has_worker(source->backup))))
+        (!source->has_rows && (self->is_beside_server || !backup_has_worker(source->backup))))
         give_up(self, source, why);
     return source->answers &&
         pool_wait(&(struct waiter){ .pool = host_pool(self->host), .fiber = fiber },
-            clock_ms() + AGAIN_MS);
+            clock_ms() + BACKOFF_MS);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------- */
 
-/* With keys, the plan has no plain secret, and all sources name equal content alike. */
+/* With keys, the inventory has no plain secret, and all sources name equal content alike. */
 static void
-add_row(struct run *self, struct source *source, struct message_item row, enum row_role role,
-    enum presence presence, const char *at)
+add_row(struct restore_run *self, struct restore_source *source, struct message_item row,
+    enum row_role role, enum presence presence, const char *at)
 {
     const struct form form = form_keyed(self->conf);
     struct fingerprint version = { .size = row.size };
@@ -152,7 +152,8 @@ add_row(struct run *self, struct source *source, struct message_item row, enum r
         role = ROLE_NONE;
     if (role != ROLE_NONE && row.seq > source->highest)
         source->highest = row.seq;
-    plan_add_row(self->plan, (unsigned) (source - self->sources), row, role, presence, at);
+    inventory_add_row(self->inventory, (unsigned) (source - self->sources), row, role, presence,
+        at);
     free(path);
 }
 
@@ -173,18 +174,19 @@ presence_of(const struct item *item)
 }
 
 static void
-note_borrowed(const struct run *self, struct source *source, const struct message_item *row)
+note_excluded(const struct restore_run *self, struct restore_source *source,
+    const struct message_item *row)
 {
     char *path = view_dup(row->path);
 
     if (!rules_exclusion(self->conf, backup_index(self, self->named), path, row->size))
-        source->borrowed_seq = MAX(source->borrowed_seq, row->seq);
+        source->excluded_seq = MAX(source->excluded_seq, row->seq);
     free(path);
 }
 
 /* An item may stand for three rows: its own row, the row of an older copy, and a removal. */
 static void
-add_item(struct run *self, struct source *source, const struct item *item,
+add_item(struct restore_run *self, struct restore_source *source, const struct item *item,
     const struct message_segment *head)
 {
     const struct copy *copy = &item->copy;
@@ -196,7 +198,7 @@ add_item(struct run *self, struct source *source, const struct item *item,
     content_hash_from(hash, row.hash);
     row.path = item_origin(item);
     if (self->named && role == ROLE_WHOLE && row.kind == PUT && row.excluded)
-        note_borrowed(self, source, &row);
+        note_excluded(self, source, &row);
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (copy->exists && !copy_has(copy, row.hash))
@@ -221,7 +223,8 @@ add_item(struct run *self, struct source *source, const struct item *item,
 
 /* Only the named backup may lack its marker. */
 static enum outcome
-read_marker(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
+read_marker(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    struct report *report)
 {
     char text[MARKER_TEXT_BYTES];
     struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
@@ -235,7 +238,7 @@ read_marker(struct run *self, struct source *source, struct fiber *fiber, struct
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;
-    if (source == self->named && self->target && self->target->takes_unlisted)
+    if (source == self->named && self->destination && self->destination->takes_unlisted)
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
@@ -244,7 +247,8 @@ read_marker(struct run *self, struct source *source, struct fiber *fiber, struct
 }
 
 static void
-add_items(struct run *self, struct source *source, struct fiber *fiber, struct manifest *manifest)
+add_items(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    struct manifest *manifest)
 {
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
     struct report report;
@@ -263,7 +267,8 @@ add_items(struct run *self, struct source *source, struct fiber *fiber, struct m
 
 /* The plain hashes of an encrypted primary stay in memory. */
 static enum outcome
-read_manifest(struct run *self, struct source *source, struct fiber *fiber, struct report *report)
+read_manifest(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    struct report *report)
 {
     const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
     struct manifest manifest = { .index = NULL };
@@ -283,15 +288,15 @@ read_manifest(struct run *self, struct source *source, struct fiber *fiber, stru
 
 /* The actor of a backup has applied the log by now, if the disk allows changes. */
 static void
-warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
+warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
 {
-    struct report untold;
+    struct report ignored;
 
-    if (source->has_gap && !(self->target && self->target->takes_unlisted))
+    if (source->has_gap && !(self->destination && self->destination->takes_unlisted))
         summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
-    if (!self->is_served &&
+    if (!self->is_beside_server &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
-            &untold) == DONE)
+            &ignored) == DONE)
         summary_warn(self,
             "the last changes of '%s' may be only in its log " INTAKE_NAME
             ". Make the location writable, and repeat the command",
@@ -301,15 +306,15 @@ warn_of_gaps(struct run *self, struct source *source, struct fiber *fiber)
 enum outcome
 source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
-    struct run *self = run;
-    struct source *source = arg;
+    struct restore_run *self = run;
+    struct restore_source *source = arg;
     uint64_t until_ms = 0;
     enum outcome outcome;
 
     source->has_rows = false;
     do
         outcome = read_marker(self, source, fiber, report);
-    while (outcome != DONE && source_may_return(self, source, fiber, &until_ms, report));
+    while (outcome != DONE && source_await_retry(self, source, fiber, &until_ms, report));
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
     if (outcome == DONE) /* with a wrong key, every file would look damaged */
         outcome = form_check_guard(self->conf, backup_index(self, source),
@@ -340,10 +345,10 @@ is_foreign(const struct walk *walk)
 
 /* True if the file is left out. A damaged manifest may list only an earlier version. */
 static bool
-visit(struct run *self, struct source *source, const char *path)
+handle_file(struct restore_run *self, struct restore_source *source, const char *path)
 {
-    const bool takes = self->target && self->target->takes_unlisted;
-    const bool is_listed = plan_lists(self->plan, path);
+    const bool takes = self->destination && self->destination->takes_unlisted;
+    const bool is_listed = inventory_lists(self->inventory, path);
 
     if (takes && (!is_listed || source->has_gap))
         add_row(self, source,
@@ -359,14 +364,15 @@ visit(struct run *self, struct source *source, const char *path)
 enum outcome
 source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
-    struct source *source = arg;
-    const struct run *self = run;
+    struct restore_source *source = arg;
+    const struct restore_run *self = run;
     const bool is_short = !source->has_gap && source->marker.seq > source->highest;
     bool has_left_out = false;
     struct walk walk;
 
     (void) report;
-    if (source->limit != UINT64_MAX || (!self->target && (self->is_served || !is_short)))
+    if (source->limit != UINT64_MAX ||
+        (!self->destination && (self->is_beside_server || !is_short)))
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;
@@ -375,7 +381,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
         if (step == WALK_DENIED || is_foreign(&walk))
             walk_prune(&walk);
         else if (!walk.entry.is_directory)
-            has_left_out |= visit(run, source, walk.path);
+            has_left_out |= handle_file(run, source, walk.path);
     }
     if (walk.outcome != DONE)
         summary_warn(run, "'%s' was not searched for unlisted files: %s", source->name,
@@ -407,7 +413,7 @@ item_of(const struct catalog_row *row)
 static bool
 add_catalog_row(void *run, const struct catalog_row *row)
 {
-    struct run *self = run;
+    struct restore_run *self = run;
     const struct message_item item = item_of(row);
 
     if (row->kind != REMOVE || row->seq > 0)
@@ -420,8 +426,8 @@ add_catalog_row(void *run, const struct catalog_row *row)
 static void
 add_record(void *run, const struct catalog_row *row, const char *stage, struct view content)
 {
-    struct run *self = run;
-    struct source *journal = &self->sources[SOURCE_JOURNAL];
+    struct restore_run *self = run;
+    struct restore_source *journal = &self->sources[SOURCE_JOURNAL];
     char path[32];
     struct report report;
 
@@ -437,24 +443,25 @@ add_record(void *run, const struct catalog_row *row, const char *stage, struct v
 
 /* Without the catalog, the journal still has the last small files. */
 enum outcome
-sources_load_catalog(struct run *self, struct report *report)
+sources_load_catalog(struct restore_run *self, struct report *report)
 {
-    struct source *journal = &self->sources[SOURCE_JOURNAL];
-    struct catalog *catalog = self->target ? self->target->catalog : NULL, *empty = NULL;
+    struct restore_source *journal = &self->sources[SOURCE_JOURNAL];
+    struct catalog *catalog = self->destination ? self->destination->catalog : NULL, *empty = NULL;
     enum outcome outcome;
 
-    if (!self->target)
+    if (!self->destination)
         return DONE;
     journal->place.kind = backend_kind_find("memory");
     outcome = journal->place.kind->open(&journal->place.backend,
-        &(struct backend_args){ .name = journal->name, .place = self->target->directory }, report);
+        &(struct backend_args){ .name = journal->name, .place = self->destination->directory },
+        report);
     if (outcome == DONE && !catalog)
         outcome = catalog_open(&empty, NULL, report);
     if (outcome == DONE && !catalog)
         outcome = catalog_use_keys(empty, self->conf->keys, false, report);
     if (outcome == DONE)
-        outcome = journal_salvage(self->conf, self->target->directory, catalog ? catalog : empty,
-            add_record, self, report);
+        outcome = journal_salvage(self->conf, self->destination->directory,
+            catalog ? catalog : empty, add_record, self, report);
     catalog_close(&empty);
     journal->answers = self->sources[catalog ? SOURCE_PRIMARY : SOURCE_JOURNAL].has_rows = true;
     if (outcome != DONE || !catalog)

@@ -25,7 +25,7 @@ static const struct {
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are wrong or unreadable. See knarr verify --repair" },
-    [NOTE_UNPROVED] = { "unproved", "taken as they are, because no hash is recorded" },
+    [NOTE_UNVERIFIED] = { "unproved", "taken as they are, because no hash is recorded" },
     [NOTE_RETURNED] = { "returned", "removed after the last whole point, and kept to be safe" },
     [NOTE_DISPLACED] = { "displaced",
         "a newer file has the name of a removed directory, whose files stay away" },
@@ -38,9 +38,9 @@ static const struct {
 };
 
 void
-summary_open_log(struct run *self)
+summary_open_log(struct restore_run *self)
 {
-    char *path = memory_print("%s/" RESTORE_LOG, self->target->directory);
+    char *path = memory_print("%s/" RESTORE_LOG, self->destination->directory);
 
     self->summary.log =
         disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -60,7 +60,7 @@ json_name(char *text)
 
 /* A URI does not show the account, so only the default account gets URIs. */
 static const char *
-name_of(const struct run *self, const char *path, char uri[URI_BYTES_MAX + 1])
+name_of(const struct restore_run *self, const char *path, char uri[URI_BYTES_MAX + 1])
 {
     const struct view account = { path + 1, strcspn(path + 1, "/") };
 
@@ -69,7 +69,7 @@ name_of(const struct run *self, const char *path, char uri[URI_BYTES_MAX + 1])
 }
 
 void
-summary_note(struct run *run, enum note_kind kind, const char *path, const char *detail)
+summary_note(struct restore_run *run, enum note_kind kind, const char *path, const char *detail)
 {
     struct summary *self = &run->summary;
     char uri[URI_BYTES_MAX + 1];
@@ -92,7 +92,7 @@ summary_note(struct run *run, enum note_kind kind, const char *path, const char 
 }
 
 void
-summary_warn(struct run *self, const char *format, ...)
+summary_warn(struct restore_run *self, const char *format, ...)
 {
     char text[NAME_BYTES];
     va_list arguments;
@@ -123,7 +123,7 @@ expected_ms(const struct summary *self)
 }
 
 static json_t *
-json_result(const struct run *run)
+json_result(const struct restore_run *run)
 {
     const struct summary *self = &run->summary;
     json_t *notes = json_object(), *read = json_array();
@@ -137,7 +137,7 @@ json_result(const struct run *run)
                     kinds[i].meaning, "first", self->names[i]));
     }
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
-        if (run->sources[i].has_given)
+        if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
     return json_pack("{sb so sI sI so so sI sI so}", "ok", is_ok, "backups", read, "moment_ns",
         (json_int_t) self->moment_ns, "whole_ns",
@@ -148,7 +148,7 @@ json_result(const struct run *run)
 }
 
 char *
-summary_print(const struct run *run)
+summary_print(const struct restore_run *run)
 {
     json_t *json = run->is_over ? json_result(run)
                                 : json_pack("{so so}", "planned", json_amount(run->summary.planned),

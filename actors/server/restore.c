@@ -25,7 +25,7 @@
 enum { STOP_MS = 1000 };
 
 struct rescuing {
-    struct restore_target target; /* first: the actor hands back a pointer to it */
+    struct restore_destination target; /* first: the actor hands back a pointer to it */
     struct restore_options *wish;
     struct server server;
 };
@@ -37,7 +37,7 @@ server_drill(struct server *s, const struct message *drill)
 
     if (!s->restore)
         s->restore = actor_start(&restore_actor, "restore",
-            &(struct restore_args){ .conf = s->conf, .is_served = true }, &report);
+            &(struct restore_args){ .conf = s->conf, .is_beside_server = true }, &report);
     if (s->restore)
         inbox_post(s->inbox, "restore", drill, NULL);
     else
@@ -66,7 +66,7 @@ open_catalog(struct rescuing *self, struct report *report)
 
 /* A new place needs its guard before the first file. */
 static enum outcome
-begin_changes(struct restore_target *target, struct report *report)
+begin_changes(struct restore_destination *target, struct report *report)
 {
     struct rescuing *self = (struct rescuing *) target;
     const struct conf *conf = self->server.conf;
@@ -106,7 +106,7 @@ know_workspace(struct rescuing *self, struct report *report)
 static enum outcome
 open_target(struct rescuing *self, struct report *report)
 {
-    struct restore_target *target = &self->target;
+    struct restore_destination *target = &self->target;
     struct server *s = &self->server;
     const struct conf_backend *primary = &s->conf->primary;
     enum outcome outcome = server_take_lease(s, true, report);
@@ -134,7 +134,7 @@ open_target(struct rescuing *self, struct report *report)
 static enum outcome
 commit(struct rescuing *self, struct report *report)
 {
-    struct restore_target *target = &self->target;
+    struct restore_destination *target = &self->target;
     enum outcome outcome = journal_expect_restored(target->catalog, target->passed_seq, report);
 
     if (!target->is_complete)
@@ -188,14 +188,14 @@ start(struct rescuing *self, struct report *report)
 {
     struct server *s = &self->server;
     const struct restore_args args = { s->conf,
-        .target = self->wish->is_drill ? NULL : &self->target };
+        .destination = self->wish->is_drill ? NULL : &self->target };
     enum outcome outcome = check_key(s->conf, report);
 
-    if (!args.target)
+    if (!args.destination)
         s->workspace.directory = memory_print("%s/.knarr", s->conf->workspace);
-    if (outcome == DONE && args.target)
+    if (outcome == DONE && args.destination)
         outcome = workspace_open(&s->workspace, s->conf, report);
-    if (outcome == DONE && args.target)
+    if (outcome == DONE && args.destination)
         outcome = open_target(self, report);
     if (outcome == DONE)
         outcome = workers_open(&s->workers, s->conf, false, report);
@@ -290,7 +290,7 @@ serve_restore(struct conf *conf, struct restore_options *wish, struct report *re
         .workspace = { .lock = -1, .primary = -1 },
         .signals = -1,
         .inbox = inbox_open("supervisor") };
-    self->target = (struct restore_target){ .kind = backend_kind_of(conf, &conf->primary),
+    self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
         .is_whole = wish->is_whole,
         .takes_unlisted = wish->takes_unlisted,
         .begin = begin_changes };

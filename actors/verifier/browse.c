@@ -87,7 +87,7 @@ send_page(struct host *host, const struct browse *self)
 
 /* A file that was removed after the listing is not a failure. But the past does not change. */
 static void
-look_closely(struct fiber *fiber, size_t index, void *arg)
+lookup_details(struct fiber *fiber, size_t index, void *arg)
 {
     struct browse *self = arg;
     struct found *found = &self->found[index];
@@ -153,7 +153,7 @@ browse(struct host *host, struct blocking place, const struct message_browse *m,
         list(&self);
     else
         add(&self, view_dup(m->path), &(struct entry){ .is_dated_late = true });
-    if (!pool_for_each(host_pool(host), place.fiber, self.count, NAMES_MAX, look_closely, &self))
+    if (!pool_for_each(host_pool(host), place.fiber, self.count, NAMES_MAX, lookup_details, &self))
         self.outcome = report_cancelled(report);
     if (self.outcome == DONE)
         send_page(host, &self);

@@ -17,14 +17,14 @@
 
 enum {
     JOBS_MAX = 256,
-    BROWSES_MAX = 8,      /* each has many jobs */
-    PROOFS_MAX = 16,      /* at once, for one backup */
-    QUESTIONS_MAX = 4096, /* only a hostile worker asks more */
-    HASHING_MS = 100,     /* between two HASHING messages */
+    BROWSES_MAX = 8,        /* each has many jobs */
+    VERIFICATIONS_MAX = 16, /* at once, for one backup */
+    QUESTIONS_MAX = 4096,   /* only a hostile worker asks more */
+    HASHING_MS = 100,       /* between two HASHING messages */
 };
 
 /* A READ_BACKUP. */
-struct task {
+struct backup_read {
     uint64_t request, offset, length, content_id;
     bool is_for_reader, shows_damage;
     struct fingerprint wanted;
@@ -33,22 +33,22 @@ struct task {
 };
 
 /* One backup. */
-struct source {
+struct backup_handle {
     struct proxy_route route;
     struct form form;
     const struct backend_kind *kind;
     struct backend *backend;
-    struct fibers jobs, proofs, browses;
+    struct fibers jobs, verifications, browses;
     size_t questions;
-    struct verified_copies proved;
+    struct verified_copies verified;
     uint64_t hashing_ms; /* of the last HASHING */
     char *spare;         /* a buffer of CHUNK_BYTES, or NULL */
 };
 
 struct verifier {
     struct host *host;
-    struct conf *conf;                   /* held */
-    struct source *sources[BACKUPS_MAX]; /* by slot */
+    struct conf *conf;                          /* held */
+    struct backup_handle *handles[BACKUPS_MAX]; /* by slot */
 };
 
 static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced the backup" };
@@ -56,13 +56,14 @@ static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced th
 /* ---- reads --------------------------------------------------------------------------------- */
 
 static void
-send_answer(struct source *self, const struct task *task, const struct reading *reading,
-    enum outcome outcome, const struct report *report, struct body *take_body)
+send_answer(struct backup_handle *self, const struct backup_read *read,
+    const struct reading *reading, enum outcome outcome, const struct report *report,
+    struct body *take_body)
 {
     struct message message = { .tag = BACKUP_RESPONSE };
     struct message_backup_response *backup_response = &message.backup_response;
 
-    backup_response->request = task->request;
+    backup_response->request = read->request;
     backup_response->backup = self->route.backup;
     backup_response->outcome = outcome;
     if (outcome == DONE) {
@@ -76,47 +77,47 @@ send_answer(struct source *self, const struct task *task, const struct reading *
         backup_response->cause = report->cause;
         backup_response->reason = view_of(report->text);
     }
-    host_post(self->route.host, task->is_for_reader ? "reader" : "router", &message, take_body);
+    host_post(self->route.host, read->is_for_reader ? "reader" : "router", &message, take_body);
 }
 
 /* Only kept content has no other source that could answer during a long proof. */
 static uint64_t
-first_bytes(const struct source *self, const char *path)
+verified_first_bytes(const struct backup_handle *self, const char *path)
 {
     if (!path_is_internal(view_of(path)))
         return UINT64_MAX;
-    return self->proved.is_near ? VERIFIED_FIRST_DISK_BYTES : VERIFIED_FIRST_BYTES;
+    return self->verified.is_near ? VERIFIED_FIRST_DISK_BYTES : VERIFIED_FIRST_BYTES;
 }
 
 static enum outcome
-read_copy(struct source *self, struct fiber *fiber, const struct task *task,
+read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading, struct report *report)
 {
     const struct blocking place = { self->kind, self->backend, fiber };
     enum outcome outcome;
 
-    if (!fingerprint_is_known(&task->wanted))
+    if (!fingerprint_is_known(&read->wanted))
         return blocking_read(place, reading, report);
-    outcome = read_verified(&self->proved, place, reading, &task->wanted,
-        first_bytes(self, reading->path), report);
-    if (is_wrong_copy(outcome, report) && !task->is_for_reader && reading->entry.version != 0 &&
-        !mtime_is_near(reading->entry.mtime_ns, task->wanted.mtime_ns))
+    outcome = read_verified(&self->verified, place, reading, &read->wanted,
+        verified_first_bytes(self, reading->path), report);
+    if (is_wrong_copy(outcome, report) && !read->is_for_reader && reading->entry.version != 0 &&
+        !mtime_is_near(reading->entry.mtime_ns, read->wanted.mtime_ns))
         report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
     return outcome;
 }
 
 /* If no path has a right copy, the report is about the first path. */
 static enum outcome
-read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
+read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading, struct report *report)
 {
-    const struct view paths = body_view(&task->other_paths);
-    enum outcome outcome = read_copy(self, fiber, task, reading, report);
-    struct fingerprint version = task->wanted;
+    const struct view paths = body_view(&read->other_paths);
+    enum outcome outcome = read_copy(self, fiber, read, reading, report);
+    struct fingerprint version = read->wanted;
     char prior[PRIOR_PATH_BYTES];
-    struct report untold;
+    struct report ignored;
 
-    if (task->content_id && outcome == REFUSED &&
+    if (read->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
         host_post(self->route.host, "journal",
             &(struct message){ .tag = BAD_COPY,
@@ -126,59 +127,60 @@ read_any_copy(struct source *self, struct fiber *fiber, const struct task *task,
     for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
         reading->path = paths.at + at;
         reading->got = 0;
-        if (read_copy(self, fiber, task, reading, &untold) == DONE)
+        if (read_copy(self, fiber, read, reading, &ignored) == DONE)
             return DONE;
     }
     if (outcome != REFUSED || paths.length == 0)
         return outcome;
-    form_hash(&self->form, task->path, &version);
+    form_hash(&self->form, read->path, &version);
     reading->path = prior_path(version.hash, prior);
     reading->got = 0;
-    outcome = read_copy(self, fiber, task, reading, &untold) == DONE ? DONE : outcome;
-    reading->path = task->path;
+    outcome = read_copy(self, fiber, read, reading, &ignored) == DONE ? DONE : outcome;
+    reading->path = read->path;
     return outcome;
 }
 
 static enum outcome
-read_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+read_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
 {
-    struct source *self = source;
-    struct task *task = arg;
-    char kept[REDIRECTED_PATH_BYTES];
-    struct reading reading = { .path = task->content_id ? kept : task->path,
-        .owner = task->path,
-        .offset = task->offset,
+    struct backup_handle *self = handle;
+    struct backup_read *read = arg;
+    char redirected[REDIRECTED_PATH_BYTES];
+    struct reading reading = { .path = read->content_id ? redirected : read->path,
+        .owner = read->path,
+        .offset = read->offset,
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
-        .length = task->length < CHUNK_BYTES ? (size_t) task->length : CHUNK_BYTES,
-        .shows_damage = task->shows_damage };
+        .length = read->length < CHUNK_BYTES ? (size_t) read->length : CHUNK_BYTES,
+        .shows_damage = read->shows_damage };
     enum outcome outcome;
     struct body body;
 
     self->spare = NULL;
-    redirected_path(kept, task->content_id);
-    outcome = read_any_copy(self, fiber, task, &reading, report);
+    redirected_path(redirected, read->content_id);
+    outcome = read_any_copy(self, fiber, read, &reading, report);
     body_init(&body);
     if (outcome == DONE)
         content_body(&reading, &body);
     else if (fiber_is_cancelled(fiber))
         *report = replaced;
-    send_answer(self, task, &reading, outcome, report, &body);
+    send_answer(self, read, &reading, outcome, report, &body);
     free(self->spare);
     self->spare = reading.into;
-    body_clear(&task->other_paths);
-    free(task);
+    body_clear(&read->other_paths);
+    free(read);
     return outcome;
 }
 
 static void
-begin_read(struct source *self, const struct task *fields, struct view path, struct body *take)
+begin_read(struct backup_handle *self, const struct backup_read *fields, struct view path,
+    struct body *take)
 {
-    struct task *task = memory_new(sizeof *task + path.length + 1);
+    struct backup_read *read = memory_new(sizeof *read + path.length + 1);
 
-    *task = *fields;
-    memcpy(task->path, path.at, path.length);
-    body_move(&task->other_paths, take);
-    fiber_start(&self->jobs, read_job, NULL, task);
+    *read = *fields;
+    memcpy(read->path, path.at, path.length);
+    body_move(&read->other_paths, take);
+    fiber_start(&self->jobs, read_job, NULL, read);
 }
 
 /* ---- proofs for a backup ------------------------------------------------------------------- */
@@ -190,8 +192,8 @@ struct question {
 };
 
 static void
-send_verdict(const struct source *self, uint64_t ticket, bool is_outdated, enum outcome outcome,
-    const struct report *report)
+send_result(const struct backup_handle *self, uint64_t ticket, bool is_outdated,
+    enum outcome outcome, const struct report *report)
 {
     host_post(self->route.host, self->route.mailbox,
         &(struct message){ .tag = PIECE,
@@ -205,31 +207,31 @@ send_verdict(const struct source *self, uint64_t ticket, bool is_outdated, enum 
 }
 
 static enum outcome
-prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+verification_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
 {
-    struct source *self = source;
+    struct backup_handle *self = handle;
     struct question *question = arg;
-    struct verification proof = { .path = question->path, .owner = question->wanted.path };
+    struct verification verification = { .path = question->path, .owner = question->wanted.path };
     struct fingerprint found = { .size = question->wanted.row.size };
     struct file_header header;
     enum outcome outcome = file_header_read(&header,
         (struct blocking){ &proxy_kind, self->route.handle, fiber }, question->path, report);
 
     if (outcome == DONE)
-        outcome = verify_copy((struct blocking){ self->kind, self->backend, fiber }, &proof, &found,
-            report);
+        outcome = verify_copy((struct blocking){ self->kind, self->backend, fiber }, &verification,
+            &found, report);
     if (outcome == DONE)
-        content_hash_result(proof.hash, found.hash);
-    form_hash(&self->form, proof.owner, &found);
+        content_hash_result(verification.hash, found.hash);
+    form_hash(&self->form, verification.owner, &found);
     if (outcome != RETRY && !view_equal(content_hash_view(found.hash), question->wanted.row.hash))
         outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "%.400s is not the recorded version",
-            proof.owner);
+            verification.owner);
     if (!fiber_is_cancelled(fiber))
-        send_verdict(self, question->ticket,
-            !self->form.encrypts || !form_fits(&self->form, proof.owner, header.view), outcome,
-            report);
+        send_result(self, question->ticket,
+            !self->form.encrypts || !form_fits(&self->form, verification.owner, header.view),
+            outcome, report);
     self->questions--;
-    verification_fini(&proof);
+    verification_fini(&verification);
     item_fini(&question->wanted);
     free(question->path);
     free(question);
@@ -238,11 +240,11 @@ prove_job(struct fiber *fiber, void *source, void *arg, struct report *report)
 
 /* ---- the backups --------------------------------------------------------------------------- */
 
-static struct source *
-source_new(struct verifier *verifier, unsigned b)
+static struct backup_handle *
+handle_new(struct verifier *verifier, unsigned b)
 {
     const struct conf_backend *backup = &verifier->conf->backups[b];
-    struct source *self = memory_new(sizeof *self);
+    struct backup_handle *self = memory_new(sizeof *self);
     const struct form form = form_of(verifier->conf, b);
     const struct backend_args args = { .name = backup->name,
         .is_reader = true,
@@ -254,71 +256,71 @@ source_new(struct verifier *verifier, unsigned b)
             .allows_other = verifier->conf->allows_plain,
             .segments_from = form.segments_from } };
     char name[MAILBOX_NAME_BYTES];
-    struct report untold;
+    struct report ignored;
 
     self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
-    self->proved.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
+    self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
-    self->proofs = (struct fibers){ .owner = self, .limit = PROOFS_MAX };
+    self->verifications = (struct fibers){ .owner = self, .limit = VERIFICATIONS_MAX };
     self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };
     self->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;
-    self->kind->open(&self->backend, &args, &untold);
+    self->kind->open(&self->backend, &args, &ignored);
     return self;
 }
 
 static void
-source_free(struct source **source)
+handle_free(struct backup_handle **handle)
 {
-    struct source *self = *source;
+    struct backup_handle *self = *handle;
 
     if (!self)
         return;
     fibers_cancel(&self->jobs);
-    fibers_cancel(&self->proofs);
+    fibers_cancel(&self->verifications);
     fibers_cancel(&self->browses);
     self->kind->close(&self->backend);
-    verified_copies_fini(&self->proved);
+    verified_copies_fini(&self->verified);
     free(self->spare);
     free(self);
-    *source = NULL;
+    *handle = NULL;
 }
 
 /* NULL: a reload has replaced the backup. */
-static struct source *
-source_of(struct verifier *self, uint64_t serial)
+static struct backup_handle *
+handle_of(struct verifier *self, uint64_t serial)
 {
-    struct source **source = &self->sources[serial % BACKUPS_MAX];
+    struct backup_handle **handle = &self->handles[serial % BACKUPS_MAX];
     const unsigned b = conf_index_of(self->conf, serial);
 
     if (b == self->conf->backup_count)
         return NULL;
-    if (!*source)
-        *source = source_new(self, b);
-    return *source;
+    if (!*handle)
+        *handle = handle_new(self, b);
+    return *handle;
 }
 
 /* ---- the actor ----------------------------------------------------------------------------- */
 
 static void
-start_read(struct verifier *self, uint64_t backup, const struct task *task, struct view path,
+start_read(struct verifier *self, uint64_t backup, const struct backup_read *read, struct view path,
     struct envelope *envelope)
 {
-    struct source *source = source_of(self, backup);
+    struct backup_handle *handle = handle_of(self, backup);
 
-    if (source)
-        begin_read(source, task, path, envelope_body(envelope));
+    if (handle)
+        begin_read(handle, read, path, envelope_body(envelope));
     else
-        send_answer(&(struct source){ .route = { .host = self->host, .backup = backup } }, task,
-            NULL, RETRY, &replaced, NULL);
+        send_answer(&(struct backup_handle){ .route = { .host = self->host, .backup = backup } },
+            read, NULL, RETRY, &replaced, NULL);
 }
 
 static void
 on_read_backup(void *self, struct envelope *envelope)
 {
     const struct message_read_backup *m = &envelope_message(envelope)->read_backup;
-    const struct task task = { .request = m->request,
+    const struct backup_read read = { .request = m->request,
         .offset = m->offset,
         .length = m->length,
         .content_id = m->content_id,
@@ -326,13 +328,13 @@ on_read_backup(void *self, struct envelope *envelope)
         .shows_damage = m->shows_damage,
         .wanted = fingerprint_from(m->wanted) };
 
-    start_read(self, m->backup, &task, m->path, envelope);
+    start_read(self, m->backup, &read, m->path, envelope);
 }
 
 static enum outcome
-browse_job(struct fiber *fiber, void *source, void *arg, struct report *report)
+browse_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
 {
-    const struct source *self = source;
+    const struct backup_handle *self = handle;
     struct envelope *envelope = arg;
     const struct message_browse *m = &envelope_message(envelope)->browse;
     const enum outcome outcome =
@@ -350,10 +352,10 @@ on_browse(void *arg, struct envelope *envelope)
 {
     const struct message_browse *m = &envelope_message(envelope)->browse;
     struct verifier *self = arg;
-    struct source *source = source_of(self, m->backup);
+    struct backup_handle *handle = handle_of(self, m->backup);
 
-    if (source)
-        fiber_start(&source->browses, browse_job, NULL,
+    if (handle)
+        fiber_start(&handle->browses, browse_job, NULL,
             envelope_make(envelope_message(envelope), envelope_body(envelope)));
     else
         browse_refuse(self->host, m->request, RETRY, &replaced);
@@ -363,33 +365,34 @@ static void
 on_verify_copy(void *self, struct envelope *envelope)
 {
     const struct message_verify_copy *m = &envelope_message(envelope)->verify_copy;
-    struct source *source = source_of(self, m->backup);
+    struct backup_handle *handle = handle_of(self, m->backup);
     struct question question = { .ticket = m->ticket };
     struct report report = { .cause = CAUSE_NONE };
     struct view item = m->item;
     enum outcome outcome;
     bool is_retired;
 
-    if (!source || path_flaw(m->path) || source->questions >= QUESTIONS_MAX)
+    if (!handle || path_flaw(m->path) || handle->questions >= QUESTIONS_MAX)
         return;
     question.path = view_dup(m->path);
     if (item_next(&item, &question.wanted)) {
-        source->questions++;
-        fiber_start(&source->proofs, prove_job, NULL, memory_copy(&question, sizeof question));
+        handle->questions++;
+        fiber_start(&handle->verifications, verification_job, NULL,
+            memory_copy(&question, sizeof question));
         return;
     }
-    outcome = file_header_check(source->form.keys, question.path, m->header, &is_retired, &report);
-    send_verdict(source, m->ticket, is_retired, outcome, &report);
+    outcome = file_header_check(handle->form.keys, question.path, m->header, &is_retired, &report);
+    send_result(handle, m->ticket, is_retired, outcome, &report);
     free(question.path);
 }
 
 static void
 on_accessed(void *self, struct envelope *envelope)
 {
-    struct source *source = source_of(self, envelope_message(envelope)->accessed.backup);
+    struct backup_handle *handle = handle_of(self, envelope_message(envelope)->accessed.backup);
 
-    if (source)
-        proxy_receive(source->route.handle, envelope);
+    if (handle)
+        proxy_receive(handle->route.handle, envelope);
 }
 
 static void
@@ -399,8 +402,8 @@ on_reconfigure(void *arg, struct envelope *envelope)
 
     conf_follow(&self->conf);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
-        if (self->sources[i] && !source_of(self, self->sources[i]->route.backup))
-            source_free(&self->sources[i]);
+        if (self->handles[i] && !handle_of(self, self->handles[i]->route.backup))
+            handle_free(&self->handles[i]);
     host_post(self->host, "reader", envelope_message(envelope), NULL);
 }
 
@@ -410,17 +413,17 @@ verifier_after_batch(void *arg)
     struct verifier *self = arg;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct source *source = self->sources[i];
+        struct backup_handle *handle = self->handles[i];
 
-        if (!source)
+        if (!handle)
             continue;
-        if (source->jobs.paused && clock_ms() - source->hashing_ms >= HASHING_MS) {
-            source->hashing_ms = clock_ms();
+        if (handle->jobs.paused && clock_ms() - handle->hashing_ms >= HASHING_MS) {
+            handle->hashing_ms = clock_ms();
             host_post(self->host, "reader",
-                &(struct message){ .tag = HASHING, .hashing = { source->route.backup } }, NULL);
+                &(struct message){ .tag = HASHING, .hashing = { handle->route.backup } }, NULL);
         }
-        fibers_resume(&source->jobs);
-        if (fibers_resume(&source->proofs) || source->jobs.paused)
+        fibers_resume(&handle->jobs);
+        if (fibers_resume(&handle->verifications) || handle->jobs.paused)
             host_wake_at(self->host, 0);
     }
 }
@@ -442,7 +445,7 @@ verifier_close(void *arg)
     struct verifier *self = arg;
 
     for (size_t i = 0; i < BACKUPS_MAX; i++)
-        source_free(&self->sources[i]);
+        handle_free(&self->handles[i]);
     conf_free(&self->conf);
 }
 

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 bool
-encrypted_is_mark(const char *path)
+encrypted_is_marker(const char *path)
 {
     return strncmp(path, "/" INTERNAL_PREFIX "-place", sizeof INTERNAL_PREFIX + 6) == 0 ||
         strcmp(path, "/backend_meta.json") == 0;
@@ -19,20 +19,21 @@ encrypted_is_mark(const char *path)
 const char *
 encrypted_owner(const struct backend *self, const char *path, const char *owner)
 {
-    if (self->how.owner)
-        return self->how.owner;
+    if (self->args.owner)
+        return self->args.owner;
     return past_time(view_of(path)) > 0 ? past_plain(view_of(path)).at : owner ? owner : path;
 }
 
 /* Without `allows_other`, plain attributes in an encrypted place may be forged. */
 void
-encrypted_present(const struct backend *self, const char *owner, struct attributes *attributes)
+encrypted_plain_attributes(const struct backend *self, const char *owner,
+    struct attributes *attributes)
 {
     if (!attributes)
         return;
     if (attributes_are_encrypted(attributes_view(attributes)))
-        attributes_decrypt(self->how.keys, owner, attributes);
-    else if (!self->how.is_plain && !self->how.allows_other)
+        attributes_decrypt(self->args.keys, owner, attributes);
+    else if (!self->args.is_plain && !self->args.allows_other)
         attributes->length = 0;
 }
 
@@ -45,7 +46,7 @@ has_old_key(struct backend *self, const char *path, const char *header)
     struct report report;
     const char *owner = encrypted_owner(self, path, NULL);
     const bool is_old =
-        file_key_unwrap(self->how.keys, owner, header, &key, &report) == DONE && key.root > 0;
+        file_key_unwrap(self->args.keys, owner, header, &key, &report) == DONE && key.root > 0;
 
     file_key_erase(&key);
     return is_old;
@@ -55,18 +56,18 @@ has_old_key(struct backend *self, const char *path, const char *header)
 static bool
 has_other_layout(const struct backend *self, const char *header)
 {
-    return self->how.segments_from == UINT64_MAX && cipher_has_segments(header);
+    return self->args.segments_from == UINT64_MAX && cipher_has_segments(header);
 }
 
 /* A file without encryption keeps its stored size. */
 static enum outcome
-look_inside(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
+examine_header(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
     struct entry *entry, struct report *report)
 {
     const struct reading reading = { .path = path,
         .if_version = entry->version,
         .shows_damage = true };
-    struct report untold;
+    struct report ignored;
     struct entry read;
     char header[CIPHER_HEADER];
     size_t got;
@@ -77,26 +78,26 @@ look_inside(struct backend *self, struct fiber *fiber, const char *path, bool *i
     if (outcome != DONE)
         return outcome;
     is_encrypted =
-        cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
+        cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &ignored) == DONE;
     if (is_outdated)
-        *is_outdated = is_encrypted == self->how.is_plain ||
+        *is_outdated = is_encrypted == self->args.is_plain ||
             (is_encrypted && has_other_layout(self, header)) ||
-            (is_encrypted && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
+            (is_encrypted && keys_count(self->args.keys) > 1 && has_old_key(self, path, header));
     return DONE;
 }
 
 enum outcome
-encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
+encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
     struct entry *entry, struct report *report)
 {
-    const bool is_encrypting_here = !self->how.is_plain;
-    const bool may_be_old = is_outdated && keys_count(self->how.keys) > 1;
+    const bool is_encrypting_here = !self->args.is_plain;
+    const bool may_be_old = is_outdated && keys_count(self->args.keys) > 1;
 
-    if (entry->is_directory || encrypted_is_mark(path))
+    if (entry->is_directory || encrypted_is_marker(path))
         return DONE;
-    if (self->how.allows_other || (is_encrypting_here && may_be_old) ||
+    if (self->args.allows_other || (is_encrypting_here && may_be_old) ||
         (is_encrypting_here && entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD))
-        return look_inside(self, fiber, path, is_outdated, entry, report);
+        return examine_header(self, fiber, path, is_outdated, entry, report);
     if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
         entry->size -= CIPHER_OVERHEAD;
     return DONE;
@@ -104,7 +105,7 @@ encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bo
 
 /* The file may be replaced between the lookup and the read of its header. */
 static enum outcome
-look(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_outdated,
+lookup_plain(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_outdated,
     struct report *report)
 {
     enum outcome outcome;
@@ -113,11 +114,12 @@ look(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_
     do {
         outcome = blocking_lookup(encrypted_inner(self, fiber), lookup, report);
         if (outcome == DONE)
-            outcome =
-                encrypted_resize(self, fiber, lookup->path, is_outdated, &lookup->entry, report);
+            outcome = encrypted_plain_size(self, fiber, lookup->path, is_outdated, &lookup->entry,
+                report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < ENCRYPTED_TRIES);
     if (outcome == DONE)
-        encrypted_present(self, encrypted_owner(self, lookup->path, NULL), lookup->attributes);
+        encrypted_plain_attributes(self, encrypted_owner(self, lookup->path, NULL),
+            lookup->attributes);
     return outcome;
 }
 
@@ -125,7 +127,7 @@ static enum outcome
 encrypted_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     struct report *report)
 {
-    return look(self, fiber, lookup, NULL, report);
+    return lookup_plain(self, fiber, lookup, NULL, report);
 }
 
 enum outcome
@@ -135,7 +137,7 @@ encrypted_examine(struct blocking place, struct lookup *lookup, bool *is_outdate
     *is_outdated = false;
     if (place.kind->lookup != encrypted_lookup)
         return blocking_lookup(place, lookup, report);
-    return look(place.backend, place.fiber, lookup, is_outdated, report);
+    return lookup_plain(place.backend, place.fiber, lookup, is_outdated, report);
 }
 
 /* A file that is gone meanwhile is left out. */
@@ -149,8 +151,8 @@ resize_page(struct backend *self, struct fiber *fiber, const char *directory, st
         struct lookup found = { .path = path, .entry = names->at[i].entry };
 
         snprintf(path, sizeof path, "%s/%s", directory[1] ? directory : "", names->at[i].name);
-        if (encrypted_resize(self, fiber, path, NULL, &found.entry, report) == DONE ||
-            look(self, fiber, &found, NULL, report) == DONE) {
+        if (encrypted_plain_size(self, fiber, path, NULL, &found.entry, report) == DONE ||
+            lookup_plain(self, fiber, &found, NULL, report) == DONE) {
             names->at[i++].entry = found.entry;
             continue;
         }
@@ -185,9 +187,9 @@ encrypted_close(struct backend **backend)
 
     if (!self)
         return;
-    self->how.kind->close(&self->inner);
-    encrypted_forget(self);
-    keys_free(&self->how.keys);
+    self->args.kind->close(&self->inner);
+    encrypted_wipe_all(self);
+    keys_free(&self->args.keys);
     free(self->name);
     free(self);
     *backend = NULL;
@@ -201,11 +203,11 @@ encrypted_open(struct backend **backend, const struct backend_args *args, struct
 
     assert(args->encrypted.keys);
     self->name = memory_copy(args->name, strlen(args->name));
-    self->how = args->encrypted;
+    self->args = args->encrypted;
     self->pool = args->pool;
     self->is_reader = args->is_reader;
-    keys_hold(self->how.keys);
-    outcome = self->how.kind->open(&self->inner, args, report);
+    keys_hold(self->args.keys);
+    outcome = self->args.kind->open(&self->inner, args, report);
     if (outcome == DONE)
         *backend = self;
     else
@@ -222,13 +224,13 @@ encrypted_flush(struct backend *self, struct fiber *fiber, struct report *report
 static enum outcome
 encrypted_space(struct backend *self, struct space *space, struct report *report)
 {
-    return self->how.kind->space(self->inner, space, report);
+    return self->args.kind->space(self->inner, space, report);
 }
 
 static int
 encrypted_directory(struct backend *self)
 {
-    return self->how.kind->directory(self->inner);
+    return self->args.kind->directory(self->inner);
 }
 
 /* Only the wrapped key changes, in the header. Attributes have a key of their own. */
@@ -238,15 +240,15 @@ rewrap(struct backend *self, const char *path, const char *owner, const char *he
 {
     struct bytes renewed = { NULL, 0, 0 };
     struct file_key key;
-    enum outcome outcome = file_key_unwrap(self->how.keys, owner, header, &key, report);
+    enum outcome outcome = file_key_unwrap(self->args.keys, owner, header, &key, report);
 
-    if (outcome == DONE && key.root > 0 && (!self->how.kind->patch || has_attributes)) {
+    if (outcome == DONE && key.root > 0 && (!self->args.kind->patch || has_attributes)) {
         outcome = report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     } else if (outcome == DONE && key.root > 0) {
-        file_key_rewrap(self->how.keys, owner, &key, &renewed);
+        file_key_rewrap(self->args.keys, owner, &key, &renewed);
         outcome =
-            self->how.kind->patch(self->inner, path, version, renewed.at, renewed.length, report);
+            self->args.kind->patch(self->inner, path, version, renewed.at, renewed.length, report);
     }
     bytes_free(&renewed);
     file_key_erase(&key);
@@ -271,7 +273,7 @@ encrypted_renew(struct blocking place, const char *path, struct report *report)
     if (outcome != DONE)
         return outcome;
     is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
-    if (is_encrypted == self->how.is_plain || (is_encrypted && has_other_layout(self, header)))
+    if (is_encrypted == self->args.is_plain || (is_encrypted && has_other_layout(self, header)))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, NULL), header,

@@ -22,16 +22,16 @@ enum {
 
 struct backend {
     char *name;
-    struct encrypted_args how;
+    struct encrypted_args args;
     struct backend *inner;
-    struct pool *pool;     /* or NULL */
-    struct waiter *wholes; /* a lock for reads that need a whole large file */
+    struct pool *pool;              /* or NULL */
+    struct waiter *whole_file_lock; /* a lock for reads that need a whole large file */
     bool is_reader;
     unsigned pooled_reads;           /* that wait for the encryption pool */
     struct bytes spares[SPARES_MAX]; /* buffers for the next reads */
     unsigned spare_count;
-    struct bytes opened; /* a decrypted file that is read in pieces, or empty */
-    uint64_t opened_name;
+    struct bytes cached; /* a decrypted file that is read in pieces, or empty */
+    uint64_t cached_id;
     /* Large files that are encrypted as a whole and were authenticated to the end. */
     uint64_t verified[VERIFIED_MAX];
     unsigned verified_next;
@@ -40,20 +40,20 @@ struct backend {
 static inline struct blocking
 encrypted_inner(const struct backend *self, struct fiber *fiber)
 {
-    return (struct blocking){ self->how.kind, self->inner, fiber };
+    return (struct blocking){ self->args.kind, self->inner, fiber };
 }
 
 /* The path that determines a file's account. `owner` comes from the request, or is NULL. */
 const char *encrypted_owner(const struct backend *, const char *path, const char *owner);
 
 /* Turn stored attributes into plain attributes. They may be NULL. */
-void encrypted_present(const struct backend *, const char *owner, struct attributes *);
+void encrypted_plain_attributes(const struct backend *, const char *owner, struct attributes *);
 /* Is the path a marker? No place encrypts markers. */
-bool encrypted_is_mark(const char *path);
+bool encrypted_is_marker(const char *path);
 
 /* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. `is_outdated` may be NULL. */
-enum outcome encrypted_resize(struct backend *, struct fiber *, const char *path, bool *is_outdated,
-    struct entry *, struct report *);
+enum outcome encrypted_plain_size(struct backend *, struct fiber *, const char *path,
+    bool *is_outdated, struct entry *, struct report *);
 
 /* Read at most `length` stored bytes, without decryption. */
 enum outcome encrypted_read_raw(struct backend *, struct fiber *, const struct reading *,
@@ -66,7 +66,7 @@ enum outcome encrypted_write(struct backend *, struct upload *, struct view, str
 enum outcome encrypted_finish(struct backend *, struct upload *, struct report *);
 void encrypted_drop(struct backend *, struct draft *);
 enum outcome encrypted_read(struct backend *, struct fiber *, struct reading *, struct report *);
-void encrypted_wipe(struct bytes *plain); /* erase and free */
-void encrypted_forget(struct backend *);  /* drop all decrypted bytes */
+void encrypted_wipe(struct bytes *plain);  /* erase and free */
+void encrypted_wipe_all(struct backend *); /* drop all decrypted bytes */
 
 #endif

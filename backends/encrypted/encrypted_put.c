@@ -17,7 +17,7 @@ struct draft {
     bool converts;                /* the content; else the bytes pass unchanged */
     struct encryptor *encryptor;  /* NULL: decrypting, or the layout is not clear yet */
     struct decryptor *decryptor;
-    struct bytes early; /* plain bytes, buffered until the layout is clear */
+    struct bytes buffered; /* plain bytes, buffered until the layout is clear */
     struct bytes out;
 };
 
@@ -31,10 +31,10 @@ static void
 convert_attributes(const struct backend *self, struct change *change, struct attributes *stored)
 {
     if (change->attributes.length == 0 ||
-        attributes_are_encrypted(change->attributes) != self->how.is_plain)
+        attributes_are_encrypted(change->attributes) != self->args.is_plain)
         return;
     attributes_fill(stored, change->attributes);
-    (self->how.is_plain ? attributes_decrypt : attributes_encrypt)(self->how.keys,
+    (self->args.is_plain ? attributes_decrypt : attributes_encrypt)(self->args.keys,
         owner_of(self, change), stored);
     change->attributes = attributes_view(stored);
 }
@@ -53,13 +53,13 @@ encrypted_change(struct backend *self, struct fiber *fiber, const struct change 
 static enum cipher_layout
 layout_of(const struct backend *self, uint64_t size)
 {
-    return size >= self->how.segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
+    return size >= self->args.segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
 }
 
 static uint64_t
 inner_size(const struct backend *self, const struct change *change)
 {
-    if (self->how.is_plain || change->size == SIZE_UNKNOWN)
+    if (self->args.is_plain || change->size == SIZE_UNKNOWN)
         return SIZE_UNKNOWN;
     return cipher_encrypted_size(layout_of(self, change->size), change->size);
 }
@@ -106,10 +106,10 @@ begin_encrypting(const struct backend *self, const struct upload *upload, uint64
     struct draft *draft = upload->draft;
     enum outcome outcome;
 
-    draft->encryptor = encryptor_new(self->how.keys, owner_of(self, &upload->change),
+    draft->encryptor = encryptor_new(self->args.keys, owner_of(self, &upload->change),
         layout_of(self, size), &draft->out);
-    outcome = convert(self, upload, bytes_view(&draft->early), report);
-    encrypted_wipe(&draft->early);
+    outcome = convert(self, upload, bytes_view(&draft->buffered), report);
+    encrypted_wipe(&draft->buffered);
     return outcome;
 }
 
@@ -123,7 +123,7 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
     draft->inner.change = *change;
     convert_attributes(self, &draft->inner.change, &draft->attributes);
     draft->converts =
-        change->is_encrypted == self->how.is_plain && !encrypted_is_mark(change->path);
+        change->is_encrypted == self->args.is_plain && !encrypted_is_marker(change->path);
     if (draft->converts) {
         draft->inner.change.size = inner_size(self, change);
         draft->inner.change.expected = expected;
@@ -132,9 +132,9 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
     upload_start(&draft->inner, encrypted_inner(self, upload->place.fiber));
     if (draft->inner.outcome != DONE || !draft->converts)
         return upload_outcome(&draft->inner, report);
-    if (self->how.is_plain)
-        draft->decryptor = decryptor_new(self->how.keys, owner_of(self, change));
-    else if (expected > 0 || self->how.segments_from == UINT64_MAX)
+    if (self->args.is_plain)
+        draft->decryptor = decryptor_new(self->args.keys, owner_of(self, change));
+    else if (expected > 0 || self->args.segments_from == UINT64_MAX)
         return begin_encrypting(self, upload, expected, report);
     return DONE;
 }
@@ -148,15 +148,15 @@ take_bytes(const struct backend *self, const struct upload *upload, struct view 
 
     if (draft->decryptor)
         return convert(self, upload, bytes, report);
-    if (self->how.segments_from == UINT64_MAX && upload->written + bytes.length > LAYOUT_WHOLE_MAX)
+    if (self->args.segments_from == UINT64_MAX && upload->written + bytes.length > LAYOUT_WHOLE_MAX)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%s: %s is larger than what OpenViking can encrypt; see \"envelope\" in ov.conf",
             self->name, path_excerpt(upload->change.path).text);
     if (draft->encryptor)
         return convert(self, upload, bytes, report);
-    bytes_add(&draft->early, bytes);
-    if (layout_of(self, draft->early.length) == LAYOUT_SEGMENTS)
-        return begin_encrypting(self, upload, draft->early.length, report);
+    bytes_add(&draft->buffered, bytes);
+    if (layout_of(self, draft->buffered.length) == LAYOUT_SEGMENTS)
+        return begin_encrypting(self, upload, draft->buffered.length, report);
     return DONE;
 }
 
@@ -185,7 +185,7 @@ encrypted_finish(struct backend *self, struct upload *upload, struct report *rep
     if (draft->decryptor)
         outcome = decryptor_end(draft->decryptor, &draft->out, report);
     else if (draft->converts && !draft->encryptor)
-        outcome = begin_encrypting(self, upload, draft->early.length, report);
+        outcome = begin_encrypting(self, upload, draft->buffered.length, report);
     if (draft->encryptor)
         encryptor_end(&draft->encryptor, &draft->out);
     if (outcome == DONE)
@@ -198,7 +198,7 @@ encrypted_drop(struct backend *self, struct draft *draft)
 {
     (void) self;
     upload_end(&draft->inner, RETRY, NULL);
-    encrypted_wipe(&draft->early);
+    encrypted_wipe(&draft->buffered);
     (draft->decryptor ? encrypted_wipe : bytes_free)(&draft->out);
     encryptor_drop(&draft->encryptor);
     decryptor_free(&draft->decryptor);

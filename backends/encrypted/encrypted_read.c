@@ -61,9 +61,9 @@ read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
     if (outcome != DONE)
         return outcome;
     if (reading->offset == 0 && reading->length >= CIPHER_OVERHEAD && !cipher_is_encrypted(begin))
-        return self->how.allows_other ? DONE : not_encrypted(self, reading, report);
+        return self->args.allows_other ? DONE : not_encrypted(self, reading, report);
     reading->stored_size = reading->entry.size;
-    return encrypted_resize(self, fiber, reading->path, NULL, &reading->entry, report);
+    return encrypted_plain_size(self, fiber, reading->path, NULL, &reading->entry, report);
 }
 
 /* ---- plain content ------------------------------------------------------------------------ */
@@ -113,7 +113,7 @@ fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report
 
 /* Copy the requested range from plain bytes that begin at file offset `from`. */
 static void
-hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
+copy_range(struct content *c, const char *plain, uint64_t from, uint64_t length)
 {
     struct reading *reading = c->reading;
     const uint64_t skipped = reading->offset - from;
@@ -137,7 +137,7 @@ decrypt_whole(struct content *c, struct report *report)
 
     if (cipher_decrypt_part(&c->key, 0, true, body, length, report) != DONE)
         return REFUSED;
-    hand_over(c, body, 0, length - CIPHER_TAG);
+    copy_range(c, body, 0, length - CIPHER_TAG);
     return DONE;
 }
 
@@ -158,7 +158,7 @@ decrypt_segments(struct content *c, struct report *report)
         plain_bytes += length - CIPHER_TAG;
         done += length;
     }
-    hand_over(c, c->scratch.at, first * c->key.segment, plain_bytes);
+    copy_range(c, c->scratch.at, first * c->key.segment, plain_bytes);
     return DONE;
 }
 
@@ -181,7 +181,7 @@ decrypt_verified(struct content *c, struct report *report)
 {
     (void) report;
     cipher_decrypt_some(&c->key, c->reading->offset, c->scratch.at, c->scratch.length);
-    hand_over(c, c->scratch.at, c->reading->offset, c->scratch.length);
+    copy_range(c, c->scratch.at, c->reading->offset, c->scratch.length);
     return DONE;
 }
 
@@ -206,7 +206,7 @@ may_wait(const struct content *c)
 {
     const bool is_allowed = c->place->is_reader || c->reading->may_yield;
 
-    return !(c->place->how.kind->traits & HAS_NO_NETWORK) || (c->fiber && is_allowed);
+    return !(c->place->args.kind->traits & HAS_NO_NETWORK) || (c->fiber && is_allowed);
 }
 
 /*
@@ -242,7 +242,7 @@ decrypt(struct content *c, decryption *method, struct report *report)
 /* ---- a file in segments -------------------------------------------------------------------- */
 
 static enum outcome
-open_segments(struct content *c, struct report *report)
+read_segments(struct content *c, struct report *report)
 {
     const uint64_t plain = c->key.segment, stored = plain + CIPHER_TAG;
     const uint64_t end = MIN(c->reading->offset + c->reading->length, c->reading->entry.size);
@@ -264,23 +264,23 @@ encrypted_wipe(struct bytes *plain)
 }
 
 static void
-forget_opened(struct backend *self)
+drop_cached(struct backend *self)
 {
-    encrypted_wipe(&self->opened);
-    self->opened_name = 0;
+    encrypted_wipe(&self->cached);
+    self->cached_id = 0;
 }
 
 void
-encrypted_forget(struct backend *self)
+encrypted_wipe_all(struct backend *self)
 {
-    forget_opened(self);
+    drop_cached(self);
     while (self->spare_count > 0)
         encrypted_wipe(&self->spares[--self->spare_count]);
 }
 
 /* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
 static uint64_t
-name_of(const struct content *c)
+cache_id_of(const struct content *c)
 {
     const char *path = c->reading->path;
 
@@ -289,20 +289,20 @@ name_of(const struct content *c)
 
 /* Use the content that an earlier piece has decrypted. The content is kept until the last piece. */
 static bool
-hand_over_opened(struct content *c)
+copy_from_cache(struct content *c)
 {
     struct backend *self = c->place;
 
-    if (self->opened_name != name_of(c) || c->reading->offset >= self->opened.length)
+    if (self->cached_id != cache_id_of(c) || c->reading->offset >= self->cached.length)
         return false;
-    hand_over(c, self->opened.at, 0, self->opened.length);
-    if (c->reading->offset + c->reading->got == self->opened.length)
-        forget_opened(self);
+    copy_range(c, self->cached.at, 0, self->cached.length);
+    if (c->reading->offset + c->reading->got == self->cached.length)
+        drop_cached(self);
     return true;
 }
 
 static enum outcome
-open_for_pieces(struct content *c, struct report *report)
+read_and_cache(struct content *c, struct report *report)
 {
     struct bytes *scratch = &c->scratch;
     enum outcome outcome = fetch(c, 0, c->stored, report);
@@ -311,10 +311,10 @@ open_for_pieces(struct content *c, struct report *report)
         outcome = decrypt(c, decrypt_whole, report);
     if (outcome != DONE || c->reading->offset + c->reading->got == c->reading->entry.size)
         return outcome;
-    forget_opened(c->place);
-    bytes_add(&c->place->opened,
+    drop_cached(c->place);
+    bytes_add(&c->place->cached,
         (struct view){ scratch->at + CIPHER_HEADER, (size_t) c->stored - CIPHER_OVERHEAD });
-    c->place->opened_name = name_of(c);
+    c->place->cached_id = cache_id_of(c);
     return DONE;
 }
 
@@ -323,7 +323,7 @@ open_for_pieces(struct content *c, struct report *report)
 static bool
 is_verified(const struct content *c)
 {
-    const uint64_t name = name_of(c);
+    const uint64_t name = cache_id_of(c);
 
     for (unsigned i = 0; i < VERIFIED_MAX; i++)
         if (c->place->verified[i] == name)
@@ -337,7 +337,7 @@ verify(struct content *c, struct report *report)
     const char *owner = encrypted_owner(c->place, c->reading->path, c->reading->owner);
     enum outcome outcome = DONE;
 
-    c->decryptor = decryptor_new(c->place->how.keys, owner);
+    c->decryptor = decryptor_new(c->place->args.keys, owner);
     for (uint64_t at = 0; at < c->stored && outcome == DONE; at += STEP_BYTES) {
         outcome = fetch(c, at, MIN(c->stored - at, STEP_BYTES), report);
         if (outcome == DONE)
@@ -345,12 +345,12 @@ verify(struct content *c, struct report *report)
     }
     decryptor_free(&c->decryptor);
     if (outcome == DONE)
-        c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = name_of(c);
+        c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = cache_id_of(c);
     return outcome;
 }
 
 static enum outcome
-open_verified(struct content *c, struct report *report)
+read_verified_range(struct content *c, struct report *report)
 {
     struct reading *reading = c->reading;
     const uint64_t left = reading->entry.size - reading->offset;
@@ -368,7 +368,7 @@ pass_once(struct content *c, struct report *report)
 {
     if (c->stored > WHOLE_MAX)
         return is_verified(c) ? DONE : verify(c, report);
-    return hand_over_opened(c) ? DONE : open_for_pieces(c, report);
+    return copy_from_cache(c) ? DONE : read_and_cache(c, report);
 }
 
 /*
@@ -377,7 +377,7 @@ pass_once(struct content *c, struct report *report)
  * share.
  */
 static enum outcome
-open_in_turn(struct content *c, struct report *report)
+read_in_turn(struct content *c, struct report *report)
 {
     const struct reading *reading = c->reading;
     struct waiter waiter = { .pool = c->place->pool, .fiber = c->fiber };
@@ -387,15 +387,15 @@ open_in_turn(struct content *c, struct report *report)
         !may_wait(c)) {
         outcome = pass_once(c, report);
     } else {
-        outcome =
-            pool_lock(&c->place->wholes, &waiter) ? pass_once(c, report) : report_cancelled(report);
-        pool_unlock(&c->place->wholes, &waiter);
+        outcome = pool_lock(&c->place->whole_file_lock, &waiter) ? pass_once(c, report)
+                                                                 : report_cancelled(report);
+        pool_unlock(&c->place->whole_file_lock, &waiter);
     }
-    return outcome == DONE && c->stored > WHOLE_MAX ? open_verified(c, report) : outcome;
+    return outcome == DONE && c->stored > WHOLE_MAX ? read_verified_range(c, report) : outcome;
 }
 
 static enum outcome
-open_content(struct content *c, struct report *report)
+read_encrypted(struct content *c, struct report *report)
 {
     const struct reading *reading = c->reading;
     const char *owner = encrypted_owner(c->place, reading->path, reading->owner);
@@ -403,7 +403,7 @@ open_content(struct content *c, struct report *report)
 
     if (cipher_plain_size((struct view){ c->scratch.at, got }, c->stored, &c->reading->entry.size,
             report) != DONE ||
-        file_key_unwrap(c->place->how.keys, owner, c->scratch.at, &c->key, report) != DONE)
+        file_key_unwrap(c->place->args.keys, owner, c->scratch.at, &c->key, report) != DONE)
         return damaged(c, report);
     if (c->key.segment == 0 && reading->entry.size > LAYOUT_WHOLE_MAX)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
@@ -414,15 +414,15 @@ open_content(struct content *c, struct report *report)
     if (reading->offset >= reading->entry.size || reading->length == 0)
         return DONE;
     if (c->key.segment > 0)
-        return open_segments(c, report);
+        return read_segments(c, report);
     if (got == c->stored)
         return decrypt(c, decrypt_whole, report);
-    if (hand_over_opened(c))
+    if (copy_from_cache(c))
         return DONE;
     if (reading->is_bounded)
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: %s is opened as a whole",
             c->place->name, path_excerpt(reading->path).text);
-    return open_in_turn(c, report);
+    return read_in_turn(c, report);
 }
 
 /* The first bytes show the layout, and often contain the whole file. */
@@ -443,13 +443,13 @@ read_content(struct content *c, struct report *report)
         return outcome;
     c->scratch.length = got;
     if (!cipher_is_encrypted((struct view){ c->scratch.at, got }))
-        return self->how.allows_other
+        return self->args.allows_other
             ? encrypted_read_raw(self, c->fiber, reading, reading->offset, reading->into,
                   reading->length, &reading->got, &reading->entry, report)
             : not_encrypted(self, reading, report);
     c->stored = reading->entry.size;
     c->version = reading->entry.version;
-    outcome = open_content(c, report);
+    outcome = read_encrypted(c, report);
     file_key_erase(&c->key);
     return outcome;
 }
@@ -460,7 +460,7 @@ is_being_renewed(const struct backend *self, const struct report *report, int tr
 {
     enum { ENOUGH = 3 };
 
-    return keys_count(self->how.keys) > 1 && report->cause == CAUSE_DAMAGED && tries < ENOUGH;
+    return keys_count(self->args.keys) > 1 && report->cause == CAUSE_DAMAGED && tries < ENOUGH;
 }
 
 /* Without if_version, the caller wants the current file: repeat after a CONFLICT. */
@@ -507,7 +507,7 @@ read_plain(struct content c, struct report *report)
     keep_spare(self, &c.scratch);
     if (outcome != DONE) /* the stored size may be a part of the damage */
         reading->entry.size = 0;
-    encrypted_present(self, encrypted_owner(self, reading->path, reading->owner),
+    encrypted_plain_attributes(self, encrypted_owner(self, reading->path, reading->owner),
         reading->attributes);
     return outcome;
 }
@@ -516,7 +516,7 @@ enum outcome
 encrypted_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     struct report *report)
 {
-    if ((self->how.is_plain && !self->how.allows_other) || encrypted_is_mark(reading->path))
+    if ((self->args.is_plain && !self->args.allows_other) || encrypted_is_marker(reading->path))
         return blocking_read(encrypted_inner(self, fiber), reading, report);
     return read_plain((struct content){ .place = self, .fiber = fiber, .reading = reading },
         report);

@@ -21,8 +21,8 @@ enum {
     /* LAYOUT_SEGMENTS */
     SEGMENT_LOG2 = 6, /* log2 of the plain bytes in a segment */
     KEY_ID = 8,
-    PREFIX = 16,      /* the first bytes of each nonce */
-    BOUND_BYTES = 24, /* header bytes that the wrapped key authenticates */
+    PREFIX = 16,           /* the first bytes of each nonce */
+    ASSOCIATED_BYTES = 24, /* header bytes that the wrapped key authenticates */
     WRAP_NONCE = 24,
     WRAPPED = 36,
 };
@@ -43,7 +43,7 @@ fetch_gcm(void)
 }
 
 static EVP_CIPHER_CTX *
-cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool encrypts)
+cipher_new(const uint8_t *key, const uint8_t *nonce, struct view associated, bool encrypts)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
@@ -51,9 +51,9 @@ cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool enc
 
     pthread_once(&once, fetch_gcm);
     if (!cipher || !gcm || EVP_CipherInit_ex2(cipher, gcm, key, nonce, encrypts, NULL) != 1 ||
-        (bound.length > 0 &&
-            EVP_CipherUpdate(cipher, NULL, &length, (const uint8_t *) bound.at,
-                (int) bound.length) != 1))
+        (associated.length > 0 &&
+            EVP_CipherUpdate(cipher, NULL, &length, (const uint8_t *) associated.at,
+                (int) associated.length) != 1))
         memory_exhausted();
     return cipher;
 }
@@ -61,7 +61,7 @@ cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool enc
 EVP_CIPHER_CTX *
 cipher_algorithm(const struct file_key *key, uint64_t number, bool is_last, bool encrypts)
 {
-    struct view bound = { NULL, 0 };
+    struct view associated = { NULL, 0 };
     uint8_t nonce[NONCE_BYTES];
 
     memcpy(nonce, key->nonce, sizeof nonce);
@@ -69,16 +69,16 @@ cipher_algorithm(const struct file_key *key, uint64_t number, bool is_last, bool
         for (unsigned i = 0; i < 4; i++)
             nonce[PREFIX_BYTES + i] = (uint8_t) (number >> (24 - 8 * i));
         nonce[NONCE_BYTES - 1] = is_last;
-        bound = (struct view){ (const char *) key->bound, sizeof key->bound };
+        associated = (struct view){ (const char *) key->associated, sizeof key->associated };
     }
-    return cipher_new(key->key, nonce, bound, encrypts);
+    return cipher_new(key->key, nonce, associated, encrypts);
 }
 
 static void
-wrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, const uint8_t *key,
+wrap(const uint8_t *account_key, const uint8_t *nonce, struct view associated, const uint8_t *key,
     uint8_t *wrapped)
 {
-    EVP_CIPHER_CTX *cipher = cipher_new(account_key, nonce, bound, true);
+    EVP_CIPHER_CTX *cipher = cipher_new(account_key, nonce, associated, true);
     int length;
 
     if (EVP_CipherUpdate(cipher, wrapped, &length, key, KEY_BYTES) != 1 ||
@@ -89,10 +89,10 @@ wrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, const 
 }
 
 static bool
-unwrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, const uint8_t *wrapped,
-    uint8_t *key)
+unwrap(const uint8_t *account_key, const uint8_t *nonce, struct view associated,
+    const uint8_t *wrapped, uint8_t *key)
 {
-    EVP_CIPHER_CTX *cipher = cipher_new(account_key, nonce, bound, false);
+    EVP_CIPHER_CTX *cipher = cipher_new(account_key, nonce, associated, false);
     uint8_t tag[CIPHER_TAG], none[CIPHER_TAG];
     int length;
     bool is_right;
@@ -143,7 +143,7 @@ size_in_segments(uint64_t segment, uint64_t encrypted, uint64_t *plain)
 }
 
 static enum outcome
-is_damaged(struct report *report, const char *what)
+report_damage(struct report *report, const char *what)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED, "the encrypted file is damaged: %s", what);
 }
@@ -169,7 +169,7 @@ read_layout(struct view header, enum cipher_layout *layout, uint64_t *segment,
     if (!cipher_is_encrypted(header))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (header.length < KEY_ID)
-        return is_damaged(report, "it ends in its header");
+        return report_damage(report, "it ends in its header");
     *layout = (enum cipher_layout) at[VERSION];
     if (*layout == LAYOUT_SEGMENTS && at[SEGMENT_LOG2] >= LOG2_MIN && at[SEGMENT_LOG2] <= LOG2_MAX)
         *segment = UINT64_C(1) << at[SEGMENT_LOG2];
@@ -190,23 +190,23 @@ cipher_plain_size(struct view header, uint64_t bytes, uint64_t *plain, struct re
     if (outcome != DONE)
         return outcome;
     if (bytes < CIPHER_OVERHEAD)
-        return is_damaged(report, "it is too short");
+        return report_damage(report, "it is too short");
     *plain = bytes - CIPHER_OVERHEAD;
     if (segment > 0 && !size_in_segments(segment, bytes - CIPHER_HEADER, plain))
-        return is_damaged(report, "it was cut");
+        return report_damage(report, "it was cut");
     return DONE;
 }
 
 /* ---- keys --------------------------------------------------------------------------------- */
 
 static void
-bind(struct file_key *key, unsigned log2)
+set_segment_size(struct file_key *key, unsigned log2)
 {
-    const uint8_t bound[sizeof key->bound] = { 'O', 'V', 'E', '1', LAYOUT_SEGMENTS, 0,
+    const uint8_t associated[sizeof key->associated] = { 'O', 'V', 'E', '1', LAYOUT_SEGMENTS, 0,
         (uint8_t) log2, 0 };
 
     key->segment = UINT64_C(1) << log2;
-    memcpy(key->bound, bound, sizeof bound);
+    memcpy(key->associated, associated, sizeof associated);
 }
 
 static void
@@ -233,11 +233,12 @@ cipher_header(struct keys *keys, const char *path, const struct file_key *key,
         memcpy(at + WHOLE_NONCE, key->nonce, NONCE_BYTES);
         wrap(account, random, view_of(""), key->key, at + WHOLE_WRAPPED);
     } else {
-        at[SEGMENT_LOG2] = key->bound[SEGMENT_LOG2];
+        at[SEGMENT_LOG2] = key->associated[SEGMENT_LOG2];
         write_id(at + KEY_ID, keys_id(keys, 0));
         memcpy(at + PREFIX, key->nonce, PREFIX_BYTES);
         memcpy(at + WRAP_NONCE, random, NONCE_BYTES);
-        wrap(account, random, (struct view){ (char *) at, BOUND_BYTES }, key->key, at + WRAPPED);
+        wrap(account, random, (struct view){ (char *) at, ASSOCIATED_BYTES }, key->key,
+            at + WRAPPED);
     }
     OPENSSL_cleanse(account, sizeof account);
     out->length += CIPHER_HEADER;
@@ -251,7 +252,7 @@ cipher_begin(struct keys *keys, const char *path, enum cipher_layout layout, str
 
     *key = (struct file_key){ .layout = layout };
     if (layout == LAYOUT_SEGMENTS)
-        bind(key, LOG2_OURS);
+        set_segment_size(key, LOG2_OURS);
     if (RAND_priv_bytes(key->key, KEY_BYTES) != 1 || RAND_bytes(key->nonce, NONCE_BYTES) != 1 ||
         RAND_bytes(random, sizeof random) != 1)
         memory_exhausted();
@@ -288,23 +289,23 @@ find_root(struct keys *keys, const uint8_t *at, unsigned *root, struct report *r
 }
 
 static bool
-open_segments_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
+unwrap_segments_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
 {
     uint8_t account_key[KEY_BYTES];
     bool is_right;
 
-    bind(key, at[SEGMENT_LOG2]);
+    set_segment_size(key, at[SEGMENT_LOG2]);
     memcpy(key->nonce, at + PREFIX, PREFIX_BYTES);
     keys_derive(keys, key->root, account, account_key);
-    is_right = unwrap(account_key, at + WRAP_NONCE, (struct view){ (const char *) at, BOUND_BYTES },
-        at + WRAPPED, key->key);
+    is_right = unwrap(account_key, at + WRAP_NONCE,
+        (struct view){ (const char *) at, ASSOCIATED_BYTES }, at + WRAPPED, key->key);
     OPENSSL_cleanse(account_key, sizeof account_key);
     return is_right;
 }
 
 /* The header has no key id, so try all root keys. */
 static bool
-open_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
+unwrap_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
 {
     uint8_t account_key[KEY_BYTES];
     bool is_right = false;
@@ -334,8 +335,8 @@ file_key_unwrap(struct keys *keys, const char *path, const void *header, struct 
         outcome = find_root(keys, at + KEY_ID, &key->root, report);
     if (outcome != DONE)
         return outcome;
-    if (key->segment > 0 ? open_segments_key(keys, account, at, key)
-                         : open_whole_key(keys, account, at, key))
+    if (key->segment > 0 ? unwrap_segments_key(keys, account, at, key)
+                         : unwrap_whole_key(keys, account, at, key))
         return DONE;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "the key of account '%.*s' does not open the file: it was encrypted for another account, "
@@ -360,7 +361,7 @@ cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, v
     bool is_right;
 
     if (length < CIPHER_TAG)
-        return is_damaged(report, "it was cut");
+        return report_damage(report, "it was cut");
     cipher = cipher_algorithm(key, number, is_last, false);
     is_right = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, CIPHER_TAG, at + plain) == 1 &&
         (plain == 0 || EVP_CipherUpdate(cipher, at, &done, at, (int) plain) == 1) &&
@@ -373,5 +374,5 @@ cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, v
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "the encrypted file is damaged: its bytes from %ju on are not what was written",
             (uintmax_t) (number * key->segment));
-    return is_damaged(report, "its bytes are not what was written");
+    return report_damage(report, "its bytes are not what was written");
 }

@@ -36,8 +36,8 @@ struct file_key {
     uint64_t segment; /* plain bytes in each segment except the last; 0 for LAYOUT_WHOLE */
     uint8_t key[KEY_BYTES];
     uint8_t nonce[12];
-    uint8_t bound[8]; /* header bytes that each segment authenticates */
-    unsigned root;    /* the number of the root key */
+    uint8_t associated[8]; /* header bytes that each segment authenticates */
+    unsigned root;         /* the number of the root key */
 };
 
 /* True for the start of an encrypted file. Four bytes are enough. */

@@ -8,7 +8,7 @@ struct decryptor {
     EVP_CIPHER_CTX *cipher; /* only for LAYOUT_WHOLE */
     uint64_t number;        /* of the next segment */
     /* Bytes that must wait: an incomplete header, a possible tag, or a possible last segment. */
-    struct bytes held;
+    struct bytes buffered;
 };
 
 struct decryptor *
@@ -30,25 +30,25 @@ decryptor_free(struct decryptor **freed)
         return;
     EVP_CIPHER_CTX_free(decryptor->cipher);
     file_key_erase(&decryptor->key);
-    if (decryptor->held.at)
-        OPENSSL_cleanse(decryptor->held.at, decryptor->held.capacity);
-    bytes_free(&decryptor->held);
+    if (decryptor->buffered.at)
+        OPENSSL_cleanse(decryptor->buffered.at, decryptor->buffered.capacity);
+    bytes_free(&decryptor->buffered);
     free(decryptor->path);
     free(decryptor);
     *freed = NULL;
 }
 
 static void
-drop_held(struct decryptor *decryptor, size_t length)
+drop_buffered(struct decryptor *decryptor, size_t length)
 {
-    decryptor->held.length -= length;
-    memmove(decryptor->held.at, decryptor->held.at + length, decryptor->held.length);
+    decryptor->buffered.length -= length;
+    memmove(decryptor->buffered.at, decryptor->buffered.at + length, decryptor->buffered.length);
 }
 
 static enum outcome
-open_header(struct decryptor *decryptor, struct report *report)
+unwrap_header(struct decryptor *decryptor, struct report *report)
 {
-    enum outcome outcome = file_key_unwrap(decryptor->keys, decryptor->path, decryptor->held.at,
+    enum outcome outcome = file_key_unwrap(decryptor->keys, decryptor->path, decryptor->buffered.at,
         &decryptor->key, report);
 
     if (outcome != DONE)
@@ -56,29 +56,29 @@ open_header(struct decryptor *decryptor, struct report *report)
     decryptor->has_key = true;
     if (decryptor->key.segment == 0)
         decryptor->cipher = cipher_algorithm(&decryptor->key, 0, true, false);
-    drop_held(decryptor, CIPHER_HEADER);
+    drop_buffered(decryptor, CIPHER_HEADER);
     return DONE;
 }
 
 /* Decrypt all bytes except the last 16, which may be the tag. */
 static void
-open_whole(struct decryptor *decryptor, struct bytes *out)
+decrypt_whole(struct decryptor *decryptor, struct bytes *out)
 {
-    const size_t ready = decryptor->held.length - CIPHER_TAG;
+    const size_t ready = decryptor->buffered.length - CIPHER_TAG;
     int length;
 
-    if (decryptor->held.length <= CIPHER_TAG)
+    if (decryptor->buffered.length <= CIPHER_TAG)
         return;
     if (EVP_CipherUpdate(decryptor->cipher, (uint8_t *) bytes_more(out, ready), &length,
-            (const uint8_t *) decryptor->held.at, (int) ready) != 1)
+            (const uint8_t *) decryptor->buffered.at, (int) ready) != 1)
         memory_exhausted();
     out->length += ready;
-    drop_held(decryptor, ready);
+    drop_buffered(decryptor, ready);
 }
 
 static enum outcome
-open_segment(struct decryptor *decryptor, char *at, size_t length, bool is_last, struct bytes *out,
-    struct report *report)
+decrypt_segment(struct decryptor *decryptor, char *at, size_t length, bool is_last,
+    struct bytes *out, struct report *report)
 {
     enum outcome outcome =
         cipher_decrypt_part(&decryptor->key, decryptor->number++, is_last, at, length, report);
@@ -90,17 +90,18 @@ open_segment(struct decryptor *decryptor, char *at, size_t length, bool is_last,
 
 /* Decrypt every segment with more bytes after the segment. */
 static enum outcome
-open_segments(struct decryptor *decryptor, struct bytes *out, struct report *report)
+decrypt_segments(struct decryptor *decryptor, struct bytes *out, struct report *report)
 {
     const size_t encrypted = (size_t) decryptor->key.segment + CIPHER_TAG;
     enum outcome outcome = DONE;
     size_t done = 0;
 
-    while (outcome == DONE && decryptor->held.length - done > encrypted) {
-        outcome = open_segment(decryptor, decryptor->held.at + done, encrypted, false, out, report);
+    while (outcome == DONE && decryptor->buffered.length - done > encrypted) {
+        outcome = decrypt_segment(decryptor, decryptor->buffered.at + done, encrypted, false, out,
+            report);
         done += encrypted;
     }
-    drop_held(decryptor, done);
+    drop_buffered(decryptor, done);
     return outcome;
 }
 
@@ -110,14 +111,14 @@ decryptor_add(struct decryptor *decryptor, struct view encrypted, struct bytes *
 {
     enum outcome outcome = DONE;
 
-    bytes_add(&decryptor->held, encrypted);
-    if (!decryptor->has_key && decryptor->held.length >= CIPHER_HEADER)
-        outcome = open_header(decryptor, report);
+    bytes_add(&decryptor->buffered, encrypted);
+    if (!decryptor->has_key && decryptor->buffered.length >= CIPHER_HEADER)
+        outcome = unwrap_header(decryptor, report);
     if (outcome != DONE || !decryptor->has_key)
         return outcome;
     if (decryptor->key.segment > 0)
-        return open_segments(decryptor, out, report);
-    open_whole(decryptor, out);
+        return decrypt_segments(decryptor, out, report);
+    decrypt_whole(decryptor, out);
     return DONE;
 }
 
@@ -127,17 +128,18 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
     uint8_t none[CIPHER_TAG];
     int length;
 
-    if (!decryptor->has_key || decryptor->held.length < CIPHER_TAG)
-        return cipher_is_encrypted((struct view){ decryptor->held.at, decryptor->held.length }) ||
+    if (!decryptor->has_key || decryptor->buffered.length < CIPHER_TAG)
+        return cipher_is_encrypted(
+                   (struct view){ decryptor->buffered.at, decryptor->buffered.length }) ||
                 decryptor->has_key
             ? report_set(report, REFUSED, CAUSE_DAMAGED,
                   "the encrypted file is damaged: it was cut")
             : report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (decryptor->key.segment > 0)
-        return open_segment(decryptor, decryptor->held.at, decryptor->held.length, true, out,
-            report);
+        return decrypt_segment(decryptor, decryptor->buffered.at, decryptor->buffered.length, true,
+            out, report);
     if (EVP_CIPHER_CTX_ctrl(decryptor->cipher, EVP_CTRL_AEAD_SET_TAG, CIPHER_TAG,
-            decryptor->held.at) == 1 &&
+            decryptor->buffered.at) == 1 &&
         EVP_CipherFinal_ex(decryptor->cipher, none, &length) == 1)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DAMAGED,

@@ -9,7 +9,7 @@ struct encryptor {
      * The last segment has a different nonce, and only encryptor_end() can tell which segment is
      * the last. So a full segment waits here until more bytes follow. NULL for LAYOUT_WHOLE.
      */
-    char *held;
+    char *buffered;
 };
 
 struct encryptor *
@@ -21,7 +21,7 @@ encryptor_new(struct keys *keys, const char *path, enum cipher_layout layout, st
     if (layout == LAYOUT_WHOLE)
         encryptor->cipher = cipher_algorithm(&encryptor->key, 0, true, true);
     else
-        encryptor->held = memory_resize(NULL, SEGMENT_BYTES);
+        encryptor->buffered = memory_resize(NULL, SEGMENT_BYTES);
     return encryptor;
 }
 
@@ -72,7 +72,8 @@ add_segments(struct encryptor *encryptor, struct view plain, struct bytes *out)
         size_t part = SEGMENT_BYTES - encryptor->used;
 
         if (part == 0) {
-            encrypt_segment(encryptor, (struct view){ encryptor->held, SEGMENT_BYTES }, false, out);
+            encrypt_segment(encryptor, (struct view){ encryptor->buffered, SEGMENT_BYTES }, false,
+                out);
             encryptor->used = 0;
         } else if (encryptor->used == 0 && plain.length > SEGMENT_BYTES) {
             encrypt_segment(encryptor, (struct view){ plain.at, SEGMENT_BYTES }, false, out);
@@ -80,7 +81,7 @@ add_segments(struct encryptor *encryptor, struct view plain, struct bytes *out)
             plain.length -= SEGMENT_BYTES;
         } else {
             part = part < plain.length ? part : plain.length;
-            memcpy(encryptor->held + encryptor->used, plain.at, part);
+            memcpy(encryptor->buffered + encryptor->used, plain.at, part);
             encryptor->used += part;
             plain.at += part;
             plain.length -= part;
@@ -91,7 +92,7 @@ add_segments(struct encryptor *encryptor, struct view plain, struct bytes *out)
 void
 encryptor_add(struct encryptor *encryptor, struct view plain, struct bytes *out)
 {
-    if (encryptor->held)
+    if (encryptor->buffered)
         add_segments(encryptor, plain, out);
     else
         update(encryptor->cipher, plain, out);
@@ -104,9 +105,9 @@ encryptor_drop(struct encryptor **dropped)
 
     if (!encryptor)
         return;
-    if (encryptor->held)
-        OPENSSL_cleanse(encryptor->held, SEGMENT_BYTES);
-    free(encryptor->held);
+    if (encryptor->buffered)
+        OPENSSL_cleanse(encryptor->buffered, SEGMENT_BYTES);
+    free(encryptor->buffered);
     EVP_CIPHER_CTX_free(encryptor->cipher);
     file_key_erase(&encryptor->key);
     free(encryptor);
@@ -118,8 +119,9 @@ encryptor_end(struct encryptor **ended, struct bytes *out)
 {
     struct encryptor *encryptor = *ended;
 
-    if (encryptor->held)
-        encrypt_segment(encryptor, (struct view){ encryptor->held, encryptor->used }, true, out);
+    if (encryptor->buffered)
+        encrypt_segment(encryptor, (struct view){ encryptor->buffered, encryptor->used }, true,
+            out);
     else
         finish(&encryptor->cipher, out);
     encryptor_drop(ended);

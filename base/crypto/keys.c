@@ -25,7 +25,7 @@ struct keys {
     uint64_t ids[ROOTS_MAX];
     unsigned count;
     enum key_provider provider;
-    atomic_uint holders;
+    atomic_uint references;
     pthread_mutex_t mutex;
     struct account *accounts;
 };
@@ -56,7 +56,7 @@ derive(const uint8_t root[KEY_BYTES], const char *salt, struct view info, uint8_
 }
 
 void
-keys_add_old(struct keys *keys, const uint8_t root[KEY_BYTES])
+keys_add_retired(struct keys *keys, const uint8_t root[KEY_BYTES])
 {
     uint8_t id[sizeof *keys->ids];
     uint64_t number = 0;
@@ -84,9 +84,9 @@ keys_new(const uint8_t root[KEY_BYTES], enum key_provider provider)
     mlock(page, PAGE_BYTES); /* may fail: the limit for locked memory can be 0 */
     madvise(page, PAGE_BYTES, MADV_DONTDUMP);
     keys->roots = page;
-    keys_add_old(keys, root);
+    keys_add_retired(keys, root);
     keys->provider = provider;
-    keys->holders = 1;
+    keys->references = 1;
     pthread_mutex_init(&keys->mutex, NULL);
     return keys;
 }
@@ -95,7 +95,7 @@ struct keys *
 keys_hold(struct keys *keys)
 {
     if (keys)
-        atomic_fetch_add(&keys->holders, 1);
+        atomic_fetch_add(&keys->references, 1);
     return keys;
 }
 
@@ -106,7 +106,7 @@ keys_free(struct keys **freed)
     struct account *account, *next;
 
     *freed = NULL;
-    if (!keys || atomic_fetch_sub(&keys->holders, 1) > 1)
+    if (!keys || atomic_fetch_sub(&keys->references, 1) > 1)
         return;
     HASH_ITER(hh, keys->accounts, account, next)
     {

@@ -34,7 +34,7 @@ void keys_free(struct keys **);
  * before other threads use the keys. Duplicates are ignored.
  */
 enum { ROOTS_MAX = 64 };
-void keys_add_old(struct keys *, const uint8_t root[KEY_BYTES]);
+void keys_add_retired(struct keys *, const uint8_t root[KEY_BYTES]);
 unsigned keys_count(const struct keys *);
 
 /* identifies the root key without revealing a bit of the key */

@@ -119,7 +119,7 @@ keys_read(const char *file, struct keys **keys, struct report *report)
     if (outcome == DONE)
         outcome = read_retired(file, roots, &count, report);
     for (int i = 0; i < count && outcome == DONE; i++)
-        keys_add_old(*keys, roots[i]);
+        keys_add_retired(*keys, roots[i]);
     OPENSSL_cleanse(roots, sizeof roots);
     if (outcome != DONE)
         keys_free(keys);

@@ -12,9 +12,9 @@ BACKUPS, BODIES, RUNS = 8, 100, 3
 
 
 def e1(bench):
-    yield sealing(bench)
+    yield cipher_rate(bench)
     yield from writes(bench)
-    yield sealings(bench)
+    yield encryptions(bench)
     yield parts(bench)
 
 
@@ -25,41 +25,41 @@ def openssl_speed(_):
     return {'bytes_rate': float(done.stdout.split()[-1].rstrip('k')) * 1000}
 
 
-def sealing(bench):
+def cipher_rate(bench):
     results = interleave(
         bench.pairs, bench.image.settle,
-        lambda _: bench.programs.run('sealing', size=MIB, seconds=1), openssl_speed)
-    return row('E1', 'sealing 1 MiB in segments of 64 KiB, bytes/s ÷ openssl speed', results,
+        lambda _: bench.programs.run('encrypt', size=MIB, seconds=1), openssl_speed)
+    return row('E1', 'encrypt 1 MiB in segments of 64 KiB, bytes/s ÷ openssl speed', results,
                number('bytes_rate'), 0.9)
 
 
 def writes(bench):
     places = [bench.image.directory(bench.unique('e1')) for _ in range(2)]
-    with Server(bench.programs, places[0], encrypted=True) as sealed, \
+    with Server(bench.programs, places[0], encrypted=True) as encrypted, \
             Server(bench.programs, places[1]) as plain:
         for threads in 1, 8:
             def write(server):
                 return lambda i: server.load('write', 'new', threads=threads, size=MIB,
                                              seconds=bench.seconds, tag=f'{threads}-{i}',
                                              drains='yes')
-            results = interleave(bench.pairs, bench.image.settle, write(sealed), write(plain))
+            results = interleave(bench.pairs, bench.image.settle, write(encrypted), write(plain))
             yield row('E1', f'write 1 MiB, {threads} client{"s" * (threads > 1)}, rate encrypted ÷ '
                       'plain', results, number('rate'), 0.8)
 
 
-def sealings(bench):
+def encryptions(bench):
     """Encrypted bytes for each that was written."""
-    none = [bytes_sealed(bench, 0) / (BODIES * MIB) for _ in range(RUNS)]
-    many = [bytes_sealed(bench, BACKUPS) / (BODIES * MIB) for _ in range(RUNS)]
-    return Row('E1', f'times that a body of 1 MiB is sealed, N = {BACKUPS}', many, 1.01,
+    none = [bytes_encrypted(bench, 0) / (BODIES * MIB) for _ in range(RUNS)]
+    many = [bytes_encrypted(bench, BACKUPS) / (BODIES * MIB) for _ in range(RUNS)]
+    return Row('E1', f'times that a body of 1 MiB is encrypted, N = {BACKUPS}', many, 1.01,
                at_most=True, ours=max(many), base=max(none))
 
 
-def bytes_sealed(bench, backups):
-    place = bench.image.directory(bench.unique('sealed'))
-    told = os.path.join(place, 'sealed')
-    counting = {'LD_PRELOAD': os.path.join(bench.programs.build, 'bench', 'libsealed.so'),
-                'KNARR_SEALED': told}
+def bytes_encrypted(bench, backups):
+    place = bench.image.directory(bench.unique('encrypted'))
+    told = os.path.join(place, 'encrypted')
+    counting = {'LD_PRELOAD': os.path.join(bench.programs.build, 'bench', 'libencrypted_bytes.so'),
+                'KNARR_ENCRYPTED_BYTES': told}
     with Server(bench.programs, place, backups=backups, encrypted=True,
                 environment=counting) as server:
         server.load('write', 'new', count=BODIES, size=MIB, drains='yes' if backups else 'no')

@@ -101,7 +101,7 @@ is_seen(struct scene *scene, const char *path, const char *bytes, size_t length)
 }
 
 static void
-what_is_stored_is_encrypted_and_seen_plain(void)
+files_are_stored_encrypted_and_read_plain(void)
 {
     const struct {
         size_t length;
@@ -173,7 +173,7 @@ lying_read(struct backend *self, struct fiber *fiber, struct reading *reading,
 }
 
 static void
-versions_are_of_one_path_only(void)
+equal_versions_of_two_paths_share_no_cache(void)
 {
     struct backend_kind liar = *how.kind;
     struct encrypted_args lying = how;
@@ -300,7 +300,7 @@ a_file_moves_and_is_linked_within_its_account(void)
 
 /* A file with a temporary name, and the path that owns the file. */
 static void
-a_file_may_be_for_another_path(void)
+a_file_gets_the_key_of_its_owner(void)
 {
     struct scene scene;
     struct act act;
@@ -322,7 +322,7 @@ a_file_may_be_for_another_path(void)
 }
 
 static void
-what_is_not_encrypted_is_not_believed_unless_that_is_wanted(void)
+plain_files_are_refused_unless_allowed(void)
 {
     struct encrypted_args lenient = how;
     struct subject other = subject;
@@ -352,15 +352,14 @@ what_is_not_encrypted_is_not_believed_unless_that_is_wanted(void)
 }
 
 static const struct test tests[] = {
-    { "what is stored is encrypted, and seen plain", what_is_stored_is_encrypted_and_seen_plain },
+    { "files are stored encrypted and read plain", files_are_stored_encrypted_and_read_plain },
     { "a large file of OpenViking is read in parts", a_large_file_of_openviking_is_read_in_parts },
-    { "what was opened is good for its own path only", versions_are_of_one_path_only },
+    { "equal versions of two paths share no cache", equal_versions_of_two_paths_share_no_cache },
     { "a file is encrypted once for all places", a_file_is_encrypted_once_for_all_places },
     { "a file moves and is linked within its account",
         a_file_moves_and_is_linked_within_its_account },
-    { "a file may be for another path", a_file_may_be_for_another_path },
-    { "what is not encrypted is not believed, unless that is wanted",
-        what_is_not_encrypted_is_not_believed_unless_that_is_wanted },
+    { "a file gets the key of its owner", a_file_gets_the_key_of_its_owner },
+    { "plain files are refused unless allowed", plain_files_are_refused_unless_allowed },
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
 };

@@ -97,7 +97,7 @@ static const struct vector vectors[] = {
 };
 
 static void
-openviking_opens_what_we_seal_and_we_what_it_did(void)
+the_vectors_of_openviking_hold_in_both_directions(void)
 {
     begin();
     for (size_t i = 0; i < sizeof vectors / sizeof *vectors; i++) {
@@ -215,7 +215,7 @@ open_in_steps(const char *path, struct view encrypted, size_t step, struct bytes
 }
 
 static void
-what_was_encrypted_comes_out_whatever_its_size_and_its_pieces(void)
+content_of_any_size_decrypts_in_any_pieces(void)
 {
     static const size_t steps[] = { 7, 83, 4096, SEGMENT_BYTES, SEGMENT_BYTES + 16, 1 << 20 };
 
@@ -283,7 +283,7 @@ every_flipped_bit_is_noticed(void)
 }
 
 static void
-what_is_wrong_is_said(void)
+a_refusal_names_the_damage(void)
 {
     uint8_t other_root[KEY_BYTES] = { 9 };
     struct bytes plain = plain_of(3 * SEGMENT_BYTES), whole, segments;
@@ -318,7 +318,7 @@ what_is_wrong_is_said(void)
 
 /* Segments are omitted, swapped, inserted from a different file, or added. */
 static void
-segments_are_not_to_be_moved(void)
+moved_segments_are_refused(void)
 {
     struct bytes plain = plain_of(3 * SEGMENT_BYTES + 5), a, b, c = { 0 };
     char *first, *second;
@@ -357,7 +357,7 @@ segments_are_not_to_be_moved(void)
 
 /* The bytes after the first 84 stay unchanged. */
 static void
-a_file_of_an_old_key_is_opened_and_gets_the_new_one(void)
+a_file_with_a_retired_key_is_readable_and_gets_the_current_key(void)
 {
     const uint8_t new_root[KEY_BYTES] = { 9 }, old_root[KEY_BYTES] = { 7 };
     struct bytes plain = plain_of(SEGMENT_BYTES + 9);
@@ -372,8 +372,8 @@ a_file_of_an_old_key_is_opened_and_gets_the_new_one(void)
         keys_free(&keys);
         keys = keys_new(new_root, KEY_LOCAL);
         refuses("/default/a", seen(&encrypted), "another root key");
-        keys_add_old(keys, new_root);
-        keys_add_old(keys, old_root);
+        keys_add_retired(keys, new_root);
+        keys_add_retired(keys, old_root);
         check(keys_count(keys) == 2);
         check(file_key_unwrap(keys, "/default/a", encrypted.at, &key, &report) == DONE &&
             key.root == 1);
@@ -417,16 +417,15 @@ static const struct test tests[] = {
     { "accounts have the keys that OpenViking gives them",
         accounts_have_the_keys_that_openviking_gives_them },
     { "a path belongs to an account", a_path_belongs_to_an_account },
-    { "OpenViking opens what we seal, and we what it did",
-        openviking_opens_what_we_seal_and_we_what_it_did },
+    { "the vectors of OpenViking hold in both directions",
+        the_vectors_of_openviking_hold_in_both_directions },
     { "segments are as specified", segments_are_as_specified },
-    { "what was encrypted comes out, whatever its size and its pieces",
-        what_was_encrypted_comes_out_whatever_its_size_and_its_pieces },
+    { "content of any size decrypts in any pieces", content_of_any_size_decrypts_in_any_pieces },
     { "every flipped bit is noticed", every_flipped_bit_is_noticed },
-    { "what is wrong is said", what_is_wrong_is_said },
-    { "segments are not to be moved", segments_are_not_to_be_moved },
-    { "a file of an old key is opened, and gets the new one",
-        a_file_of_an_old_key_is_opened_and_gets_the_new_one },
+    { "a refusal names the damage", a_refusal_names_the_damage },
+    { "moved segments are refused", moved_segments_are_refused },
+    { "a file with a retired key is readable and gets the current key",
+        a_file_with_a_retired_key_is_readable_and_gets_the_current_key },
     { "no two files have a key or a nonce in common",
         no_two_files_have_a_key_or_a_nonce_in_common },
 };

@@ -545,7 +545,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
 
 /* Numbers go on in a new epoch. The catalog comes first: the marker says that the rows are back. */
 enum outcome
-primary_commit_restore(const struct conf *conf, struct restore_target *target,
+primary_commit_restore(const struct conf *conf, struct restore_destination *target,
     struct report *report)
 {
     const uint64_t highest =

@@ -58,7 +58,8 @@ enum outcome primary_accept(const struct conf *, struct workspace *, struct repo
 enum outcome primary_lock(const struct conf *, struct workspace *, struct report *);
 
 /* Commit the catalog of a restore, and write the primary's marker. */
-struct restore_target;
-enum outcome primary_commit_restore(const struct conf *, struct restore_target *, struct report *);
+struct restore_destination;
+enum outcome primary_commit_restore(const struct conf *, struct restore_destination *,
+    struct report *);
 
 #endif

@@ -74,7 +74,7 @@ static const struct {
 };
 
 static void
-a_pattern_matches_what_it_says(void)
+each_glob_matches_only_its_paths(void)
 {
     for (size_t i = 0; i < sizeof matching / sizeof *matching; i++) {
         if (matches(matching[i].pattern, matching[i].path) != matching[i].is_match)
@@ -117,7 +117,7 @@ a_directory_is_entered_only_if_something_below_can_match(void)
 }
 
 static void
-what_is_wrong_is_told_and_where(void)
+an_invalid_glob_names_the_error_and_its_position(void)
 {
     static const struct {
         const char *pattern, *told;
@@ -148,7 +148,7 @@ what_is_wrong_is_told_and_where(void)
 }
 
 static void
-a_pattern_made_to_hang_does_not(void)
+a_hostile_glob_does_not_hang(void)
 {
     char pattern[GLOB_BYTES_MAX + 1], path[3000];
     struct glob *glob;
@@ -170,11 +170,12 @@ a_pattern_made_to_hang_does_not(void)
 }
 
 static const struct test tests[] = {
-    { "a pattern matches what it says", a_pattern_matches_what_it_says },
+    { "each glob matches only its paths", each_glob_matches_only_its_paths },
     { "a directory is entered only if something below can match",
         a_directory_is_entered_only_if_something_below_can_match },
-    { "what is wrong is told, and where", what_is_wrong_is_told_and_where },
-    { "a pattern made to hang does not", a_pattern_made_to_hang_does_not },
+    { "an invalid glob names the error and its position",
+        an_invalid_glob_names_the_error_and_its_position },
+    { "a hostile glob does not hang", a_hostile_glob_does_not_hang },
 };
 
 TEST_MAIN(tests)

@@ -10,36 +10,36 @@ static const struct pause no_pause;
 /* Every match as "LINE:TEXT|". The content arrives `step` bytes at a time. */
 static char told[1 << 20];
 
-static enum scan_step
+static enum grep_step
 run(const char *pattern, bool ignore_case, struct view content, size_t step,
-    struct position position)
+    struct grep_position position)
 {
     struct pattern *grep;
-    struct scan scan;
-    enum scan_step said;
+    struct grep grep;
+    enum grep_step said;
     size_t used = 0;
 
     check(grep_compile(&grep, view_of(pattern), ignore_case, no_pause, &report) == DONE);
-    scan_init(&scan, grep, &position);
-    for (said = SCAN_PAUSE; said < SCAN_OVER;) {
-        said = scan_next(&scan);
-        if (said == SCAN_MATCH)
+    grep_init(&grep, grep, &position);
+    for (said = GREP_PAUSE; said < GREP_OVER;) {
+        said = grep_next(&grep);
+        if (said == GREP_MATCH)
             used += (size_t) snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s|",
-                scan.match.line + 1, VIEW(scan.text));
-        if (said == SCAN_HUNGRY) {
+                grep.match.line + 1, VIEW(grep.text));
+        if (said == GREP_NEEDS_INPUT) {
             size_t room, left;
-            char *into = scan_room(&scan, &room);
+            char *into = grep_buffer(&grep, &room);
 
             check(room > 0);
-            left = content.length - scan_offset(&scan);
+            left = content.length - grep_offset(&grep);
             room = room < step ? room : step;
             room = room < left ? room : left;
-            memcpy(into, content.at + scan_offset(&scan), room);
-            scan_feed(&scan, room, room == left);
+            memcpy(into, content.at + grep_offset(&grep), room);
+            grep_feed(&grep, room, room == left);
         }
     }
     told[used] = '\0';
-    scan_fini(&scan);
+    grep_fini(&grep);
     pattern_free(&grep);
     return said;
 }
@@ -47,10 +47,11 @@ run(const char *pattern, bool ignore_case, struct view content, size_t step,
 static bool
 finds(const char *pattern, const char *content, const char *expected)
 {
-    static const size_t steps[] = { 1, 2, 3, 7, SCAN_BYTES };
+    static const size_t steps[] = { 1, 2, 3, 7, GREP_BUFFER_BYTES };
 
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        check(run(pattern, false, view_of(content), steps[i], (struct position){ 0 }) == SCAN_OVER);
+        check(run(pattern, false, view_of(content), steps[i], (struct grep_position){ 0 }) ==
+            GREP_OVER);
         if (strcmp(told, expected) != 0) {
             fprintf(stderr, "%s: %s\n", pattern, told);
             return false;
@@ -60,7 +61,7 @@ finds(const char *pattern, const char *content, const char *expected)
 }
 
 static void
-matching_lines_are_told_with_their_numbers(void)
+matches_have_their_line_numbers(void)
 {
     check(finds("b", "abc\nxyz\nb\n", "1:abc|3:b|"));
     check(finds("b", "abc\nb", "1:abc|2:b|"));
@@ -81,10 +82,10 @@ matching_lines_are_told_with_their_numbers(void)
 }
 
 static void
-letters_match_in_either_case_if_wished(void)
+an_option_ignores_the_case_of_letters(void)
 {
     check(run("\xc3\xa9t\xc3\xa9", true, view_of("\xc3\x89T\xc3\x89\n"), 64,
-              (struct position){ 0 }) == SCAN_OVER);
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(strcmp(told, "1:\xc3\x89T\xc3\x89|") == 0);
     check(finds("A", "a\nA\n", "2:A|"));
 }
@@ -96,31 +97,31 @@ a_binary_file_has_no_lines(void)
 
     memset(content, 'x', sizeof content);
     content[8191] = '\0';
-    check(run("x", false, (struct view){ content, sizeof content }, SCAN_BYTES,
-              (struct position){ 0 }) == SCAN_OVER);
+    check(run("x", false, (struct view){ content, sizeof content }, GREP_BUFFER_BYTES,
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(told[0] == '\0');
     content[8191] = 'x';
     content[8192] = '\0';
-    check(run("x", false, (struct view){ content, sizeof content }, SCAN_BYTES,
-              (struct position){ 0 }) == SCAN_OVER);
+    check(run("x", false, (struct view){ content, sizeof content }, GREP_BUFFER_BYTES,
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(strncmp(told, "1:xxx", 5) == 0);
 }
 
 static void
-of_a_long_line_the_beginning_is_searched_and_less_is_told(void)
+a_long_line_is_truncated_for_the_search_and_for_the_match(void)
 {
-    enum { LONG = 5 * SCAN_BYTES };
+    enum { LONG = 5 * GREP_BUFFER_BYTES };
     static char content[LONG + 16];
 
     memset(content, 'x', LONG);
     memcpy(content + 10, "early", 5);
     memcpy(content + LONG - 10, "later", 5);
     memcpy(content + LONG, "\nnext\n", 6);
-    check(run("early", false, (struct view){ content, LONG + 6 }, SCAN_BYTES,
-              (struct position){ 0 }) == SCAN_OVER);
+    check(run("early", false, (struct view){ content, LONG + 6 }, GREP_BUFFER_BYTES,
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(strlen(told) == 2 + MATCH_TEXT_MAX + 1);
     check(run("later|next", false, (struct view){ content, LONG + 6 }, 5000,
-              (struct position){ 0 }) == SCAN_OVER);
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(strcmp(told, "2:next|") == 0);
 }
 
@@ -131,25 +132,25 @@ a_line_is_not_cut_within_a_character(void)
 
     for (size_t i = 0; i + 3 <= sizeof content; i += 3)
         memcpy(content + i, "\xe2\x82\xac", 3);
-    check(run(".", false, (struct view){ content, 1998 }, SCAN_BYTES, (struct position){ 0 }) ==
-        SCAN_OVER);
+    check(run(".", false, (struct view){ content, 1998 }, GREP_BUFFER_BYTES,
+              (struct grep_position){ 0 }) == GREP_OVER);
     check(strlen(told) == 2 + 1023 + 1);
 }
 
 static void
-a_scan_goes_on_where_another_was(void)
+a_grep_resumes_at_an_earlier_position(void)
 {
     struct view content = view_of("one\ntwo\nthree\ntwo\n");
-    struct position second = { 4, 1, false }, within = { 2, 0, true };
+    struct grep_position second = { 4, 1, false }, within = { 2, 0, true };
 
-    check(run("o", false, content, 3, second) == SCAN_OVER);
+    check(run("o", false, content, 3, second) == GREP_OVER);
     check(strcmp(told, "2:two|4:two|") == 0);
-    check(run("e", false, content, 3, within) == SCAN_OVER);
+    check(run("e", false, content, 3, within) == GREP_OVER);
     check(strcmp(told, "3:three|") == 0);
 }
 
 static void
-what_is_wrong_with_a_pattern_is_told_and_where(void)
+an_invalid_pattern_names_the_error_and_its_position(void)
 {
     static const char *const wrong[] = { "", "a(b", "[z-a]", "*a", "a\\", "\\C", "a\\X*",
         "a(?C1)\\E\\X*", "(?<n>a)(?<n>b)", "\xff" };
@@ -170,8 +171,8 @@ a_pattern_made_to_hang_gives_up(void)
 
     memset(content, 'a', sizeof content);
     memcpy(content + 60, "!\n", 2);
-    check(run("^(a+)+$", false, (struct view){ content, 62 }, SCAN_BYTES, (struct position){ 0 }) ==
-        SCAN_GAVE_UP);
+    check(run("^(a+)+$", false, (struct view){ content, 62 }, GREP_BUFFER_BYTES,
+              (struct grep_position){ 0 }) == GREP_GAVE_UP);
 }
 
 /* With callouts, these patterns are quadratic, and exceed the budget. */
@@ -187,7 +188,8 @@ ordinary_patterns_search_long_lines(void)
     for (size_t i = 0; i < sizeof line - 1; i++)
         line[i] = words[i % strlen(words)];
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-        check(run(patterns[i], false, view_of(line), 100, (struct position){ 0 }) == SCAN_OVER);
+        check(
+            run(patterns[i], false, view_of(line), 100, (struct grep_position){ 0 }) == GREP_OVER);
 }
 
 static void
@@ -214,7 +216,7 @@ count_pause(void *left)
 static void
 a_match_pauses_within_a_line(void)
 {
-    static char line[SCAN_BYTES];
+    static char line[GREP_BUFFER_BYTES];
     struct pattern *pattern;
     int left = 10;
 
@@ -242,15 +244,15 @@ many_wide_ranges_are_refused(void)
 }
 
 static const struct test tests[] = {
-    { "matching lines are told with their numbers", matching_lines_are_told_with_their_numbers },
-    { "letters match in either case if wished", letters_match_in_either_case_if_wished },
+    { "matches have their line numbers", matches_have_their_line_numbers },
+    { "an option ignores the case of letters", an_option_ignores_the_case_of_letters },
     { "a binary file has no lines", a_binary_file_has_no_lines },
-    { "of a long line the beginning is searched and less is told",
-        of_a_long_line_the_beginning_is_searched_and_less_is_told },
+    { "a long line is truncated for the search and for the match",
+        a_long_line_is_truncated_for_the_search_and_for_the_match },
     { "a line is not cut within a character", a_line_is_not_cut_within_a_character },
-    { "a scan goes on where another was", a_scan_goes_on_where_another_was },
-    { "what is wrong with a pattern is told, and where",
-        what_is_wrong_with_a_pattern_is_told_and_where },
+    { "a grep resumes at an earlier position", a_grep_resumes_at_an_earlier_position },
+    { "an invalid pattern names the error and its position",
+        an_invalid_pattern_names_the_error_and_its_position },
     { "a pattern made to hang gives up", a_pattern_made_to_hang_gives_up },
     { "ordinary patterns search long lines", ordinary_patterns_search_long_lines },
     { "an endless computation is cut off", an_endless_computation_is_cut_off },

@@ -1,4 +1,4 @@
-#include "tests/actors/support/reader_place.h"
+#include "tests/actors/support/reader_fixture.h"
 #include "tests/check.h"
 
 /* ---- bytes -------------------------------------------------------------------------------- */
@@ -28,7 +28,7 @@ a_range_of_a_file_is_read(void)
             read_response->offset == rows[i].offset);
         check((read_response->mode & 0777) == 0640 && read_response->version != 0 &&
             read_response->mtime_ns != 0);
-        check(view_is(body_view(envelope_body(heard)), rows[i].expected));
+        check(view_is(body_view(envelope_body(received)), rows[i].expected));
     }
     end_reader();
 }
@@ -49,7 +49,7 @@ a_large_file_comes_in_chunks_of_one_version(void)
     make_file("/default/resources/large", content, SIZE);
     do {
         const struct message_read_response *read_response = ask_reader(what);
-        struct view body = body_view(envelope_body(heard));
+        struct view body = body_view(envelope_body(received));
 
         check(read_response->outcome == DONE && read_response->size == SIZE &&
             body.length <= CHUNK_BYTES);
@@ -70,7 +70,7 @@ a_large_file_comes_in_chunks_of_one_version(void)
 }
 
 static void
-what_cannot_be_read_is_told_as_the_backend_said_it(void)
+a_failed_read_names_its_cause(void)
 {
     begin_reader();
     check(is_refused(bytes("/default/resources/none", 0, 1), CAUSE_NOT_FOUND));
@@ -93,16 +93,16 @@ the_journal_fetches_bytes(void)
 
     begin_reader();
     fetch.read_request.kind = READER_FETCH;
-    tell_reader(&fetch);
-    check(hear(journal_inbox)->tag == READ_RESPONSE &&
-        view_is(body_view(envelope_body(heard)), "two\n"));
+    send_to_reader(&fetch);
+    check(receive_from(journal_inbox)->tag == READ_RESPONSE &&
+        view_is(body_view(envelope_body(received)), "two\n"));
     end_reader();
 }
 
 /* ---- many at once ---------------------------------------------------------------------------- */
 
 static void
-a_long_search_keeps_nobody_waiting(void)
+a_long_search_delays_no_other_request(void)
 {
     struct message search = { .tag = READ_REQUEST,
         .read_request = grep("/default/resources/many", "(x+)+y") };
@@ -116,14 +116,14 @@ a_long_search_keeps_nobody_waiting(void)
         "");
     for (search.read_request.request = 1; search.read_request.request <= 20;
          search.read_request.request++)
-        tell_reader(&search);
+        send_to_reader(&search);
     read.read_request.request = 99;
-    tell_reader(&read);
-    while (hear(router_inbox)->read_response.request != 99)
+    send_to_reader(&read);
+    while (receive_from(router_inbox)->read_response.request != 99)
         before++;
     check(before == 0); /* each search must read 2,000 files */
     for (int i = before; i < 20; i++)
-        check(hear(router_inbox)->read_response.outcome == DONE);
+        check(receive_from(router_inbox)->read_response.outcome == DONE);
     end_reader();
 }
 
@@ -192,13 +192,13 @@ a_backend_that_ends_late_gives_the_same_answers(void)
         ".dot/ .dot/in.txt a/ a/b/ a/b.txt a-b.md a.txt z.bin "));
     check(gives(grep("/default/resources", "two"), ".dot/in.txt:1 .dotfile:1 a/b.txt:1 a.txt:2 "));
     check(ask_reader(bytes("/default/resources/a.txt", 4, 3))->outcome == DONE);
-    check(view_is(body_view(envelope_body(heard)), "two"));
+    check(view_is(body_view(envelope_body(received)), "two"));
     check(is_refused(grep("/default/none", "x"), CAUSE_NOT_FOUND));
     end_reader();
 }
 
 static void
-more_than_it_can_bear_are_told_to_come_again(void)
+requests_over_the_limit_get_a_retry(void)
 {
     enum { MANY = 600 };
     struct message message = { .tag = READ_REQUEST, .read_request = list("/default/resources", 0) };
@@ -210,10 +210,11 @@ more_than_it_can_bear_are_told_to_come_again(void)
     begin_late(false);
     for (uint64_t i = 0; i < MANY; i++) {
         message.read_request.request = read.read_request.request = i;
-        tell_reader(i % 2 ? &message : &read);
+        send_to_reader(i % 2 ? &message : &read);
     }
     for (int i = 0; i < MANY; i++) {
-        const struct message_read_response *read_response = &hear(router_inbox)->read_response;
+        const struct message_read_response *read_response =
+            &receive_from(router_inbox)->read_response;
 
         check(!answered[read_response->request]);
         answered[read_response->request] = true;
@@ -226,7 +227,7 @@ more_than_it_can_bear_are_told_to_come_again(void)
 }
 
 static void
-it_stops_though_requests_never_end(void)
+the_reader_stops_although_requests_hang(void)
 {
     struct message search = { .tag = READ_REQUEST,
         .read_request = grep("/default/resources", "x") };
@@ -235,16 +236,16 @@ it_stops_though_requests_never_end(void)
 
     begin_late(true);
     for (int i = 0; i < 600; i++)
-        tell_reader(i % 2 ? &search : &read);
+        send_to_reader(i % 2 ? &search : &read);
     for (int i = 256; i < 300; i++)
-        check(hear(router_inbox)->read_response.outcome == RETRY);
-    check(envelope_message(heard)->read_response.cause == CAUSE_BUSY);
+        check(receive_from(router_inbox)->read_response.outcome == RETRY);
+    check(envelope_message(received)->read_response.cause == CAUSE_BUSY);
     end_reader();
 }
 
 /* The backend never answers, so only refusals arrive, in the order of the requests. */
 static void
-check_places(struct message_read_request request, uint64_t places)
+check_admitted(struct message_read_request request, uint64_t places)
 {
     struct message search = { .tag = READ_REQUEST, .read_request = request };
 
@@ -252,17 +253,17 @@ check_places(struct message_read_request request, uint64_t places)
     for (uint64_t i = 0; i <= places + 2; i++) {
         search.read_request.request = i;
         search.read_request.user = view_of(i == places + 1 ? "ann" : "eve");
-        tell_reader(&search);
+        send_to_reader(&search);
     }
-    check(hear(router_inbox)->read_response.request == places);
-    check(hear(router_inbox)->read_response.request == places + 2);
+    check(receive_from(router_inbox)->read_response.request == places);
+    check(receive_from(router_inbox)->read_response.request == places + 2);
     end_reader();
 }
 
 static void
-the_searches_of_a_user_leave_room_for_others(void)
+the_searches_of_a_user_leave_capacity_for_others(void)
 {
-    check_places(grep("/default/resources", "x"), 144);
+    check_admitted(grep("/default/resources", "x"), 144);
 }
 
 static void
@@ -275,7 +276,7 @@ listings_do_not_wait_for_the_primary(void)
 }
 
 static void
-a_place_that_cannot_be_opened_is_told(void)
+a_primary_that_cannot_be_opened_fails_the_start(void)
 {
     struct reader_args args = { .kind = backend_kind_find("local"),
         .backend = { .name = "primary", .place = "/dev/null/x" } };
@@ -287,19 +288,18 @@ a_place_that_cannot_be_opened_is_told(void)
 static const struct test tests[] = {
     { "a range of a file is read", a_range_of_a_file_is_read },
     { "a large file comes in chunks of one version", a_large_file_comes_in_chunks_of_one_version },
-    { "what cannot be read is told as the backend said it",
-        what_cannot_be_read_is_told_as_the_backend_said_it },
+    { "a failed read names its cause", a_failed_read_names_its_cause },
     { "the journal fetches bytes", the_journal_fetches_bytes },
-    { "a long search keeps nobody waiting", a_long_search_keeps_nobody_waiting },
+    { "a long search delays no other request", a_long_search_delays_no_other_request },
     { "a backend that ends late gives the same answers",
         a_backend_that_ends_late_gives_the_same_answers },
-    { "more than it can bear are told to come again",
-        more_than_it_can_bear_are_told_to_come_again },
-    { "it stops though requests never end", it_stops_though_requests_never_end },
-    { "the searches of a user leave room for others",
-        the_searches_of_a_user_leave_room_for_others },
+    { "requests over the limit get a retry", requests_over_the_limit_get_a_retry },
+    { "the reader stops although requests hang", the_reader_stops_although_requests_hang },
+    { "the searches of a user leave capacity for others",
+        the_searches_of_a_user_leave_capacity_for_others },
     { "listings do not wait for the primary", listings_do_not_wait_for_the_primary },
-    { "a place that cannot be opened is told", a_place_that_cannot_be_opened_is_told },
+    { "a primary that cannot be opened fails the start",
+        a_primary_that_cannot_be_opened_fails_the_start },
 };
 
 TEST_MAIN(tests)

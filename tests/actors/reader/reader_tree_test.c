@@ -1,7 +1,7 @@
 /* The reader's results for trees, page by page. */
 
 #include "base/memory.h"
-#include "tests/actors/support/reader_place.h"
+#include "tests/actors/support/reader_fixture.h"
 #include "tests/check.h"
 
 static void
@@ -37,14 +37,14 @@ an_account_has_its_scopes_and_nothing_else(void)
 }
 
 static void
-an_entry_says_what_it_is(void)
+an_entry_describes_its_file(void)
 {
     struct message message;
     struct view rest;
 
     begin_reader();
     check(ask_reader(list("/default/resources/a/b", 1))->count == 1);
-    rest = body_view(envelope_body(heard));
+    rest = body_view(envelope_body(received));
     check(message_next(&rest, &message) && message.tag == ENTRY);
     check(view_is(message.entry.uri, "viking://resources/a/b/c.txt"));
     check(message.entry.size == 6 && (message.entry.mode & 0777) == 0640);
@@ -53,7 +53,7 @@ an_entry_says_what_it_is(void)
 }
 
 static void
-a_listing_goes_on_where_it_was_though_that_is_gone(void)
+a_listing_resumes_after_a_removed_entry(void)
 {
     struct message_read_request what = list("/default/resources", 0);
     char *next;
@@ -61,7 +61,7 @@ a_listing_goes_on_where_it_was_though_that_is_gone(void)
     begin_reader();
     what.limit = 5; /* up to a/b/c.txt */
     check(ask_reader(what)->more);
-    next = view_dup(envelope_message(heard)->read_response.next);
+    next = view_dup(envelope_message(received)->read_response.next);
     run_in_place("rm -r '%s/default/resources/a/b'%s", "");
     what.after = view_of(next);
     what.limit = 0;
@@ -74,7 +74,7 @@ a_listing_goes_on_where_it_was_though_that_is_gone(void)
 }
 
 static void
-a_place_to_go_on_that_was_never_given_is_refused(void)
+an_invented_page_position_is_refused(void)
 {
     static const char *const foreign[] = { "a", ">..", ">../../etc", ">a//b", ">/a", "1 2 3 a",
         "x 0 0 a", "0 0 0", "0 0 0 ../../user/u.txt", "\xff" };
@@ -126,7 +126,7 @@ lines_are_found_by_expression(void)
     check(gives(grep("/default/resources/a.txt", "o"), "a.txt:1 a.txt:2 "));
     check(gives(grep("/default/resources", "nowhere"), ""));
     check(is_refused(grep("/default/resources", "a(b"), CAUSE_INVALID_ARGUMENT));
-    check(view_is(envelope_message(heard)->read_response.reason,
+    check(view_is(envelope_message(received)->read_response.reason,
         "the pattern is not valid at byte 3: missing closing parenthesis"));
     end_reader();
 }
@@ -160,11 +160,9 @@ static const struct test tests[] = {
     { "a directory is listed in byte order", a_directory_is_listed_in_byte_order },
     { "a tree is listed to its depth", a_tree_is_listed_to_its_depth },
     { "an account has its scopes and nothing else", an_account_has_its_scopes_and_nothing_else },
-    { "an entry says what it is", an_entry_says_what_it_is },
-    { "a listing goes on where it was, though that is gone",
-        a_listing_goes_on_where_it_was_though_that_is_gone },
-    { "a place to go on that was never given is refused",
-        a_place_to_go_on_that_was_never_given_is_refused },
+    { "an entry describes its file", an_entry_describes_its_file },
+    { "a listing resumes after a removed entry", a_listing_resumes_after_a_removed_entry },
+    { "an invented page position is refused", an_invented_page_position_is_refused },
     { "paths are found by pattern", paths_are_found_by_pattern },
     { "lines are found by expression", lines_are_found_by_expression },
     { "matches of one large file come in pages", matches_of_one_large_file_come_in_pages },

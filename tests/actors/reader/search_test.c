@@ -101,7 +101,7 @@ all(struct search_args args, int steps)
 }
 
 static void
-pages_cut_anywhere_make_the_same_whole(void)
+pages_cut_anywhere_give_the_same_result(void)
 {
     static const struct {
         enum search_kind kind;
@@ -172,7 +172,7 @@ scopes_without_files_are_empty(void)
 }
 
 static void
-a_search_too_hard_is_refused(void)
+a_search_that_takes_too_long_is_refused(void)
 {
     struct search_args args = { .kind = SEARCH_GREP,
         .path = view_of("/default/resources"),
@@ -188,10 +188,10 @@ a_search_too_hard_is_refused(void)
 }
 
 static const struct test tests[] = {
-    { "pages cut anywhere make the same whole", pages_cut_anywhere_make_the_same_whole },
+    { "pages cut anywhere give the same result", pages_cut_anywhere_give_the_same_result },
     { "one file is searched in pages, too", one_file_is_searched_in_pages_too },
     { "scopes without files are empty", scopes_without_files_are_empty },
-    { "a search too hard is refused", a_search_too_hard_is_refused },
+    { "a search that takes too long is refused", a_search_that_takes_too_long_is_refused },
 };
 
 TEST_MAIN(tests)

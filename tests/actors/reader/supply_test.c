@@ -5,7 +5,7 @@
 #include "actors/encryption/form.h"
 #include "base/crypto/cipher.h"
 #include "conf/conf.h"
-#include "tests/actors/support/reader_place.h"
+#include "tests/actors/support/reader_fixture.h"
 #include "tests/check.h"
 
 #define PATH "/default/resources/a.txt"
@@ -45,13 +45,14 @@ pull(unsigned backup, enum pull_kind kind, const char *path, const char *content
                                   .size = version.size,
                                   .hash = content_hash_view(version.hash) } },
         &item);
-    tell_reader(&(struct message){ .tag = PULL,
+    send_to_reader(&(struct message){ .tag = PULL,
         .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096 } });
     bytes_free(&item);
-    check(hear(backups[backup])->tag == PIECE && envelope_message(heard)->piece.ticket == ticket);
-    got = body_view(envelope_body(heard));
-    check(envelope_message(heard)->piece.outcome == DONE || got.length == 0);
-    return envelope_message(heard)->piece.outcome;
+    check(receive_from(backups[backup])->tag == PIECE &&
+        envelope_message(received)->piece.ticket == ticket);
+    got = body_view(envelope_body(received));
+    check(envelope_message(received)->piece.outcome == DONE || got.length == 0);
+    return envelope_message(received)->piece.outcome;
 }
 
 static void
@@ -89,7 +90,7 @@ an_encrypted_backup_never_gets_plain_bytes(void)
 
 /* Otherwise, a worker could guess an excluded file byte by byte, from its end. */
 static void
-a_proof_confirms_no_guess_of_a_part_of_a_file(void)
+a_verification_confirms_no_guess_of_a_part_of_a_file(void)
 {
     begin();
     check(pull(PLAIN_BACKUP, PULL_VERIFICATION, "/default/resources/a-b.md", "T", 0) == REFUSED);
@@ -102,8 +103,8 @@ static const struct test tests[] = {
     { "a backup gets no bytes of an excluded or internal file",
         a_backup_gets_no_bytes_of_an_excluded_or_internal_file },
     { "an encrypted backup never gets plain bytes", an_encrypted_backup_never_gets_plain_bytes },
-    { "a proof confirms no guess of a part of a file",
-        a_proof_confirms_no_guess_of_a_part_of_a_file },
+    { "a verification confirms no guess of a part of a file",
+        a_verification_confirms_no_guess_of_a_part_of_a_file },
 };
 
 TEST_MAIN(tests)

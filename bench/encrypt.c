@@ -1,5 +1,5 @@
 /*
- * sealing [--option value]... - repeatedly encrypts a file of --size bytes in memory, as fast as
+ * encrypt [--option value]... - repeatedly encrypts a file of --size bytes in memory, as fast as
  * possible. Prints one JSON object.
  */
 

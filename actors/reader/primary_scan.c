@@ -1,5 +1,5 @@
 /*
- * scan - the catalog as the source of a scan of the primary (actors/scan/scan.h).
+ * primary_scan - the catalog as the source of a scan of the primary (actors/scan/scan.h).
  *
  * Clients see the modes and the directories of the rows, so the primary's own do not matter.
  */

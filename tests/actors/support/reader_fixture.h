@@ -1,8 +1,8 @@
-#ifndef TESTS_ACTORS_SUPPORT_READER_PLACE_H
-#define TESTS_ACTORS_SUPPORT_READER_PLACE_H
+#ifndef TESTS_ACTORS_SUPPORT_READER_FIXTURE_H
+#define TESTS_ACTORS_SUPPORT_READER_FIXTURE_H
 
 /*
- * reader_place - a reader over a directory with some files, and the mailboxes for its answers.
+ * reader_fixture - a reader over a directory with some files, and the mailboxes for its answers.
  */
 
 #include "actors/reader/reader.h"
@@ -17,7 +17,7 @@ extern struct actor *the_reader;
 extern struct inbox *router_inbox, *journal_inbox;
 extern zsock_t *reader_mouth; /* sends to the reader */
 extern struct report reader_report;
-extern struct envelope *heard; /* the last received message */
+extern struct envelope *received; /* the last received message */
 
 void make_file(const char *path, const void *bytes, size_t length);
 void make_text(const char *path, const char *text);
@@ -29,8 +29,8 @@ void begin_reader_with(const struct backend_kind *);
 void begin_reader(void);
 void end_reader(void);
 
-void tell_reader(const struct message *);
-const struct message *hear(struct inbox *);
+void send_to_reader(const struct message *);
+const struct message *receive_from(struct inbox *);
 const struct message_read_response *ask_reader(struct message_read_request);
 
 struct message_read_request list(const char *path, uint64_t depth);

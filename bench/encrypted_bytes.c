@@ -1,7 +1,7 @@
 /*
- * sealed - counts the bytes that a program encrypts.
+ * encrypted_bytes - counts the bytes that a program encrypts.
  *
- *     LD_PRELOAD=libsealed.so KNARR_SEALED=FILE knarrd ...
+ *     LD_PRELOAD=libencrypted_bytes.so KNARR_ENCRYPTED_BYTES=FILE knarrd ...
  *
  * Replaces the one libcrypto function that does all encryption. FILE has the count after the
  * program ends.
@@ -35,7 +35,7 @@ EVP_CipherUpdate(EVP_CIPHER_CTX *cipher, unsigned char *out, int *out_length,
 __attribute__((destructor)) static void
 tell(void)
 {
-    const char *const path = getenv("KNARR_SEALED");
+    const char *const path = getenv("KNARR_ENCRYPTED_BYTES");
     FILE *const out = path ? fopen(path, "w") : NULL;
     if (!out)
         return;

@@ -1,5 +1,5 @@
 /*
- * plan - the rows and copies of all sources, by path, in a temporary SQLite file.
+ * inventory - the rows and copies of all sources, by path, in a temporary SQLite file.
  *
  * The file has no name, and lies in $TMPDIR or /var/tmp. Nearly all content is at its own path, so
  * the indexes for a search by content are made only at the first need.
@@ -75,8 +75,8 @@ static const char *const queries[QUERIES] = {
               ") AS bytes, max(presence) FROM version GROUP BY path HAVING bytes NOT NULL",
 };
 
-struct plan {
-    struct run *run;
+struct inventory {
+    struct restore_run *run;
     sqlite3 *db;
     sqlite3_stmt *statements[QUERIES];
     uint64_t count; /* of rows */
@@ -86,7 +86,7 @@ struct plan {
 /* ---- statements ---------------------------------------------------------------------------- */
 
 static void
-check(struct plan *self, int error)
+check(struct inventory *self, int error)
 {
     struct report report;
 
@@ -99,7 +99,7 @@ check(struct plan *self, int error)
 }
 
 static sqlite3_stmt *
-begin(struct plan *self, unsigned query, struct view path, uint64_t number)
+begin(struct inventory *self, unsigned query, struct view path, uint64_t number)
 {
     sqlite3_stmt *statement = self->statements[query];
 
@@ -117,7 +117,7 @@ step(sqlite3_stmt *statement)
 
 /* True if the statement has a result. */
 static bool
-ask(struct plan *self, sqlite3_stmt *statement)
+execute(struct inventory *self, sqlite3_stmt *statement)
 {
     const bool has_row = step(statement);
 
@@ -141,10 +141,10 @@ rank_of(sqlite3_context *context, int count, sqlite3_value **values)
             (enum row_role) sqlite3_value_int(values[2])));
 }
 
-struct plan *
-restore_plan_new(struct run *run)
+struct inventory *
+inventory_new(struct restore_run *run)
 {
-    struct plan *self = memory_new(sizeof *self);
+    struct inventory *self = memory_new(sizeof *self);
 
     self->run = run;
     if (sqlite3_open_v2("", &self->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) !=
@@ -158,7 +158,7 @@ restore_plan_new(struct run *run)
 }
 
 void
-restore_plan_free(struct plan **self)
+inventory_free(struct inventory **self)
 {
     for (size_t i = 0; i < QUERIES; i++)
         sqlite3_finalize((*self)->statements[i]);
@@ -180,14 +180,14 @@ hash_key(struct view hash)
 }
 
 void
-plan_forget_rows(struct plan *self)
+inventory_forget_rows(struct inventory *self)
 {
     check(self, sqlite3_exec(self->db, "DELETE FROM version", NULL, NULL, NULL));
 }
 
 void
-plan_add_row(struct plan *self, unsigned source, struct message_item row, enum row_role role,
-    enum presence presence, const char *at)
+inventory_add_row(struct inventory *self, unsigned source, struct message_item row,
+    enum row_role role, enum presence presence, const char *at)
 {
     const uint64_t numbers[] = { source, row.seq, role, presence, row.kind, row.size,
         hash_key(row.hash), row.mtime_ns };
@@ -201,18 +201,18 @@ plan_add_row(struct plan *self, unsigned source, struct message_item row, enum r
     row.path = row.origin = row.stored_hash = row.copy_hash = row.cause = row.reason = view_of("");
     message_append(&(struct message){ .tag = ITEM, .item = row }, &packed);
     sqlite3_bind_blob(statement, 12, packed.at, (int) packed.length, free);
-    ask(self, statement);
+    execute(self, statement);
 }
 
 bool
-plan_lists(struct plan *self, const char *path)
+inventory_lists(struct inventory *self, const char *path)
 {
-    return ask(self, begin(self, LISTS, view_of(path), 0));
+    return execute(self, begin(self, LISTS, view_of(path), 0));
 }
 
 /* Every path sorts before "0". */
 bool
-plan_next_path(struct plan *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
+inventory_next_path(struct inventory *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
 {
     sqlite3_stmt *statement =
         begin(self, NEXT + list, view_of(list == PATHS_LATER && !*path ? "0" : path), 0);
@@ -225,7 +225,7 @@ plan_next_path(struct plan *self, enum path_list list, char path[PATH_BYTES_MAX 
 }
 
 void
-plan_candidates(struct plan *self, const char *path, struct bytes *candidates)
+inventory_candidates(struct inventory *self, const char *path, struct bytes *candidates)
 {
     sqlite3_stmt *statement = begin(self, CANDIDATES, view_of(path), 0);
 
@@ -245,8 +245,8 @@ plan_candidates(struct plan *self, const char *path, struct bytes *candidates)
 }
 
 size_t
-plan_locations(struct plan *self, enum search_scope scope, const struct wish *wish,
-    struct copy_location found[LOCATIONS_MAX])
+inventory_copies(struct inventory *self, enum search_scope scope, const struct attempt *attempt,
+    struct copy_address found[COPIES_MAX])
 {
     sqlite3_stmt *statement;
     size_t count = 0;
@@ -258,10 +258,10 @@ plan_locations(struct plan *self, enum search_scope scope, const struct wish *wi
                 "CREATE INDEX times ON version (time, presence) WHERE presence > 0",
                 NULL, NULL, NULL));
     self->is_indexed |= scope != AT_PATH;
-    statement = begin(self, LOCATE_COPY + scope, view_of(wish->path),
-        scope == BY_TIME ? wish->version->mtime_ns : hash_key(wish->version->hash));
-    while (count < LOCATIONS_MAX && step(statement))
-        found[count++] = (struct copy_location){ (unsigned) sqlite3_column_int(statement, 0),
+    statement = begin(self, LOCATE_COPY + scope, view_of(attempt->path),
+        scope == BY_TIME ? attempt->version->mtime_ns : hash_key(attempt->version->hash));
+    while (count < COPIES_MAX && step(statement))
+        found[count++] = (struct copy_address){ (unsigned) sqlite3_column_int(statement, 0),
             view_dup(view_of(column_text(statement, 1))),
             sqlite3_column_int(statement, 2) == COPY_RECORDED };
     check(self, sqlite3_reset(statement));
@@ -269,48 +269,48 @@ plan_locations(struct plan *self, enum search_scope scope, const struct wish *wi
 }
 
 bool
-plan_wants_below(struct plan *self, const char *path, uint64_t least_seq)
+inventory_wants_below(struct inventory *self, const char *path, uint64_t least_seq)
 {
-    return ask(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
+    return execute(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
 }
 
 void
-plan_drop_below(struct plan *self, const char *path)
+inventory_drop_below(struct inventory *self, const char *path)
 {
-    ask(self, begin(self, DROP_BELOW, view_of(path), 0));
+    execute(self, begin(self, DROP_BELOW, view_of(path), 0));
 }
 
 void
-plan_add_later(struct plan *self, const char *path)
+inventory_add_later(struct inventory *self, const char *path)
 {
-    ask(self, begin(self, ADD_LATER, view_of(path), 0));
+    execute(self, begin(self, ADD_LATER, view_of(path), 0));
 }
 
 void
-plan_add_suspect(struct plan *self, const char *path, uint64_t seq)
+inventory_add_suspect(struct inventory *self, const char *path, uint64_t seq)
 {
-    ask(self, begin(self, ADD_SUSPECT, view_of(path), seq));
+    execute(self, begin(self, ADD_SUSPECT, view_of(path), seq));
 }
 
 bool
-plan_has_suspect(struct plan *self, const char *path, uint64_t seq)
+inventory_has_suspect(struct inventory *self, const char *path, uint64_t seq)
 {
-    return ask(self, begin(self, HAS_SUSPECT, view_of(path), seq));
+    return execute(self, begin(self, HAS_SUSPECT, view_of(path), seq));
 }
 
 struct amount
-plan_measure(struct plan *self, uint64_t *room_bytes)
+inventory_measure(struct inventory *self, uint64_t *needed_bytes)
 {
     sqlite3_stmt *statement = self->statements[SIZES];
     struct amount all = { 0, 0 };
 
-    for (*room_bytes = 0; step(statement) && self->run->outcome == DONE; all.files++) {
+    for (*needed_bytes = 0; step(statement) && self->run->outcome == DONE; all.files++) {
         const uint64_t size = (uint64_t) sqlite3_column_int64(statement, 1);
 
         all.bytes += size;
         if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
             !rules_redirect_targets(self->run->conf, column_text(statement, 0), size))
-            *room_bytes += size;
+            *needed_bytes += size;
     }
     check(self, sqlite3_reset(statement));
     return all;

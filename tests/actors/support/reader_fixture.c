@@ -1,4 +1,4 @@
-#include "tests/actors/support/reader_place.h"
+#include "tests/actors/support/reader_fixture.h"
 
 #include "base/memory.h"
 #include "conf/conf.h"
@@ -18,7 +18,7 @@ struct actor *the_reader;
 struct inbox *router_inbox, *journal_inbox;
 zsock_t *reader_mouth; /* sends to the reader */
 struct report reader_report;
-struct envelope *heard;
+struct envelope *received;
 static struct catalog *catalog;
 
 /* ---- a place with files --------------------------------------------------------------- */
@@ -117,7 +117,7 @@ begin_reader(void)
 void
 end_reader(void)
 {
-    envelope_close(&heard);
+    envelope_close(&received);
     actor_stop(&the_reader);
     conf_free(&reader_conf);
     catalog_close(&catalog);
@@ -130,27 +130,27 @@ end_reader(void)
 /* ---- requests -------------------------------------------------------------------------------- */
 
 void
-tell_reader(const struct message *message)
+send_to_reader(const struct message *message)
 {
     check(message_send(zsock_resolve(reader_mouth), view_of(""), message, NULL));
 }
 
 /* Meanwhile the test is a journal without backups. */
 const struct message *
-hear(struct inbox *inbox)
+receive_from(struct inbox *inbox)
 {
-    envelope_close(&heard);
-    for (int i = 0; i < PATIENCE_MS && !heard; i++) {
+    envelope_close(&received);
+    for (int i = 0; i < PATIENCE_MS && !received; i++) {
         struct envelope *asked = inbox == journal_inbox ? NULL : inbox_wait(journal_inbox, -1, 0);
 
         if (asked)
-            tell_reader(&(struct message){ .tag = LOCATED,
+            send_to_reader(&(struct message){ .tag = LOCATED,
                 .located.ticket = envelope_message(asked)->locate.ticket });
         envelope_close(&asked);
-        heard = inbox_wait(inbox, -1, 1);
+        received = inbox_wait(inbox, -1, 1);
     }
-    check(heard);
-    return envelope_message(heard);
+    check(received);
+    return envelope_message(received);
 }
 
 const struct message_read_response *
@@ -158,10 +158,10 @@ ask_reader(struct message_read_request what)
 {
     const struct message message = { .tag = READ_REQUEST, .read_request = what };
 
-    tell_reader(&message);
-    check(hear(router_inbox)->tag == READ_RESPONSE);
-    check(envelope_message(heard)->read_response.request == what.request);
-    return &envelope_message(heard)->read_response;
+    send_to_reader(&message);
+    check(receive_from(router_inbox)->tag == READ_RESPONSE);
+    check(envelope_message(received)->read_response.request == what.request);
+    return &envelope_message(received)->read_response;
 }
 
 struct message_read_request
@@ -214,7 +214,7 @@ gather(const char *name_format, struct view name)
 uint64_t
 gather_body(void)
 {
-    struct view rest = body_view(envelope_body(heard));
+    struct view rest = body_view(envelope_body(received));
     struct message message;
     uint64_t count = 0;
     char format[64];

@@ -1,0 +1,450 @@
+/*
+ * destination - makes the primary and the catalog equal to the chosen rows.
+ *
+ *     on the primary                      what happens
+ *     ---------------------------------   ---------------------------------------------------
+ *     the right file                      stays, and gets mode, time and attributes
+ *     another file, or a directory        is set aside, after the right content is proved
+ *     a file that a client has removed    is set aside
+ *     a file that no row knows            stays, and is named; with --whole, is set aside
+ *     nothing, and the file is redirected the content is proved, and stays on its backup
+ *
+ * The next start scans the primary, and hides the rows without a file (journal/recovery/rebuild.c).
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/journal/journal.h"
+#include "actors/policy/rules.h"
+#include "backends/place/aside.h"
+#include "backends/place/verification.h"
+#include "backends/place/walk.h"
+#include "base/mtime.h"
+
+#include <inttypes.h>
+
+static struct blocking
+primary_of(const struct restore_run *self, struct fiber *fiber)
+{
+    return source_place(&self->sources[SOURCE_PRIMARY], fiber);
+}
+
+static enum outcome
+change_primary(struct restore_run *self, struct fiber *fiber, struct change change,
+    struct report *report)
+{
+    change.seq = ++self->number;
+    return blocking_change(primary_of(self, fiber), &change, NULL, report);
+}
+
+/* False: nothing is there.  */
+static bool
+lookup_primary(struct restore_run *self, struct fiber *fiber, struct lookup *here)
+{
+    struct report report;
+    enum outcome outcome;
+
+    if (self->destination->place.is_empty)
+        return false;
+    outcome = blocking_lookup(primary_of(self, fiber), here, &report);
+    if (outcome == DONE || report.cause == CAUSE_DAMAGED)
+        return true;
+    if (!cause_is_absent(report.cause) && report.cause != CAUSE_INVALID_PATH)
+        run_check(self, outcome, &report);
+    return false;
+}
+
+enum outcome
+destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report *report)
+{
+    struct restore_destination *destination = self->destination;
+    struct restore_source *primary = &self->sources[SOURCE_PRIMARY];
+    struct backend_args args = destination->args;
+    struct space space;
+    enum outcome outcome;
+
+    args.pool = host_pool(self->host);
+    args.skips_syncs = false;
+    primary->place.kind = destination->kind;
+    primary->answers = true;
+    self->number = clock_wall_ns() >> 2;
+    destination->passed_seq = destination->is_whole ? self->base->whole_seq + 1 : INT64_MAX;
+    if (destination->place.marker.workspace[0] && !destination->place.is_empty &&
+        self->line->marker.workspace[0] &&
+        strcmp(destination->place.marker.workspace, self->line->marker.workspace) != 0)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the files at %.200s belong to another workspace. Correct the path, or move them away",
+            args.place);
+    outcome = destination->kind->open(&primary->place.backend, &args, report);
+    if (outcome == DONE && destination->place.is_empty &&
+        (destination->kind->traits & HAS_NO_NETWORK) &&
+        destination->kind->space(primary->place.backend, &space, report) == DONE &&
+        space.free_bytes < needed_bytes)
+        return report_set(report, REFUSED, CAUSE_NO_SPACE,
+            "the files need %" PRIu64 " MiB, and there is room for %" PRIu64 " MiB at %.200s",
+            (needed_bytes >> 20) + 1, space.free_bytes >> 20, args.place);
+    return outcome == DONE ? destination->begin(destination, report) : outcome;
+}
+
+/* ---- setting aside ------------------------------------------------------------------------- */
+
+static enum outcome
+set_aside(struct restore_run *self, struct fiber *fiber, const char *path,
+    const struct entry *entry, struct report *report)
+{
+    char *name = aside_name(path, ++self->number);
+    const enum outcome outcome = aside_link(primary_of(self, fiber), "primary", self->number,
+        &(struct verification){ .path = path, .entry = *entry }, name, report);
+
+    if (outcome == DONE) {
+        struct catalog_finding finding = { .kind = FINDING_ASIDE,
+            .size = entry->size,
+            .since_ns = clock_wall_ns() };
+
+        strcpy(finding.path, name);
+        catalog_finding_put(self->destination->catalog, 0, &finding);
+        summary_note(self, NOTE_SET_ASIDE, path, NULL);
+    }
+    free(name);
+    return outcome;
+}
+
+typedef enum outcome walk_callback(struct restore_run *, struct walk *, struct report *);
+
+static enum outcome
+walk_primary(struct restore_run *self, struct fiber *fiber, const char *path,
+    walk_callback *callback, struct report *report)
+{
+    const struct blocking primary = primary_of(self, fiber);
+    enum outcome outcome = DONE;
+    struct walk walk;
+
+    walk_init(&walk, primary.kind, primary.backend, path);
+    walk.fiber = fiber;
+    while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
+        outcome = callback(self, &walk, report);
+    if (walk.outcome != DONE)
+        *report = walk.report;
+    walk_fini(&walk);
+    return outcome == DONE ? walk.outcome : outcome;
+}
+
+static enum outcome
+set_file_aside(struct restore_run *self, struct walk *walk, struct report *report)
+{
+    return walk->entry.is_directory
+        ? DONE
+        : set_aside(self, walk->fiber, walk->path, &walk->entry, report);
+}
+
+enum outcome
+destination_make_way(struct restore_run *self, struct fiber *fiber, const char *path,
+    struct report *report)
+{
+    struct lookup here = { .path = path };
+    enum outcome outcome;
+
+    if (!lookup_primary(self, fiber, &here)) {
+        *report = self->report;
+        return self->outcome;
+    }
+    outcome = here.entry.is_directory ? walk_primary(self, fiber, path, set_file_aside, report)
+                                      : set_aside(self, fiber, path, &here.entry, report);
+    return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
+}
+
+/* A backend removes a file that is in the way of a directory, and a parent may have no row. */
+static bool
+clear_directory(struct attempt *attempt, struct view directory)
+{
+    char *path = view_dup(directory);
+    struct lookup here = { .path = path };
+    struct report report;
+
+    while (path[1] && !lookup_primary(attempt->run, attempt->fiber, &here))
+        path[path_parent(view_of(path)).length] = '\0';
+    if (path[1] && !here.entry.is_directory)
+        run_check(attempt->run, destination_make_way(attempt->run, attempt->fiber, path, &report),
+            &report);
+    free(path);
+    return attempt->run->outcome == DONE;
+}
+
+/* ---- redirected files ---------------------------------------------------------------------- */
+
+static bool
+is_released(const struct attempt *attempt, struct catalog_redirected *known)
+{
+    struct catalog *catalog = attempt->run->destination->catalog;
+    struct catalog_row row;
+
+    return catalog_row_get(catalog, attempt->path, &row) && row.seq == attempt->version->seq &&
+        catalog_redirected_get(catalog, attempt->path, known) && known->is_released;
+}
+
+/* True if a keeper in the surviving catalog has the content. */
+static bool
+verify_at_holder(struct attempt *attempt)
+{
+    struct restore_run *run = attempt->run;
+    struct catalog_redirected known;
+    struct catalog_backup backup;
+    char path[REDIRECTED_PATH_BYTES];
+
+    for (unsigned i = SOURCE_BACKUPS; i < run->source_count && is_released(attempt, &known); i++) {
+        redirected_path(path, known.content_id);
+        if (catalog_backup_by_place(run->destination->catalog, run->sources[i].marker.id,
+                &backup) &&
+            catalog_is_holder(known.holders, backup.id) &&
+            fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            return true;
+    }
+    return false;
+}
+
+/* True if a target of the rules has exactly this file, and will follow the restored primary. */
+static bool
+verify_at_target(struct attempt *attempt)
+{
+    struct restore_run *run = attempt->run;
+    const uint64_t targets =
+        rules_redirect_targets(run->conf, attempt->path, attempt->version->size);
+    struct copy_address found[COPIES_MAX];
+    const size_t count = targets ? inventory_copies(run->inventory, AT_PATH, attempt, found) : 0;
+    bool is_verified = false;
+
+    for (size_t i = 0; i < count; free(found[i++].path)) {
+        const struct restore_source *source = &run->sources[found[i].source];
+
+        if (!is_verified && found[i].is_recorded && strcmp(found[i].path, attempt->path) == 0 &&
+            source->limit == UINT64_MAX && (targets >> (source->backup - run->conf->backups) & 1))
+            is_verified = fetch_from(attempt,
+                &(struct copy_address){ found[i].source, found[i].path, false });
+    }
+    return is_verified;
+}
+
+/* The server finds the keepers of an open file, and lets the content go (redirect/offload.c). */
+static void
+note_redirect(struct attempt *attempt, bool stays_on_backup)
+{
+    struct restore_run *run = attempt->run;
+    const struct catalog_row *row = &attempt->row;
+    struct report report;
+
+    catalog_redirected_forget(run->destination->catalog, attempt->path);
+    if (rules_redirect_targets(run->conf, attempt->path, row->size))
+        run_check(run,
+            catalog_redirected_put(run->destination->catalog,
+                &(struct catalog_redirected){ .path = attempt->path,
+                    .content_id = CONTENT_ID_GENERATED | ++run->number << 2,
+                    .size = row->size,
+                    .mtime_ns = row->mtime_ns,
+                    .mode = row->mode,
+                    .is_released = stays_on_backup,
+                    .is_open = true },
+                &report),
+            &report);
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+static bool
+keep_right_file(struct attempt *attempt, const struct lookup *here)
+{
+    const struct catalog_row *row = &attempt->row;
+    struct copy_address own = { SOURCE_PRIMARY, view_dup(view_of(attempt->path)), false };
+    const bool is_right = !here->entry.is_directory &&
+        (row->size == SIZE_UNKNOWN || row->size == here->entry.size) && fetch_from(attempt, &own);
+    struct report report;
+
+    free(own.path);
+    if (is_right &&
+        (here->entry.mode != row->mode || here->entry.mtime_ns != row->mtime_ns ||
+            !view_equal(attributes_view(here->attributes), row->attributes)))
+        run_check(attempt->run,
+            change_primary(attempt->run, attempt->fiber,
+                (struct change){ .kind = CHMOD,
+                    .path = attempt->path,
+                    .mode = row->mode,
+                    .mtime_ns = copy_mtime_ns(row->mtime_ns),
+                    .attributes = row->attributes,
+                    .sets_attributes = true },
+                &report),
+            &report);
+    return is_right;
+}
+
+/* Without the catalog, only the primary may have the last writes of clients. */
+static bool
+may_be_newer(const struct attempt *attempt, const struct entry *here)
+{
+    const struct restore_destination *destination = attempt->run->destination;
+
+    return !destination->is_described && !destination->is_whole && destination->place.has_seq &&
+        mtime_is_before(attempt->version->mtime_ns, here->mtime_ns);
+}
+
+bool
+destination_put_file(struct attempt *attempt)
+{
+    struct attributes attributes = { .length = 0 };
+    struct lookup here = { .path = attempt->path, .attributes = &attributes };
+    const bool is_occupied = lookup_primary(attempt->run, attempt->fiber, &here);
+
+    attempt->writes = false;
+    if (!is_occupied && !clear_directory(attempt, path_parent(view_of(attempt->path))))
+        return false;
+    if (!is_occupied && verify_at_holder(attempt))
+        return true;
+    if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt)) {
+        note_redirect(attempt, !is_occupied);
+    } else if (is_occupied && may_be_newer(attempt, &here.entry)) {
+        destination_remove_row(attempt->run, attempt->path);
+        return true;
+    } else {
+        attempt->writes = true;
+        if (!fetch_anywhere(attempt))
+            return false;
+        note_redirect(attempt, false);
+    }
+    catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
+    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    return true;
+}
+
+/* The directory gets its mode and time at the end. */
+void
+destination_put_directory(struct attempt *attempt)
+{
+    struct restore_run *run = attempt->run;
+    struct report report;
+    enum outcome outcome;
+
+    attempt_fill_row(attempt);
+    if (!clear_directory(attempt, view_of(attempt->path)))
+        return;
+    outcome = change_primary(run, attempt->fiber,
+        (struct change){ .kind = MKDIR, .path = attempt->path, .mode = attempt->row.mode | 0700 },
+        &report);
+    destination_remove_row(run, attempt->path);
+    if (outcome != DONE && report.cause == CAUSE_INVALID_PATH) {
+        summary_note(run, NOTE_MISSING, attempt->path, report.text);
+    } else if (run_check(run, outcome, &report)) {
+        catalog_row_put(run->destination->catalog, &attempt->row);
+        inventory_add_later(run->inventory, attempt->path);
+    }
+}
+
+/*
+ * The row stays while some copy may exist, so no prune takes that copy. Any other row is doubted,
+ * and stays only for a repeated restore. With --whole, another version must not pass for the file.
+ */
+void
+destination_put_missing(struct attempt *attempt)
+{
+    struct restore_run *run = attempt->run;
+    struct catalog *catalog = run->destination->catalog;
+    const bool is_occupied =
+        lookup_primary(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
+    const bool stays =
+        is_occupied || attempt->may_have_copy || run->summary.counts[NOTE_BACKUP] > 0;
+    struct catalog_row row;
+
+    if ((is_occupied && run->destination->is_whole) || attempt->version->size > INT64_MAX) {
+        destination_remove_row(run, attempt->path);
+        return;
+    }
+    if (!catalog_row_get(catalog, attempt->path, &row) || row.seq != attempt->version->seq) {
+        destination_remove_row(run, attempt->path);
+        attempt_fill_row(attempt);
+        row = attempt->row;
+    }
+    row.is_doubted = !stays;
+    catalog_row_put(catalog, &row);
+}
+
+/* A tombstone with seq 0 removes no copy from a backup. */
+void
+destination_remove_row(struct restore_run *self, const char *path)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->destination->catalog, path, &row))
+        return;
+    catalog_finding_delete(self->destination->catalog, 0, path);
+    if (row.kind != MKDIR)
+        catalog_redirected_forget(self->destination->catalog, path);
+    catalog_row_put(self->destination->catalog,
+        &(struct catalog_row){ .path = path, .kind = REMOVE });
+}
+
+/* ---- the end ------------------------------------------------------------------------------- */
+
+static enum outcome
+handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
+{
+    const struct restore_destination *destination = self->destination;
+    struct catalog_row row;
+    enum outcome outcome;
+
+    if (catalog_row_get(destination->catalog, walk->path, &row) ||
+        inventory_wants_below(self->inventory, walk->path, 0))
+        return DONE;
+    if (catalog_is_broken(destination->catalog, report) || self->outcome != DONE)
+        return RETRY;
+    if (!destination->is_whole &&
+        !(destination->is_described && inventory_lists(self->inventory, walk->path))) {
+        if (!walk->entry.is_directory)
+            summary_note(self, NOTE_UNKNOWN, walk->path, NULL);
+        return DONE;
+    }
+    walk_prune(walk);
+    outcome = destination_make_way(self, walk->fiber, walk->path, report);
+    return outcome == DONE ? change_primary(self, walk->fiber,
+                                 (struct change){ .kind = REMOVE_TREE, .path = walk->path }, report)
+                           : outcome;
+}
+
+/* If no file lacks, each extra file of a backup that was read is left out on purpose. */
+static void
+note_backups(struct restore_run *self)
+{
+    const uint64_t *counts = self->summary.counts;
+    const bool is_clear =
+        self->destination->is_complete && counts[NOTE_UNLISTED] + counts[NOTE_DISPLACED] == 0;
+
+    journal_note_restore(self->destination->catalog);
+    for (unsigned i = SOURCE_BACKUPS; is_clear && i < self->source_count; i++)
+        if (self->sources[i].answers && self->sources[i].limit == UINT64_MAX &&
+            !self->sources[i].has_gap)
+            journal_note_judged(self->destination->catalog, self->sources[i].marker.id);
+}
+
+enum outcome
+destination_finish(struct restore_run *self, struct fiber *fiber, struct report *report)
+{
+    struct restore_destination *destination = self->destination;
+    enum outcome outcome = destination->place.is_empty
+        ? DONE
+        : walk_primary(self, fiber, "/", handle_leftover, report);
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct catalog_row row;
+
+    while (outcome == DONE && inventory_next_path(self->inventory, PATHS_LATER, path))
+        if (catalog_row_get(destination->catalog, path, &row) &&
+            (row.mtime_ns != 0 || (row.mode & 0700) != 0700))
+            outcome = change_primary(self, fiber,
+                (struct change){ .kind = CHMOD,
+                    .path = path,
+                    .mode = row.mode,
+                    .mtime_ns = row.mtime_ns },
+                report);
+    if (outcome == DONE)
+        outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
+            report);
+    destination->is_complete =
+        self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] == 0;
+    history_conclude(self);
+    note_backups(self);
+    return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
+}
