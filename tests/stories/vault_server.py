@@ -119,17 +119,17 @@ class VaultServer:
             plain, = only(sent, "plaintext")
             self.keys.setdefault(name, os.urandom(32))
             nonce = os.urandom(12)
-            sealed = nonce + AESGCM(self.keys[name]).encrypt(nonce, base64.b64decode(plain, validate=True), None)
-            return {"ciphertext": "vault:v1:" + base64.b64encode(sealed).decode(), "key_version": 1}
+            encrypted = nonce + AESGCM(self.keys[name]).encrypt(nonce, base64.b64decode(plain, validate=True), None)
+            return {"ciphertext": "vault:v1:" + base64.b64encode(encrypted).decode(), "key_version": 1}
         if verb == "decrypt":
             text, = only(sent, "ciphertext")
             if name not in self.keys:
                 raise Refused(400, "encryption key not found")
             if not text.startswith("vault:v1:"):
                 raise Refused(400, "invalid ciphertext: no prefix")
-            sealed = base64.b64decode(text[len("vault:v1:"):], validate=True)
+            encrypted = base64.b64decode(text[len("vault:v1:"):], validate=True)
             try:
-                plain = AESGCM(self.keys[name]).decrypt(sealed[:12], sealed[12:], None)
+                plain = AESGCM(self.keys[name]).decrypt(encrypted[:12], encrypted[12:], None)
             except InvalidTag:
                 raise Refused(400, "cipher: message authentication failed")
             return {"plaintext": base64.b64encode(plain).decode()}
