@@ -11,7 +11,7 @@ set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
 # Each x_test.c below tests/<layer>/ is one program and one ctest entry, linked with its layer.
-foreach(layer base conf transport backends actors client gateway)
+foreach(layer base conf transport backends actors client gateway cli)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS tests/${layer}/*_test.c)
   file(GLOB helpers CONFIGURE_DEPENDS tests/${layer}/support/*.c)
   set(beneath knarr_${layer})

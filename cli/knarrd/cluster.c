@@ -3,6 +3,7 @@
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
+#include "cli/knarrd/safeguards.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -163,17 +164,27 @@ check_promotion(const struct run *self, struct report *report)
 {
     const struct cluster *cluster = &self->cluster;
     const char *name = self->conf->nodes[self->node].name;
-    const struct facts *facts = &cluster->nodes[self->node];
+    const struct facts *chosen = &cluster->nodes[self->node];
+    struct promotion_facts promotion = {
+        .is_running = chosen->is_running,
+        .has_files = chosen->has_files,
+        .was_member = chosen->was_member,
+        .has_every_change = loses_nothing(cluster, self->node),
+        .has_record = cluster->record.id != 0,
+        .accepts_loss = self->accepts_loss,
+    };
+    enum promotion_action action;
 
-    if (!facts->is_running)
-        return REFUSE("'%s' does not run; start the node first", name);
     for (unsigned node = 0; node < cluster->count; node++)
-        if (!facts->has_files &&
-            (cluster->nodes[node].has_files || (cluster->record.id && !facts->was_member)))
-            return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run knarr "
-                          "restore there",
-                name);
-    if (self->accepts_loss || loses_nothing(cluster, self->node))
+        promotion.any_node_has_files |= cluster->nodes[node].has_files;
+    action = safeguard_promotion(promotion);
+    if (action == PROMOTION_NOT_RUNNING)
+        return REFUSE("'%s' does not run; start the node first", name);
+    if (action == PROMOTION_EMPTY)
+        return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run knarr "
+                      "restore there",
+            name);
+    if (action == PROMOTION_ALLOWED)
         return DONE;
     return REFUSE("'%s' may lack acknowledged changes: all changes since the node was last "
                   "complete. The other nodes and the backups would set "

@@ -32,6 +32,15 @@ struct extras {
     struct json json;
 };
 
+/* Return true for a file that the server removes at a prune: set aside, or held. */
+static bool
+is_prunable(const struct knarr_finding *file)
+{
+    const bool is_set_aside = !file->is_fault;
+
+    return is_set_aside || strcmp(file->kind, "held") == 0;
+}
+
 static bool
 print_extra(void *context, const struct knarr_finding *file)
 {
@@ -39,9 +48,14 @@ print_extra(void *context, const struct knarr_finding *file)
     struct extras *self = context;
     char bytes[TEXT_FIELD_BYTES];
 
-    if (file->is_fault && !is_lost && strcmp(file->kind, "held") != 0)
+    if (!is_prunable(file) && !is_lost)
         return true;
-    ++*(is_lost ? &self->lost : file->is_fault ? &self->held : &self->set_aside);
+    if (is_lost)
+        self->lost++;
+    else if (file->is_fault)
+        self->held++;
+    else
+        self->set_aside++;
     if (!options.json) {
         text_line(stdout, "%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
         return true;
@@ -98,7 +112,7 @@ list_extras(struct call *call, const char *name)
 static bool
 count_prunable(void *count, const struct knarr_finding *file)
 {
-    *(uint64_t *) count += !file->is_fault || strcmp(file->kind, "held") == 0;
+    *(uint64_t *) count += is_prunable(file);
     return true;
 }
 

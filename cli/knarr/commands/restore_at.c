@@ -17,6 +17,7 @@
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/overwrite.h"
 #include "conf/gateway/key_list.h"
 
 #include <stdlib.h>
@@ -50,9 +51,9 @@ is_done(struct restoring *all, struct knarr_result *result)
 
 enum copy { EARLIER_COPY, PRESENT_COPY };
 
-/* Return true if the primary's file equals this copy on the backup. */
-static bool
-has_same_content(struct restoring *all, const char *uri, enum copy copy)
+/* Compare the primary's file with this copy on the backup. */
+static enum content_match
+compare_content(struct restoring *all, const char *uri, enum copy copy)
 {
     struct content_hash *here = content_hash_new(), *there = content_hash_new();
     const struct knarr_read_options backup = { .backup = past_backup() },
@@ -74,7 +75,7 @@ has_same_content(struct restoring *all, const char *uri, enum copy copy)
     content_hash_free(&here);
     content_hash_free(&there);
     knarr_result_clear(&result);
-    return is_same;
+    return is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
 }
 
 /*
@@ -113,20 +114,35 @@ leave(struct restoring *all, const char *uri, const char *why)
     text_line(stdout, "%s %s", uri, why);
 }
 
+/* Restore a file at a path where the primary has an entry, or print why the entry stays. */
 static void
-replace(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
+restore_over(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
 {
-    if (here->is_directory)
-        leave(all, then->uri, "is a directory now, and stays");
-    else if (here->size == then->size && has_same_content(all, then->uri, EARLIER_COPY))
-        all->unchanged++;
-    else if (!all->overwrites)
-        leave(all, then->uri, "has changed, and stays");
-    else if (!has_same_content(all, then->uri, PRESENT_COPY))
-        leave(all, then->uri,
-            "stays: the backup does not have the present version, which would be lost");
-    else
-        put_back(all, then, here);
+    struct rollback_facts facts = {
+        .may_overwrite = all->overwrites,
+        .is_directory = here->is_directory,
+        .has_same_size = here->size == then->size,
+    };
+
+    for (;;)
+        switch (overwrite_for_rollback(facts)) {
+        case ROLLBACK_COMPARE_EARLIER:
+            facts.earlier = compare_content(all, then->uri, EARLIER_COPY);
+            break;
+        case ROLLBACK_COMPARE_BACKUP:
+            facts.backup = compare_content(all, then->uri, PRESENT_COPY);
+            break;
+        case ROLLBACK_UNCHANGED: all->unchanged++; return;
+        case ROLLBACK_KEEP_DIRECTORY:
+            leave(all, then->uri, "is a directory now, and stays");
+            return;
+        case ROLLBACK_KEEP_CHANGED: leave(all, then->uri, "has changed, and stays"); return;
+        case ROLLBACK_KEEP_ONLY_COPY:
+            leave(all, then->uri,
+                "stays: the backup does not have the present version, which would be lost");
+            return;
+        case ROLLBACK_REPLACE: put_back(all, then, here); return;
+        }
 }
 
 static bool
@@ -142,7 +158,7 @@ restore_file(void *context, const struct knarr_entry *then)
     if (strcmp(result.cause, "not_found") == 0)
         put_back(all, then, NULL);
     else if (is_done(all, &result))
-        replace(all, then, &here);
+        restore_over(all, then, &here);
     else
         call_failed("%s is not restored", then->uri);
     progress_add_file(&all->progress);

@@ -9,6 +9,7 @@
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
+#include "cli/knarr/overwrite.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -379,21 +380,41 @@ is_same_content(struct copy_plan *self, const struct item *item, const struct it
     return is_same;
 }
 
-/* `there` is the target's entry, or NULL.  For the server, mode 0 means the default. */
+static enum entry_type
+type_of(const struct item *item)
+{
+    if (!item)
+        return TYPE_NONE;
+    if (item->is_directory)
+        return TYPE_DIRECTORY;
+    if (item->is_link)
+        return TYPE_LINK;
+    return item->is_special ? TYPE_SPECIAL : TYPE_FILE;
+}
+
+/* Compare the item with the target's entry, which may be NULL, and note the work in the item. */
 static void
 compare(struct copy_plan *self, struct item *item, const struct item *there)
 {
-    item->has_other_time = !there || !is_same_time(item->mtime_ns, there->mtime_ns);
-    item->is_blocked = there && item->is_directory != there->is_directory;
-    item->is_missing = !there || item->is_blocked ||
-        (!item->is_directory &&
-            (there->is_special || item->is_link != there->is_link || item->size != there->size ||
-                item->has_other_time || !is_same_content(self, item, there)));
+    const struct copy_facts facts = {
+        .source = type_of(item),
+        .target = type_of(there),
+        .has_same_size = there && item->size == there->size,
+        .has_same_time = there && is_same_time(item->mtime_ns, there->mtime_ns),
+    };
+    /* For the server, mode 0 means the default. */
+    const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
+    enum copy_action action = overwrite_for_copy(facts);
+
+    if (action == COPY_REPLACE_IF_DIFFERENT)
+        action = is_same_content(self, item, there) ? COPY_KEEP : COPY_REPLACE;
+    item->is_missing = action != COPY_KEEP;
+    item->is_blocked = action == COPY_BLOCKED;
+    item->has_other_time = !facts.has_same_time;
     item->is_new &= !there;
     item->has_grown = there && !item->is_blocked && !there->is_link && there->size < item->size;
-    item->has_other_mode = !item->is_missing && !item->is_link && item->mode != there->mode &&
-        (item->mode != 0 || !self->is_upload);
-    item->replaces_link = there && there->is_link;
+    item->has_other_mode = action == COPY_KEEP && can_set_mode && item->mode != there->mode;
+    item->replaces_link = facts.target == TYPE_LINK;
 }
 
 static void

@@ -10,6 +10,7 @@
 #include "base/mtime.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
+#include "cli/knarr/overwrite.h"
 #include "cli/knarr/watch/watcher.h"
 
 #include <errno.h>
@@ -125,22 +126,26 @@ next_event(const struct inotify_event *event)
     return (const void *) (event->name + event->len);
 }
 
-/*
- * An editor renames a file and writes the name again, so that name must stay on the server. And an
- * unfinished copy of a draft must not replace the last good version.
- */
+/* Return true if the server may repeat the local rename of a file. */
 static bool
 may_move_file(struct copy_plan *plan, char *from, char *to)
 {
     struct item here = { .path = to }, source = { .path = from }, target = { .path = to };
-    const bool may = !copy_look_here(plan, &source) && copy_look_here(plan, &here) &&
-        copy_look_there(plan, &source) && !source.is_directory &&
-        ((source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns)) ||
-            !copy_look_there(plan, &target));
+    struct rename_facts facts;
+    enum rename_action action;
+    bool may_move;
 
+    facts.has_moved_locally = !copy_look_here(plan, &source) && copy_look_here(plan, &here);
+    facts.is_stored =
+        facts.has_moved_locally && copy_look_there(plan, &source) && !source.is_directory;
+    facts.is_stored_complete =
+        source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns);
+    action = overwrite_for_rename(facts);
+    may_move = action == RENAME_AND_REPLACE ||
+        (action == RENAME_IF_TARGET_IS_FREE && !copy_look_there(plan, &target));
     free(source.hash);
     free(target.hash);
-    return may;
+    return may_move;
 }
 
 /*

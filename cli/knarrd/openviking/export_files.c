@@ -15,6 +15,7 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarrd/safeguards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -90,8 +91,7 @@ write_again(const struct search *self, const char *name)
     bool is_written;
 
     home.encrypted.allows_other = true;
-    is_written = self->conf->keys &&
-        metafile_read(&file, SYSTEM_FILE_BYTES_MAX, &text, &length, &untold) == DONE &&
+    is_written = metafile_read(&file, SYSTEM_FILE_BYTES_MAX, &text, &length, &untold) == DONE &&
         metafile_put(&file, (struct view){ text, length }, &untold) == DONE;
     free(text);
     return is_written;
@@ -106,6 +106,7 @@ flaw_of_file(struct search *self, const char *path, const char *name)
         .into = header,
         .length = sizeof header,
         .shows_damage = true };
+    enum export_action action;
     enum flaw flaw;
 
     if (!self->conf->keys && !is_system)
@@ -114,7 +115,10 @@ flaw_of_file(struct search *self, const char *path, const char *name)
     if (self->outcome != DONE || reading.got == 0)
         return NO_FLAW;
     flaw = flaw_of_header(self->conf, path, (struct view){ header, reading.got });
-    return flaw != NO_FLAW && is_system && write_again(self, name) ? NO_FLAW : flaw;
+    action = safeguard_export((struct export_facts){ .is_readable = flaw == NO_FLAW,
+        .is_system = is_system,
+        .has_keys = self->conf->keys });
+    return action == EXPORT_REWRITE && write_again(self, name) ? NO_FLAW : flaw;
 }
 
 static void

@@ -13,6 +13,7 @@
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "cli/knarrd/openviking/state.h"
+#include "cli/knarrd/safeguards.h"
 
 #include <ftw.h>
 #include <inttypes.h>
@@ -35,18 +36,6 @@ struct stream {
     struct reading reading;
     struct report trouble;
 };
-
-/* Locks, the guard and the records of multi-write describe a place, and do not move. */
-static bool
-stays(const char *path)
-{
-    const struct view name = path_name(view_of(path));
-
-    return name_is_internal(name, false) || openviking_is_leftover(path) ||
-        view_begins(view_of(path), "/_system/.multiwrite") ||
-        strcmp(path, "/_system/_system/partitions") == 0 ||
-        strcmp(path, "/backend_meta.json") == 0 || strcmp(path, "/lost+found") == 0;
-}
 
 static char *
 uri_of(const char *path, const char *suffix)
@@ -208,7 +197,7 @@ send_entry(void *context, const char *name, const struct entry *entry)
 
     if (strcmp(name, MAP_NAME) == 0)
         self->is_well = send_map(self);
-    else if (!stays(path))
+    else if (!safeguard_move_skips(path))
         self->is_well = entry->is_directory ? send_directory(self, path)
                                             : send_file(self, primary_of(self), path);
     free(path);
@@ -277,7 +266,7 @@ fetch_entry(void *context, const struct knarr_entry *entry)
         !object_add_part(&path, view_of(entry->name)) || path_flaw(bytes_view(&path)))
         self->is_well =
             MOVE_FAIL(self->move, "%s cannot be a file; rename or remove the object", entry->uri);
-    else if (!stays(bytes_text(&path)))
+    else if (!safeguard_move_skips(bytes_text(&path)))
         self->is_well =
             entry->is_directory ? fetch_directory(self, path.at) : fetch_file(self, path.at, entry);
     bytes_free(&path);

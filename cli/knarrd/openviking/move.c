@@ -120,7 +120,7 @@ wait_for_backups(struct move *self)
         self->knarr_file);
 }
 
-/* A bucket with a state may have been in use, and so stays. Any other bucket is half a copy. */
+/* Remove or set aside the bucket of an earlier move. */
 static bool
 clear_bucket(struct move *self)
 {
@@ -128,7 +128,7 @@ clear_bucket(struct move *self)
         move_text(self, "s3://" MOVE_BUCKET "-%llu", (unsigned long long) clock_wall_ns());
     struct knarr_result result;
 
-    if (state_is_absent(self->knarr))
+    if (safeguard_old_bucket(state_presence(self->knarr)) == OLD_BUCKET_REMOVE)
         knarr_remove(self->knarr, "s3://" MOVE_BUCKET, true, &without_acks, &result);
     else if (knarr_move(self->knarr, "s3://" MOVE_BUCKET, aside, &without_acks, &result) ==
         KNARR_DONE)

@@ -92,13 +92,15 @@ read_list(struct knarr *knarr, struct report *report)
     return list;
 }
 
-bool
-state_is_absent(struct knarr *knarr)
+enum snapshot_presence
+state_presence(struct knarr *knarr)
 {
     struct knarr_result result;
 
-    return knarr_stat(knarr, LIST, ignore, NULL, &result) != KNARR_DONE &&
-        strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0;
+    if (knarr_stat(knarr, LIST, ignore, NULL, &result) == KNARR_DONE)
+        return SNAPSHOT_PRESENT;
+    return strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0 ? SNAPSHOT_ABSENT
+                                                                  : SNAPSHOT_UNKNOWN;
 }
 
 bool
@@ -401,14 +403,18 @@ state_save(struct knarr *knarr, const char *workspace, struct report *report)
         json_object() };
     const bool has_begun =
         (chdir(workspace) == 0 || fail(report, "open", workspace)) && save_files(&self, true);
-    bool is_saved = false;
+    struct snapshot_facts facts = { .had_index = json_object_get(old, "vectordb") };
+    enum snapshot_action action;
+    bool is_saved;
 
-    for (int i = 0; has_begun && !is_saved && i < ATTEMPTS; i++)
-        is_saved = save_files(&self, false);
-    if (is_saved && json_object_get(old, "vectordb") && !json_object_get(self.list, "vectordb"))
-        is_saved = report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s/vectordb is missing",
-                       workspace) == DONE;
-    is_saved = is_saved && (json_equal(old, self.list) || commit(&self));
+    for (int i = 0; has_begun && !facts.is_complete && i < ATTEMPTS; i++)
+        facts.is_complete = save_files(&self, false);
+    facts.has_index = json_object_get(self.list, "vectordb");
+    facts.is_unchanged = json_equal(old, self.list);
+    action = safeguard_snapshot(facts);
+    if (action == SNAPSHOT_LACKS_INDEX)
+        report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s/vectordb is missing", workspace);
+    is_saved = action == SNAPSHOT_UNCHANGED || (action == SNAPSHOT_REPLACE && commit(&self));
     json_decref(old);
     json_decref(self.known);
     json_decref(self.list);
@@ -469,7 +475,7 @@ keep_saving(const struct conf *conf)
         if (result_is_done(&result, &report) &&
             (state_is_marked(conf->openviking_workspace)
                     ? state_save(knarr, conf->openviking_workspace, &report)
-                    : state_is_absent(knarr)))
+                    : state_presence(knarr) == SNAPSHOT_ABSENT))
             *report.text = '\0';
         else if (strcmp(report.text, heartbeat.last.text) != 0)
             LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(report.text));

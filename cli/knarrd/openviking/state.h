@@ -17,13 +17,14 @@
  * A function that returns false has written the report. The workspace becomes the working directory.
  */
 
+#include "cli/knarrd/safeguards.h"
 #include "client/knarr.h"
 #include "conf/conf.h"
 
 extern const struct knarr_write_options without_acks;
 bool result_is_done(struct knarr_result *, struct report *); /* also frees the result's copies */
 
-bool state_is_absent(struct knarr *);
+enum snapshot_presence state_presence(struct knarr *);
 bool state_is_marked(const char *workspace);
 bool state_mark(const char *workspace, bool is_marked, struct report *);
 
