@@ -274,11 +274,16 @@ compare_backup(struct conf_changes *changes, const struct conf_backend *was,
 bool
 conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
 {
-    return strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0 &&
-        was->max_bytes == is->max_bytes && was->refill == is->refill &&
-        was->keep_days == is->keep_days && was->receives == is->receives &&
-        was->is_encrypted == is->is_encrypted &&
-        (!was->bucket || bucket_equal(was->bucket, is->bucket));
+    const bool has_same_address =
+        strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0;
+    const bool has_same_retention = was->max_bytes == is->max_bytes && was->refill == is->refill &&
+        was->keep_days == is->keep_days;
+    const bool has_same_writes =
+        was->receives == is->receives && was->is_encrypted == is->is_encrypted;
+
+    if (!has_same_address || !has_same_retention || !has_same_writes)
+        return false;
+    return !was->bucket || bucket_equal(was->bucket, is->bucket);
 }
 
 const struct conf_backend *

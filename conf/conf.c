@@ -392,14 +392,16 @@ conf_replace(const char *file, const char *text, struct report *report)
     enum outcome outcome = DONE;
     char path[PATH_MAX], *next;
     int fd;
+    bool is_written;
 
     if (!realpath(file, path))
         return report_errno(report, errno, "cannot find %.200s", file);
     next = memory_print("%s.knarr-new", path);
     disk->unlinkat(AT_FDCWD, next, 0);
     fd = disk->openat(AT_FDCWD, next, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0 || !copy_rights(path, fd) || disk_write_all(fd, text, strlen(text), 0) != 0 ||
-        disk->sync(fd) != 0 || disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0 ||
+    is_written = fd >= 0 && copy_rights(path, fd) &&
+        disk_write_all(fd, text, strlen(text), 0) == 0 && disk->sync(fd) == 0;
+    if (!is_written || disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0 ||
         !invitation_sync_parent(path))
         outcome = report_errno(report, errno, "cannot replace %.200s%s", path,
             errno == EPERM && geteuid() != 0 ? " without sudo" : "");

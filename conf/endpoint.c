@@ -48,8 +48,9 @@ is_port(const char *text)
 {
     size_t length = strspn(text, "0123456789");
     unsigned long port = strtoul(text, NULL, 10);
+    const bool is_number = length > 0 && length <= 5 && text[length] == '\0';
 
-    return length > 0 && length <= 5 && text[length] == '\0' && port >= 1 && port <= 65535;
+    return is_number && port >= 1 && port <= 65535;
 }
 
 static bool

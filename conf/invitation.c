@@ -19,8 +19,10 @@
 bool
 invitation_allows_name(const char *backup)
 {
+    const bool is_reserved = strstr(backup, "..") || strcmp(backup, "server") == 0; /* roster.h */
+
     return *backup && !strchr(".-", *backup) && backup[strspn(backup, PLAIN)] == '\0' &&
-        !strstr(backup, "..") && strcmp(backup, "server") != 0;
+        !is_reserved;
 }
 
 char *

@@ -417,9 +417,10 @@ places_has_other_owner(const char *workspace)
 {
     char *lock = memory_print("%s/.knarr/lock", workspace);
     struct stat found;
-    const bool is_guest = stat(workspace, &found) == 0 && found.st_uid != getuid() &&
-        (is_closed(lock) || (found.st_uid != 0 && is_closed(workspace)));
+    const bool is_foreign = stat(workspace, &found) == 0 && found.st_uid != getuid();
+    const bool is_locked_out =
+        is_foreign && (is_closed(lock) || (found.st_uid != 0 && is_closed(workspace)));
 
     free(lock);
-    return is_guest;
+    return is_locked_out;
 }

@@ -61,8 +61,10 @@ find(const struct roster *self, char *file)
 static bool
 is_unchanged(const struct roster_key *key, const struct stat *found)
 {
-    return key && key->inode == found->st_ino && key->changed.tv_sec == found->st_ctim.tv_sec &&
-        key->changed.tv_nsec == found->st_ctim.tv_nsec && key->changed.tv_sec + 1 < key->read_s;
+    const bool has_same_time = key && key->changed.tv_sec == found->st_ctim.tv_sec &&
+        key->changed.tv_nsec == found->st_ctim.tv_nsec;
+
+    return has_same_time && key->inode == found->st_ino && key->changed.tv_sec + 1 < key->read_s;
 }
 
 /* Read the key from its file.  False for a file without a key, and for an expired invitation. */

@@ -96,11 +96,12 @@ conf_s3_key_allows(const struct conf_s3_key *key, const char *bucket)
 bool
 conf_s3_key_covers(const struct conf_s3_key *key, const struct conf_s3_key *other)
 {
+    const bool covers_writes = !key->is_read_only && (other->is_add_only || !key->is_add_only);
+
     for (char *const *at = other->buckets; *at; at++)
         if (!conf_s3_key_allows(key, *at))
             return false;
-    return strcmp(key->account, other->account) == 0 &&
-        (other->is_read_only || (!key->is_read_only && (other->is_add_only || !key->is_add_only)));
+    return strcmp(key->account, other->account) == 0 && (other->is_read_only || covers_writes);
 }
 
 const char *

@@ -221,8 +221,12 @@ static bool
 goes_to_next_leader(const struct source *self, const struct knarr_write_options *wish,
     const struct knarr_result *result)
 {
-    return strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',') &&
-        self->sum && self->offset > self->start && wish->how == KNARR_REPLACE && wish->version == 0;
+    const bool has_lost_leader =
+        strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',');
+    const bool can_rewind = self->sum && self->offset > self->start;
+    const bool is_idempotent = wish->how == KNARR_REPLACE && wish->version == 0;
+
+    return has_lost_leader && can_rewind && is_idempotent;
 }
 
 enum knarr_outcome

@@ -273,8 +273,8 @@ drafts_sync(const struct draft *drafts, size_t count)
 static bool
 draft_publish(struct draft *self, const char *target, bool is_allowed)
 {
-    const bool is_published = self->fd >= 0 && close(self->fd) == 0 && self->is_whole &&
-        is_allowed && rename(self->path, target) == 0;
+    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_whole;
+    const bool is_published = is_written && is_allowed && rename(self->path, target) == 0;
 
     if (self->fd >= 0 && !is_published)
         unlink(self->path);
@@ -295,9 +295,11 @@ target_store_batch(const struct knarr_file *files, char *const targets[], const 
     for (size_t i = 0; i < count; i++)
         drafts[i] = draft_write(&files[i], targets[i]);
     is_synced = drafts_sync(drafts, count);
-    for (size_t i = 0; i < count; i++)
-        is_stored[i] = draft_publish(&drafts[i], targets[i],
-            is_synced && !(is_new[i] && local_exists(targets[i])));
+    for (size_t i = 0; i < count; i++) {
+        const bool is_alias = is_new[i] && local_exists(targets[i]); /* see local_is_alias() */
+
+        is_stored[i] = draft_publish(&drafts[i], targets[i], is_synced && !is_alias);
+    }
     sigprocmask(SIG_SETMASK, &before, NULL);
 }
 

@@ -14,10 +14,14 @@ names(const char *description, const char *item)
 {
     const char *list = strchr(description, '(');
 
-    for (const char *at = list && *item ? strstr(list, item) : NULL; at; at = strstr(at + 1, item))
-        if (at > list && (at[-1] == '(' || at[-2] == ',') && at[strlen(item)] &&
-            strchr(",)", at[strlen(item)]))
+    for (const char *at = list && *item ? strstr(list, item) : NULL; at;
+         at = strstr(at + 1, item)) {
+        const bool begins_item = at > list && (at[-1] == '(' || at[-2] == ',');
+        const char next = at[strlen(item)];
+
+        if (begins_item && (next == ',' || next == ')'))
             return true;
+    }
     return false;
 }
 

@@ -69,15 +69,22 @@ put_backend(int fd, const struct conf_backend *backend)
         put(fd, backend->place ? backend->place : "");
 }
 
+/* Write the facts from the omitted sections, up to the primary. */
+static bool
+put_facts(int fd, const struct conf *conf)
+{
+    return put(fd, conf->cluster.name ? conf->cluster.name : "") && put_flag(fd, conf->encrypts) &&
+        put_flag(fd, conf->has_redirects) && put_flag(fd, conf->has_excludes) &&
+        put_backend(fd, &conf->primary);
+}
+
 int
 excerpt_write(const struct conf *conf, bool is_s3, const struct client_key *key)
 {
     const int fd = memfd_create("excerpt", MFD_CLOEXEC);
     char *json = small_conf(conf, is_s3);
     bool is_written = fd >= 0 && put(fd, json) && write(fd, key, sizeof *key) == sizeof *key &&
-        put(fd, conf->cluster.name ? conf->cluster.name : "") && put_flag(fd, conf->encrypts) &&
-        put_flag(fd, conf->has_redirects) && put_flag(fd, conf->has_excludes) &&
-        put_backend(fd, &conf->primary);
+        put_facts(fd, conf);
 
     for (size_t b = 0; b < conf->backup_count && !is_s3; b++)
         is_written = is_written && put_backend(fd, &conf->backups[b]);

@@ -41,13 +41,13 @@ parse_node(const char *text, struct conf_node *node)
     char *end = NULL;
     const unsigned long port =
         host[length] == ':' ? strtoul(host + length + 1, &end, 10) : NODE_PORT;
+    const bool is_port = port > 0 && port < 65535;
 
     node->name = memory_copy(text, host > text ? (size_t) (host - text) - 1 : length);
     node->host = memory_copy(host, length);
     node->port = (unsigned) port;
     node->endpoint = memory_print("tcp://%s:%u", node->host, node->port);
-    return is_name(node->name) && length > 0 && !*(end ? end : host + length) && port > 0 &&
-        port < 65535;
+    return is_name(node->name) && length > 0 && !*(end ? end : host + length) && is_port;
 }
 
 static void

@@ -69,6 +69,12 @@ static const struct key server_keys[] = {
 static const struct object server = { "server", server_keys,
     sizeof server_keys / sizeof *server_keys, .is_open = true };
 
+static bool
+admits_without_key(const struct conf_http *http)
+{
+    return http->auth == AUTH_DEV || (http->auth == AUTH_TRUSTED && !http->root_key);
+}
+
 /* Read and check the section.  For `json` NULL, all settings keep their defaults. */
 void
 read_server(struct reader *self, json_t *json, const struct spot *spot)
@@ -86,8 +92,7 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
     if (http->auth == AUTH_KEY && !http->root_key)
         complain(self, &(struct spot){ spot, "auth_mode", 0 },
             "'api_key' needs a key: set server.root_api_key");
-    if (http->host && !host_is_loopback(http->host) &&
-        (http->auth == AUTH_DEV || (http->auth == AUTH_TRUSTED && !http->root_key)))
+    if (http->host && !host_is_loopback(http->host) && admits_without_key(http))
         complain(self, &(struct spot){ spot, "host", 0 },
             "%s can be reached by others: set server.root_api_key, or keep to 127.0.0.1",
             show_text(http->host, &shown));

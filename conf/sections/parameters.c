@@ -144,9 +144,11 @@ check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
     {
         const struct kind *other = kind_named(name);
         struct spot spot = { item_spot, name, 0 };
+        const bool has_parameters =
+            (other || strcmp(name, "backend_params") == 0) && !json_is_null(value);
+        const bool is_used = used && strcmp(name, used) == 0;
 
-        if ((!other && strcmp(name, "backend_params") != 0) || json_is_null(value) ||
-            (used && strcmp(name, used) == 0))
+        if (!has_parameters || is_used)
             continue;
         if (other && other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
             complain(self, &spot, "belongs to backend '%s', but the backend is '%s': make them one",
@@ -183,6 +185,18 @@ parameters_fini(struct parameters *self)
     free(self->place);
 }
 
+/*
+ * Return true if OpenViking may ignore the directory in the key `used`.  No version reads
+ * `local_dir` of the backend "local".  Only 0.5.1 and later read `params`.
+ */
+static bool
+openviking_may_ignore(const struct kind *kind, const char *used, const struct parameters *given)
+{
+    const bool has_only_local_dir = given->local_dir && !given->workspace;
+
+    return strcmp(used, "params") == 0 || (strcmp(kind->name, "local") == 0 && has_only_local_dir);
+}
+
 void
 parameters_settle(struct reader *self, json_t *json, const struct spot *item_spot,
     const struct kind *kind, struct conf_backend *backup)
@@ -198,10 +212,7 @@ parameters_settle(struct reader *self, json_t *json, const struct spot *item_spo
             into_of(&parameters, kind));
     check_strays(self, json, item_spot, kind, used,
         is_local && !parameters.local_dir && !parameters.workspace);
-    /* No version reads `local_dir` of the backend "local".  Only 0.5.1 and later read `params`. */
-    backup->has_former_place = is_local && used &&
-        (strcmp(used, "params") == 0 ||
-            (strcmp(kind->name, "local") == 0 && parameters.local_dir && !parameters.workspace));
+    backup->has_former_place = is_local && used && openviking_may_ignore(kind, used, &parameters);
     backup->kind = memory_print("%s", kind->kind);
     backup->is_volatile = strcmp(kind->kind, "memory") == 0 || strcmp(kind->kind, "null") == 0;
     backup->max_bytes = parameters.max_bytes;

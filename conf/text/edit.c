@@ -79,6 +79,7 @@ struct member {
 static bool
 find(const char *parent, struct step step, struct member *found)
 {
+    const bool wants_named_element = *parent == '[' && step.kind == BY_NAME;
     struct member name;
 
     *found = (struct member){ .next = skip_blanks(parent + 1) };
@@ -94,7 +95,7 @@ find(const char *parent, struct step step, struct member *found)
         if (*parent == '{' ? string_is(found->begin, step.name)
                            : step.kind == BY_INDEX && i == strtoull(step.name.at, NULL, 10))
             return true;
-        if (*parent == '[' && step.kind == BY_NAME && *found->value == '{' &&
+        if (wants_named_element && *found->value == '{' &&
             find(found->value, (struct step){ BY_KEY, view_of("name") }, &name) &&
             string_is(name.value, step.name))
             return true;

@@ -275,9 +275,10 @@ check_options(const struct desk *self)
         return call_usage(self->call,
             "--admin and --user are for HTTP; --read-only and --add-only are for S3, with "
             "--bucket");
-    if ((is_read_only && is_add_only) || (duration && until))
-        return call_usage(self->call, "give either %s",
-            duration && until ? "--for or --until" : "--read-only or --add-only");
+    if (duration && until)
+        return call_usage(self->call, "give either --for or --until");
+    if (is_read_only && is_add_only)
+        return call_usage(self->call, "give either --read-only or --add-only");
     for (size_t i = 0; buckets && buckets[i]; i++) {
         const char *flaw =
             strcmp(buckets[i], "*") == 0 ? NULL : bucket_name_flaw(view_of(buckets[i]));

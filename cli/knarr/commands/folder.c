@@ -481,8 +481,9 @@ begin_item(struct folder *self, struct item *item, const char *path, const char 
 static void
 finish_item(struct folder *self, struct item *item, const char *path, const char *uri)
 {
-    if (!item->is_failed && !item->is_fixed &&
-        (item->has_other_mode || (item->is_directory && item->has_other_time)))
+    const bool differs = item->has_other_mode || (item->is_directory && item->has_other_time);
+
+    if (!item->is_failed && !item->is_fixed && differs)
         self->direction->finish(self, item, path, uri);
     progress_add(&self->plan.progress, 0);
 }

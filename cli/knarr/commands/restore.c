@@ -69,9 +69,15 @@ run_restore(struct call *call)
         options.json |= strcmp(word, "--json") == 0;
         if ((uri && *word != '-') || offline.count == WORDS_MAX)
             return call_usage(call, "unexpected argument '%s'", word);
-        if (strcmp(word, "--json") != 0)
-            *(*word == '-' ? &option : backup || strchr(word, '/') ? &uri : &backup) = word;
         words[offline.count++] = word;
+        if (strcmp(word, "--json") == 0)
+            continue;
+        if (*word == '-')
+            option = word;
+        else if (backup || strchr(word, '/'))
+            uri = word;
+        else
+            backup = word;
     }
     if (option && strcmp(option, "--whole") != 0 && strcmp(option, "--unlisted") != 0)
         return call_usage(call, "unknown option %s", option);

@@ -61,9 +61,11 @@ try_bucket(struct sharing *self, const char *bucket, struct view key)
 
     self->has_bucket = true;
     for (const struct conf_s3_key *at = s3->keys; at < s3->keys + s3->key_count; at++) {
-        if (strcmp(at->account, self->account) != 0 || !conf_s3_key_allows(at, bucket) ||
-            !is_chosen(self, at, bucket) ||
-            (self->key && (self->key->is_read_only || !at->is_read_only)))
+        const bool may_sign = strcmp(at->account, self->account) == 0 &&
+            conf_s3_key_allows(at, bucket) && is_chosen(self, at, bucket);
+        const bool is_better = !self->key || (at->is_read_only && !self->key->is_read_only);
+
+        if (!may_sign || !is_better)
             continue;
         self->key = at;
         self->object.length = 0;

@@ -147,9 +147,11 @@ parse_minute(const char *text, char last, uint64_t *minute)
 {
     char *end;
     const unsigned long hours = strtoul(text, &end, 10);
+    const bool has_hours = isdigit((unsigned char) *text) && hours <= 24;
+    const bool has_minutes =
+        end[0] == ':' && end[1] >= '0' && end[1] <= '5' && isdigit((unsigned char) end[2]);
 
-    if (!isdigit((unsigned char) *text) || hours > 24 || end[0] != ':' || end[1] < '0' ||
-        end[1] > '5' || !isdigit((unsigned char) end[2]) || end[3] != last)
+    if (!has_hours || !has_minutes || end[3] != last)
         return NULL;
     *minute = 60 * hours + strtoul(end + 1, NULL, 10);
     if (*minute > DAY_MINUTES)

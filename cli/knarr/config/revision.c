@@ -175,11 +175,18 @@ reload(struct revision *self)
         call_notice("%s is as before", self->conf->file);
 }
 
-bool
-revision_apply(struct revision *self)
+static bool
+is_readable_by_all(const struct revision *self)
 {
     struct stat file, directory;
 
+    return stat(self->path, &file) == 0 && (file.st_mode & S_IROTH) &&
+        fstat(self->directory, &directory) == 0 && (directory.st_mode & S_IXOTH);
+}
+
+bool
+revision_apply(struct revision *self)
+{
     if (revision_check(self) && save(self, self->text) && self->server.knarr)
         reload(self);
     if (self->code != EXIT_DONE)
@@ -190,8 +197,7 @@ revision_apply(struct revision *self)
     }
     if (self->conf->cluster.name)
         call_notice("each node has its own ov.conf: make the same change on the other nodes");
-    if (self->has_secret && stat(self->path, &file) == 0 && (file.st_mode & S_IROTH) &&
-        fstat(self->directory, &directory) == 0 && (directory.st_mode & S_IXOTH))
+    if (self->has_secret && is_readable_by_all(self))
         call_notice("warning: %s now has a secret, and its mode lets every user read the file",
             self->path);
     return true;

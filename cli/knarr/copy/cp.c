@@ -73,7 +73,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
     char *joined = memory_print("%s%s%s", self->target, has_slash ? "" : "/", below);
     char *to = arguments_writable(joined);
     struct knarr_result result;
-    bool has_failed;
+    bool merges_directories, has_failed;
 
     free(joined);
     if (is_within(to, self->source.uri)) { /* d/s into d: d/s/s/x would replace d/s/x */
@@ -86,9 +86,9 @@ copy_entry(void *context, const struct knarr_entry *entry)
         knarr_mkdir(self->writer, to, &self->wish, &result);
     else
         copy_file(self, entry, to, &result);
-    has_failed = result.outcome != KNARR_DONE &&
-        !(entry->is_directory && strcmp(result.cause, "already_exists") == 0 &&
-            (!*below || several_is_directory(self->call, to)));
+    merges_directories = entry->is_directory && strcmp(result.cause, "already_exists") == 0 &&
+        (!*below || several_is_directory(self->call, to));
+    has_failed = result.outcome != KNARR_DONE && !merges_directories;
     if (has_failed)
         self->code = call_refused(&result);
     knarr_result_clear(&result);
@@ -101,9 +101,10 @@ copy_source(struct copying *self, struct call *call)
 {
     const struct knarr_entry *source = &self->source;
     const char *target = call->arguments[1];
-    const bool goes_into = *target &&
-        (target[strlen(target) - 1] == '/' ||
-            (!source->is_directory && !options.has_several && several_is_directory(call, target)));
+    const bool has_final_slash = *target && target[strlen(target) - 1] == '/';
+    const bool is_single_file = !source->is_directory && !options.has_several;
+    const bool goes_into =
+        has_final_slash || (*target && is_single_file && several_is_directory(call, target));
     struct knarr_result result;
 
     self->target = goes_into ? several_join(target, source->uri) : memory_print("%s", target);

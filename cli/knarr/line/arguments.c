@@ -190,9 +190,9 @@ static void
 put_mode_first(const struct usage *usage, const char **words, int count)
 {
     const char *first = words[0];
+    const bool takes_mode_and_uri = count == 2 && strcmp(usage->slots[0], "MODE") == 0;
 
-    if (count != 2 || strcmp(usage->slots[0], "MODE") != 0 || is_digits(first) ||
-        (!is_digits(words[1]) && !strchr(first, '/')))
+    if (!takes_mode_and_uri || is_digits(first) || (!is_digits(words[1]) && !strchr(first, '/')))
         return;
     words[0] = words[1];
     words[1] = first;

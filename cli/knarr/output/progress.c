@@ -114,6 +114,14 @@ progress_add_file(struct progress *self)
     progress_add(self, 0);
 }
 
+static bool
+is_time_to_draw(const struct progress *self, uint64_t now_ms)
+{
+    const bool is_slow = self->is_due || now_ms - self->began_ms >= PATIENCE_MS;
+
+    return is_slow && now_ms - self->shown_ms >= REDRAW_MS;
+}
+
 void
 progress_add(struct progress *self, uint64_t bytes)
 {
@@ -122,9 +130,7 @@ progress_add(struct progress *self, uint64_t bytes)
     if (self->whole)
         self = self->whole;
     self->done += bytes;
-    if (!self->label || !text_is_terminal(stderr) ||
-        (!self->is_due && now_ms - self->began_ms < PATIENCE_MS) ||
-        now_ms - self->shown_ms < REDRAW_MS)
+    if (!self->label || !text_is_terminal(stderr) || !is_time_to_draw(self, now_ms))
         return;
     self->is_shown = true;
     self->shown_ms = now_ms;

@@ -51,6 +51,8 @@ print_result(const struct restored *self, const json_t *result)
     char text[TEXT_FIELD_BYTES];
     const char *kind;
     json_t *notes = json_object_get(result, "notes"), *note;
+    const bool may_differ_from_point = json_object_get(notes, "returned") ||
+        json_object_get(notes, "unknown") || json_object_get(notes, "unproved");
 
     print_amount(self->workspace ? "restored" : "proved", json_object_get(result, "fetched"));
     for (size_t i = 0; i < json_array_size(backups); i++)
@@ -63,8 +65,7 @@ print_result(const struct restored *self, const json_t *result)
         moment_ns ? text_time(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
     if (whole_ns > 0 && whole_ns < moment_ns)
         printf(", with some later writes up to %s", text_time(moment_ns, text));
-    else if (whole_ns > 0 && self->is_ok && !json_object_get(notes, "returned") &&
-        !json_object_get(notes, "unknown") && !json_object_get(notes, "unproved"))
+    else if (whole_ns > 0 && self->is_ok && !may_differ_from_point)
         printf(", a whole point");
     putchar('\n');
     if (!self->workspace)

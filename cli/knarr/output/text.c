@@ -139,9 +139,9 @@ static bool
 has_colours(FILE *out)
 {
     const char *refusal = getenv("NO_COLOR"), *terminal = getenv("TERM");
+    const bool is_capable = terminal && strcmp(terminal, "dumb") != 0;
 
-    return text_is_terminal(out) && !(refusal && *refusal) && terminal &&
-        strcmp(terminal, "dumb") != 0;
+    return text_is_terminal(out) && !(refusal && *refusal) && is_capable;
 }
 
 void

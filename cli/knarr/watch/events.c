@@ -75,10 +75,11 @@ void
 events_mark(struct watcher *self, const struct item *directory)
 {
     const int watch = add_watch(self, directory->path);
+    const bool is_unreachable =
+        errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
     struct mark *mark;
 
-    self->is_blind |=
-        watch < 0 && errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EACCES;
+    self->is_blind |= watch < 0 && !is_unreachable;
     if (watch < 0)
         return;
     HASH_FIND_INT(self->marks, &watch, mark);

@@ -85,8 +85,10 @@ count_stored(struct watcher *self, char *path, bool is_directory, struct count *
 static bool
 is_much(uint64_t lost, uint64_t all)
 {
-    return lost >= MUCH_FILES || lost >= all || (lost >= HALF_FROM_FILES && 2 * lost > all) ||
-        (lost >= QUARTER_FROM_FILES && 4 * lost > all);
+    const bool is_over_half = lost >= HALF_FROM_FILES && 2 * lost > all;
+    const bool is_over_quarter = lost >= QUARTER_FROM_FILES && 4 * lost > all;
+
+    return lost >= MUCH_FILES || lost >= all || is_over_half || is_over_quarter;
 }
 
 /*
@@ -148,9 +150,9 @@ void
 guard_judge(struct watcher *self)
 {
     const uint64_t now_ms = clock_ms();
+    const bool has_events = self->paths[URGENT] || self->listings[URGENT];
 
-    if (self->is_comparing || self->compare_ms == 0 || self->paths[URGENT] ||
-        self->listings[URGENT] || self->doomed)
+    if (self->is_comparing || self->compare_ms == 0 || has_events || self->doomed)
         return;
     self->is_held |= self->lost && self->mounts < self->most_mounts;
     if (self->is_held) {

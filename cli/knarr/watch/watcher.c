@@ -361,8 +361,9 @@ watch_run(struct call *call, const char *uri)
 {
     struct watcher self = { .named = call->arguments[0], .inotify = -1 };
     struct message_known_folder known;
+    const bool has_change_option = options.wait || options.acks || options.json || options.receipt;
 
-    if (options.wait || options.acks || options.json || options.receipt || folder_is_dry_run())
+    if (has_change_option || folder_is_dry_run())
         return call_usage(call, "--watch takes only --no-delete and --exclude");
     if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
         return EXIT_FAILED;

@@ -55,8 +55,9 @@ worker_directory(void)
 static bool
 is_backup_name(const char *name)
 {
-    return *name && *name != '.' && !strchr(name, '/') && !strstr(name, "..") &&
-        strcmp(name, "server") != 0;
+    const bool is_file_name = *name && *name != '.' && !strchr(name, '/');
+
+    return is_file_name && !strstr(name, "..") && strcmp(name, "server") != 0;
 }
 
 static zcert_t *

@@ -31,9 +31,10 @@ is_same_directory(const char *path, const char *other_path)
 {
     struct stat found, other;
 
-    return streq(path, other_path) ||
-        (stat(path, &found) == 0 && stat(other_path, &other) == 0 && found.st_dev == other.st_dev &&
-            found.st_ino == other.st_ino);
+    if (streq(path, other_path))
+        return true;
+    return stat(path, &found) == 0 && stat(other_path, &other) == 0 &&
+        found.st_dev == other.st_dev && found.st_ino == other.st_ino;
 }
 
 /*

@@ -108,6 +108,13 @@ report_unusable(struct patient *patient, const char *label, const char *fix, con
     (patient->is_running ? check_warn : check_fail)(patient->checks, label, fix, "%s", reason);
 }
 
+static bool
+is_guessable(const char *secret, const char *name)
+{
+    return strcmp(secret, name) == 0 || strcasestr(secret, "example") ||
+        strcasestr(secret, "password");
+}
+
 static void
 warn_if_weak(struct patient *patient, const char *name, const char *secret)
 {
@@ -118,8 +125,7 @@ warn_if_weak(struct patient *patient, const char *name, const char *secret)
     for (const char *at = secret; *at; at++)
         signs += strchr(secret, *at) == at;
     if (strlen(secret) < SECRET_BYTES_LEAST || signs < SECRET_SIGNS_LEAST ||
-        strcmp(secret, name) == 0 || strcasestr(secret, "example") ||
-        strcasestr(secret, "password"))
+        is_guessable(secret, name))
         check_warn(patient->checks, "Secrets", "make a secret with: openssl rand -hex 20",
             "the secret of '%s' is weak: shorter than %d characters, or easy to guess", name,
             SECRET_BYTES_LEAST);

@@ -325,6 +325,8 @@ usage_mistake(const struct setup *self)
     const struct draft *draft = &self->draft;
     const char *texts[] = { self->config, self->openviking, draft->directory, draft->disk,
         draft->bucket };
+    const bool has_settings =
+        draft->disk || draft->bucket || draft->port >= 0 || draft->is_for_restore;
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (texts[i] && !*texts[i])
@@ -333,8 +335,7 @@ usage_mistake(const struct setup *self)
         return "--s3-endpoint, --region and --access-key need --bucket";
     if (self->undoes && !self->openviking)
         return "--undo needs --openviking";
-    if (self->openviking &&
-        (self->config || draft->disk || draft->bucket || draft->port >= 0 || draft->is_for_restore))
+    if (self->openviking && (self->config || has_settings))
         return "--openviking takes the settings from its file, and allows only --dir and --undo";
     if (draft->port > UINT16_MAX)
         return "--port is at most 65535";

@@ -82,10 +82,12 @@ is_owner(struct move *self)
     const char *workspace = self->openviking->workspace;
     struct stat about;
 
-    return stat(workspace, &about) != 0 || about.st_uid == geteuid() ||
-        (about.st_uid == 0 && access(workspace, W_OK) == 0) ||
-        MOVE_FAIL(self, "%s belongs to user %u. Run the command as OpenViking's user", workspace,
-            (unsigned) about.st_uid);
+    if (stat(workspace, &about) != 0 || about.st_uid == geteuid())
+        return true;
+    if (about.st_uid == 0 && access(workspace, W_OK) == 0)
+        return true;
+    return MOVE_FAIL(self, "%s belongs to user %u. Run the command as OpenViking's user", workspace,
+        (unsigned) about.st_uid);
 }
 
 static bool
@@ -149,15 +151,23 @@ has_other_disk(const struct conf *conf)
     return false;
 }
 
+/* Copy the files and the state to a new bucket, and wait until the backups have both. */
+static bool
+fill_bucket(struct move *self)
+{
+    return clear_bucket(self) && files_to_knarr(self) &&
+        state_save(self->knarr, self->openviking->workspace, &self->report) &&
+        wait_for_backups(self);
+}
+
 static bool
 go_forward(struct move *self)
 {
     const char *workspace = self->openviking->workspace;
 
-    if (!servers_stop_openviking(self) || !state_mark(workspace, false, &self->report) ||
-        !clear_bucket(self) || !files_to_knarr(self) ||
-        !state_save(self->knarr, workspace, &self->report) || !wait_for_backups(self) ||
-        !state_mark(workspace, true, &self->report) || !settings_switch(self))
+    if (!servers_stop_openviking(self) || !state_mark(workspace, false, &self->report))
+        return false;
+    if (!fill_bucket(self) || !state_mark(workspace, true, &self->report) || !settings_switch(self))
         return false;
     printf("OpenViking now stores its files in knarr. The old files stay in %s.\n"
            "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n"

@@ -79,8 +79,8 @@ save(struct move *self, const char *file, const char *text)
 {
     const char *stage = move_text(self, "%s.knarr-new", file);
     const int fd = open(stage, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    const bool is_saved = (fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0 &&
-                              rename(stage, file) == 0 && syncfs(fd) == 0) ||
+    const bool is_written = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
+    const bool is_saved = (is_written && rename(stage, file) == 0 && syncfs(fd) == 0) ||
         move_errno(self, "write", file);
 
     if (fd >= 0)

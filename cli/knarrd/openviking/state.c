@@ -113,12 +113,10 @@ bool
 state_mark(const char *workspace, bool is_marked, struct report *report)
 {
     const int fd = open(workspace, O_RDONLY | O_CLOEXEC);
-    const bool is_done =
-        (fd >= 0 && syncfs(fd) == 0 &&
-            (is_marked ? mkdirat(fd, MARK, 0700) == 0
-                       : unlinkat(fd, MARK, AT_REMOVEDIR) == 0 || errno == ENOENT) &&
-            fsync(fd) == 0) ||
-        fail(report, "change", MARK);
+    const bool is_changed = fd >= 0 && syncfs(fd) == 0 &&
+        (is_marked ? mkdirat(fd, MARK, 0700) == 0
+                   : unlinkat(fd, MARK, AT_REMOVEDIR) == 0 || errno == ENOENT);
+    const bool is_done = (is_changed && fsync(fd) == 0) || fail(report, "change", MARK);
 
     if (fd >= 0)
         close(fd);
@@ -232,6 +230,7 @@ save_content(struct snapshot *self, const char *path, const json_t *stamp, json_
     bool is_well = fd >= 0 || fail(self->report, "open", path);
     char *piece = memory_new(PIECE_BYTES);
     struct stat about;
+    bool was_only_appended;
     json_t *now;
 
     for (off_t at = 0; is_well && at < size; at += PIECE_BYTES) {
@@ -242,10 +241,10 @@ save_content(struct snapshot *self, const char *path, const json_t *stamp, json_
                           : save_piece(self, (struct view){ piece, (size_t) got }, pieces);
     }
     now = is_well && fstat(fd, &about) == 0 ? stamp_of(path, &about) : NULL;
-    if (is_well && !json_equal(now, stamp) &&
-        !(strstr(path, "/store/") &&
-            json_equal(json_array_get(now, INODE), json_array_get(stamp, INODE)) &&
-            about.st_size >= size))
+    was_only_appended = now && strstr(path, "/store/") &&
+        json_equal(json_array_get(now, INODE), json_array_get(stamp, INODE)) &&
+        about.st_size >= size;
+    if (is_well && !json_equal(now, stamp) && !was_only_appended)
         is_well = has_changed(self, path);
     if (fd >= 0)
         close(fd);
@@ -311,11 +310,12 @@ static bool
 save_files(struct snapshot *self, bool wants_databases)
 {
     json_t *files = json_object(), *again = json_object(), *file;
-    bool is_well = scan(files, wants_databases, self->report) &&
-        (wants_databases ||
-            (scan(again, false, self->report) &&
-                (json_equal(files, again) || has_changed(self, "the index"))));
+    bool is_well = scan(files, wants_databases, self->report);
     const char *path;
+
+    if (is_well && !wants_databases)
+        is_well = scan(again, false, self->report) &&
+            (json_equal(files, again) || has_changed(self, "the index"));
 
     json_object_foreach(files, path, file)
     {
